@@ -895,6 +895,15 @@ spec:
             summary: "{{ $value }} slots of {{ $labels.namespace }}/{{ $labels.pika_io_cluster }} have fewer replicas in sync than desired."
             description: Followers are down or catching up.
             runbook_url: https://git.example.com/pika/blob/v0.3.0/docs/operations/troubleshoot.md#pikaslotsunderreplicated
+        - alert: PikaDiskFillingUp
+          expr: min by (namespace, pika_io_cluster) (pika_manager_node_disk_full_in_seconds > 0) < 259200 unless on (namespace, pika_io_cluster) pika:cluster_rules:present
+          for: 5m
+          labels:
+            severity: warning
+          annotations:
+            summary: At the present rate, a disk of {{ $labels.namespace }}/{{ $labels.pika_io_cluster }} is full in {{ $value | humanizeDuration }}.
+            description: "`pika status` names the nodes. Raise spec.nodes.storage.size or maxSize of the PikaCluster, add nodes or delete data."
+            runbook_url: https://git.example.com/pika/blob/v0.3.0/docs/operations/troubleshoot.md#pikadiskfillingup
         - alert: PikaFailoversRepeat
           expr: sum by (namespace, pika_io_cluster) (max without (job, service) (increase(pika_manager_failovers_total[1h]))) > 3 unless on (namespace, pika_io_cluster) pika:cluster_rules:present
           labels:
