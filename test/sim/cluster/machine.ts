@@ -235,6 +235,7 @@ export class NodeProcess {
         time: plane.time,
         disk: plane.room.health,
         machine: machine.clockName,
+        fullRateNodes: around.world.fullRateNodes,
         manager: this.#leadership,
         calls,
         onLostWrites,

@@ -28,10 +28,18 @@ export interface Figure {
   readonly limit?: number;
 }
 
+/** A quarter of the seeds, odd and even ones, let a cluster of any size behave like a large one. */
+function chooseFullRateNodes(seed: number): number | undefined {
+  if (process.env.FULL_RATE_NODES) return Number(process.env.FULL_RATE_NODES);
+  return [0, 6, 11].includes(seed % 12) ? 1 : undefined;
+}
+
 export class SimulatedWorld implements World {
   readonly clock = new VirtualClock();
   readonly data = new MemoryMetadata(this.clock);
   readonly random: Prng;
+  /** Clusters above this size skip requests on idle links. Undefined: the product's own limit. */
+  readonly fullRateNodes: number | undefined;
   lossShare = 0;
   isCalm = true;
   /** What the wall clock of a process shows at the time 0. */
@@ -49,6 +57,7 @@ export class SimulatedWorld implements World {
 
   constructor(seed: number, print?: (line: string) => void) {
     this.random = new Prng(seed);
+    this.fullRateNodes = chooseFullRateNodes(seed);
     this.#print = print;
   }
 

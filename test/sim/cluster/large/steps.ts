@@ -6,6 +6,7 @@ import { type Cluster, CONVERGE_MS } from "../cluster.ts";
 import type { Machine } from "../machine.ts";
 import { MANAGER_HOSTS } from "../managers.ts";
 import type { Figure } from "../world.ts";
+import { idle } from "./idle.ts";
 import type { Writers } from "./writers.ts";
 
 export interface Stage {
@@ -130,4 +131,5 @@ export const STEPS: Readonly<Record<string, Step>> = {
   zoneKilled: loseZone("killed"),
   zoneSilent: loseZone("silent"),
   restart,
+  idle,
 };
