@@ -66,6 +66,9 @@ rbac:
   # Lets the operator get Nodes (a ClusterRole), so that it can spread replicas over the zones in their label
   # topology.kubernetes.io/zone. Without it, replicas are still kept on different machines. null: true unless watchNamespaces is set.
   readNodes: null
+  # For spec.failover.replaceAfterSeconds: lets the operator list Nodes, and get and patch PersistentVolumes (a ClusterRole), so that
+  # it can replace a local volume whose machine is gone. It needs readNodes. null: true unless watchNamespaces is set.
+  replaceVolumes: null
   # Lets the operator manage cert-manager Certificates, for spec.tls.certManager. cert-manager need not be installed.
   # null: true unless watchNamespaces is set or secrets is named.
   certManager: null

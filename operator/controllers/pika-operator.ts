@@ -19,6 +19,7 @@ import { MachineZoneReader } from "./pods/machine-zones.ts";
 import { ClusterMetrics } from "./status/cluster-metrics.ts";
 import { TableReconciler } from "./table/reconciler.ts";
 import { OrphanVolumes } from "./volumes/orphan-volumes.ts";
+import { VolumeReplacer } from "./volumes/volume-replacer.ts";
 
 export interface PikaOperatorOptions {
   /** None: all. */
@@ -77,11 +78,9 @@ export class PikaOperator implements Service {
     const connections = this.#connections;
     const looks = new ManagerLooks(clock);
     const caches = new Caches(runtime, options.watchNamespaces);
-    const machineZones =
-      options.readsNodes === false
-        ? undefined
-        : new MachineZoneReader({ client: runtime.client, clock, logger: deps.logger });
-    const { reader } = runtime;
+    const { client, reader } = runtime;
+    const { readsNodes = true } = options;
+    const machineZones = readsNodes ? new MachineZoneReader({ client, clock, logger: deps.logger }) : undefined;
     const observer = new ClusterObserver({ caches, reader, connections, looks, machineZones, clock, clusterDomain });
     const metrics = new ClusterMetrics(deps.metrics);
     const orphans = new OrphanVolumes(clock);
@@ -97,6 +96,7 @@ export class PikaOperator implements Service {
           connections,
           looks,
           orphans,
+          replacer: new VolumeReplacer({ runtime, clock, readsNodes }),
           settings,
           clock,
           metrics,

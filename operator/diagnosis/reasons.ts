@@ -160,6 +160,18 @@ const ROWS = {
     manual: "operations/troubleshoot.md#lost-slots",
     meaning: "In the last hour a node returned with less data than it had, in slots that have no other replica.",
   },
+  ReplacementBlocked: {
+    severity: "warning",
+    about: "node",
+    manual: "operations/automatic.md#replacing-a-node-that-is-down",
+    meaning: "A node has been down for longer than `failover.replaceAfterSeconds`, and its replacement cannot start.",
+  },
+  ReplacingNode: {
+    severity: "warning",
+    about: "node",
+    manual: "operations/automatic.md#replacing-a-node-that-is-down",
+    meaning: "A node has been down for longer than `failover.replaceAfterSeconds`, so the manager drains it.",
+  },
   NodeStarting: {
     severity: "warning",
     about: "node",

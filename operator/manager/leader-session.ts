@@ -56,6 +56,7 @@ import { Mover } from "./moves/mover.ts";
 import { beginNumbers } from "./recovery/core/numbers.ts";
 import { FoundTopologies } from "./recovery/found-topologies.ts";
 import { Rebuilder } from "./recovery/rebuilder.ts";
+import { NodeReplacer } from "./replacement/node-replacer.ts";
 import { RestartReservations } from "./restarts/reservations.ts";
 import type { MetadataKeys } from "./store/keys.ts";
 import type { MetadataStore } from "./store/metadata-store.ts";
@@ -129,6 +130,7 @@ export class LeaderSession {
   readonly leadership: Leadership;
   readonly consensus: ConsensusKeeper;
   readonly mover: Mover;
+  readonly replacer: NodeReplacer;
   readonly incidents: Incidents;
   readonly insight: Insight;
   readonly verifyRelay: VerifyRelay;
@@ -231,6 +233,7 @@ export class LeaderSession {
     });
     const gateOf = (state: ClusterState) => this.consensus.gateOf(state);
     this.mover = new Mover({ ...deps, heartbeats: this.heartbeats, viewOf, gateOf });
+    this.replacer = new NodeReplacer({ viewOf, moves: () => this.mover.summary });
   }
 
   /** The state as last committed; undefined until `load` is done. */
@@ -416,7 +419,7 @@ export class LeaderSession {
 
   async putCluster(request: PutClusterRequest): Promise<ApiReply> {
     this.found.noteWish(undefined);
-    return await this.#putDesired((state) => putCluster(state, request));
+    return await this.#putDesired((state) => putCluster(this.#level.raiseForCluster(state, request), request));
   }
 
   async putTable(name: string, request: PutTableRequest): Promise<ApiReply> {
@@ -477,6 +480,9 @@ export class LeaderSession {
       await this.#executor.mutate((state) => {
         const startMs = clock.monotonicMs();
         const isSettled = this.settlingReason === undefined;
+        // A drain starts or ends in an epoch of its own, as a person's does.
+        const replaced = this.replacer.plan(state, isSettled);
+        if (replaced !== state) return replaced;
         const located = this.mover.machines.record(this.backups.plan(this.#level.raise(state, startMs)));
         const elected = this.consensus.plan(state, this.restarts.release(state, located), isSettled);
         const placed = planState(this.leadership.plan(elected, isSettled), {

@@ -4,7 +4,8 @@
  * A new cluster has nothing to take back, and begins at the highest level.
  */
 
-import type { PutTableRequest } from "../../node/meta/api/manager-api.ts";
+import type { PutClusterRequest, PutTableRequest } from "../../node/meta/api/manager-api.ts";
+import { REPLACEMENT_LEVEL } from "../../node/meta/api/replacement-api.ts";
 import { RESTORE_SOURCE_LEVEL } from "../../node/meta/tables/restore-source.ts";
 import { isDesiredCurrent } from "./backup/core/marks.ts";
 import type { ClusterState } from "./core/cluster-state.ts";
@@ -49,6 +50,18 @@ export class LevelRaiser {
     if (needed === undefined || state.assignments.size > 0 || !isDesiredCurrent(state)) return state;
     const level = commonLevel(state, this.#deps.managerLevels());
     return level < needed ? state : withLevel(state, level);
+  }
+
+  /** The same for the first spec of a cluster. */
+  raiseForCluster(state: ClusterState, { spec }: PutClusterRequest): ClusterState {
+    const isFirst =
+      state.settings.desired === undefined && state.assignments.size === 0 && !state.settings.isRebuilding;
+    if (spec.failover?.replaceAfterSeconds === undefined || !isFirst) return state;
+    const level = Math.min(
+      commonLevel(state, this.#deps.managerLevels()),
+      spec.featureLevel ?? Number.POSITIVE_INFINITY,
+    );
+    return level < REPLACEMENT_LEVEL ? state : withLevel(state, level);
   }
 }
 

@@ -17,6 +17,9 @@ export const JOBS = builtIn("batch", "jobs", "Job");
 export const DISRUPTION_BUDGETS = builtIn("policy", "poddisruptionbudgets", "PodDisruptionBudget");
 export const NETWORK_POLICIES = builtIn("networking.k8s.io", "networkpolicies", "NetworkPolicy");
 
+export const NODES: Resource = { ...builtIn("", "nodes", "Node"), isNamespaced: false };
+export const VOLUMES: Resource = { ...builtIn("", "persistentvolumes", "PersistentVolume"), isNamespaced: false };
+
 export const CERTIFICATES = builtIn("cert-manager.io", "certificates", "Certificate");
 
 function ours(plural: string, kind: string): Resource {

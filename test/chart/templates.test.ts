@@ -161,9 +161,23 @@ describe.runIf(hasHelm())("the chart", () => {
     [{ watchNamespaces: ["one"] }, false],
     [{ watchNamespaces: ["one"], "rbac.readNodes": true }, true],
   ])("with %j, the right to get Nodes is granted: %s", (values, isGranted) => {
-    const rules = find(readObjects(render(values)), "ClusterRole").flatMap((role) => role.rules ?? []);
+    const objects = readObjects(render({ ...values, "rbac.replaceVolumes": false }));
+    const rules = find(objects, "ClusterRole").flatMap((role) => role.rules ?? []);
     expect(rules.filter((rule) => JSON.stringify(rule).includes('"nodes"'))).toEqual(
       isGranted ? [{ apiGroups: [""], resources: ["nodes"], verbs: ["get"] }] : [],
+    );
+  });
+
+  test.each([
+    [{}, true],
+    [{ "rbac.replaceVolumes": false }, false],
+    [{ "rbac.readNodes": false }, false],
+    [{ watchNamespaces: ["one"], "rbac.readNodes": true }, false],
+    [{ watchNamespaces: ["one"], "rbac.readNodes": true, "rbac.replaceVolumes": true }, true],
+  ])("with %j, the rights to replace volumes are granted: %s", (values, isGranted) => {
+    const rules = find(readObjects(render(values)), "ClusterRole").flatMap((role) => role.rules ?? []);
+    expect(rules.filter((rule) => JSON.stringify(rule).includes('"persistentvolumes"'))).toEqual(
+      isGranted ? [{ apiGroups: [""], resources: ["persistentvolumes"], verbs: ["get", "patch"] }] : [],
     );
   });
 

@@ -10,6 +10,15 @@ rules:
   - apiGroups: [""]
     resources: [nodes]
     verbs: [get]
+  {{- if ternary .Values.rbac.replaceVolumes (empty .Values.watchNamespaces) (kindIs "bool" .Values.rbac.replaceVolumes) }}
+  # For spec.failover.replaceAfterSeconds. A volume names its machine by a label, and is patched only to retain it.
+  - apiGroups: [""]
+    resources: [nodes]
+    verbs: [list]
+  - apiGroups: [""]
+    resources: [persistentvolumes]
+    verbs: [get, patch]
+  {{- end }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding

@@ -8,6 +8,7 @@ import type { NamedBackup } from "../../../node/meta/api/backup-api.ts";
 import type { DrainPreview, HandOverPreview } from "../../../node/meta/api/insight-api.ts";
 import type { NodeReply, StatusReply } from "../../../node/meta/api/manager-api.ts";
 import type { CancelReply, MovesReply } from "../../../node/meta/api/moves-api.ts";
+import { REPLACEMENT_OWNER } from "../../../node/meta/api/replacement-api.ts";
 import { formatCount } from "../../../operator/cli/output.ts";
 import { joinNames } from "../../../operator/diagnosis/wording.ts";
 import type { Action, Manifest } from "../../api/views.ts";
@@ -98,7 +99,7 @@ export function planDrain(
 }
 
 export function planUndoDrain({ name, state, drainedBy }: NodeReply): Plan {
-  const isDeclared = drainedBy !== null && drainedBy !== DRAIN_OWNER;
+  const isDeclared = drainedBy !== null && drainedBy !== DRAIN_OWNER && drainedBy !== REPLACEMENT_OWNER;
   const declared = `This drain was started by ${drainedBy}, which may start it again. If the cluster is shrinking, raise spec.nodes.replicas instead.`;
   return {
     title: `Cancel the drain of ${name}`,

@@ -57,6 +57,7 @@ import {
   tablePlacementSchema,
 } from "./moves-api.ts";
 import { unevenRangeSchema } from "./ranges-api.ts";
+import { replaceAfterSecondsSchema } from "./replacement-api.ts";
 
 /** What a replica's position says beside term and index. It leads, or follows the leader's tail. */
 export const REPLICA_IN_SYNC = 0;
@@ -269,7 +270,14 @@ export const clusterSpecSchema = z.object({
   /** The feature level does not rise above it; absent: it rises once every process knows a higher one. */
   featureLevel: z.int().min(1).optional(),
   /** Absent: Automatic, after two seconds. */
-  failover: z.object({ mode: z.enum(["Automatic", "Manual"]), detectionSeconds: z.int().min(1).max(300) }).optional(),
+  failover: z
+    .object({
+      mode: z.enum(["Automatic", "Manual"]),
+      detectionSeconds: z.int().min(1).max(300),
+      /** Absent: never. It needs feature level 4. */
+      replaceAfterSeconds: replaceAfterSecondsSchema.optional(),
+    })
+    .optional(),
   /** Absent: DEFAULT_PLACEMENT. */
   placement: clusterPlacementSchema.optional(),
   /** Absent: none is known. Placement uses them from feature level 3 on. */
@@ -469,6 +477,8 @@ export const nodeReplySchema = z.object({
   isBarred: z.boolean().optional(),
   /** Who had it drained; null where nobody did. Absent from managers of 0.1.0 and older. */
   drainedBy: z.string().nullable().default(null),
+  /** The manager is replacing it, and other nodes have all its data, so its disk may be given up. */
+  isDiskDispensable: z.literal(true).optional(),
   /** The pause of its last restart that this manager saw; null where it led nothing, or none was seen. */
   lastPause: leadPauseSchema.nullable().default(null),
   /** When a replica of it last had all that its leader has, for the first time since the node started; ms since 1970. */

@@ -4,6 +4,7 @@
  */
 
 import { z } from "zod";
+import { replaceAfterSecondsSchema } from "../../../node/meta/api/replacement-api.ts";
 import { MAX_NODES } from "../../../node/meta/schemas.ts";
 import { STORAGE_ENGINES } from "../../../node/meta/storage-engine.ts";
 import { backupSpec } from "./backup.ts";
@@ -247,6 +248,11 @@ const failover = z
       .default(2)
       .describe(
         "Seconds of silence after which a hung or unreachable node counts as failed. A crashed process is detected at once.",
+      ),
+    replaceAfterSeconds: replaceAfterSecondsSchema
+      .optional()
+      .describe(
+        "Seconds after which the replicas of a node that stays down are rebuilt on the other nodes. If its machine no longer exists, its pod also gets a new volume. Absent: never. Needs feature level 4.",
       ),
   })
   .describe("What happens when a leader fails. Needs feature level 2.");

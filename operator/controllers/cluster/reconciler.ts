@@ -1,7 +1,7 @@
 /**
  * Brings a PikaCluster closer to its spec: observe, plan, apply, status (docs/operator.md, "Flow").
  * Invariants: its identity is in status before any child exists, apart from a cert-manager Certificate; status is written at the end, also after a failed
- * step; of what holds data it deletes the volumes of retired nodes alone, where the spec says so; a PikaCluster that is
+ * step; of what holds data it deletes only the volumes of retired nodes and lost machines, where the spec says so; a PikaCluster that is
  * being deleted is left to Kubernetes' garbage collector.
  * What it may not read it takes for unknown and not for absent: then it says so and changes nothing.
  */
@@ -46,6 +46,7 @@ import { removeClaims } from "../volumes/claim-remover.ts";
 import { planRelease } from "../volumes/core/plan-claims.ts";
 import type { OrphanVolumes } from "../volumes/orphan-volumes.ts";
 import { removeUnbound } from "../volumes/unbound-remover.ts";
+import type { VolumeReplacer } from "../volumes/volume-replacer.ts";
 import { listCertifiedHosts } from "./core/external-addresses.ts";
 import { type ClusterPlan, planCluster } from "./core/plan-cluster.ts";
 import { planInheritance } from "./core/plan-inheritance.ts";
@@ -64,6 +65,7 @@ export interface ClusterReconcilerDeps {
   readonly connections: ManagerConnections;
   readonly looks: ManagerLooks;
   readonly orphans: OrphanVolumes;
+  readonly replacer: VolumeReplacer;
   readonly settings: OperatorSettings;
   readonly clock: Clock;
   readonly metrics: ClusterMetrics;
@@ -98,6 +100,7 @@ export class ClusterReconciler implements Reconciler {
       this.#monitoring.forget(key);
       this.#token.forget(key);
       looks.forget(key);
+      this.#deps.replacer.forget(key);
       this.#deps.metrics.forget({ namespace, name: key.slice(namespace.length + 1) });
       return {};
     }
@@ -197,7 +200,8 @@ export class ClusterReconciler implements Reconciler {
       if (hold) plan = planCluster({ ...input, hold });
       trouble = await this.#apply(observation, plan, signal);
       const unpatched = trouble === OWNER_GONE ? undefined : await this.#passOnMetadata(observation, plan, signal);
-      trouble ??= unpatched;
+      const lost = trouble === OWNER_GONE ? undefined : await this.#replaceVolumes(observation, plan, signal);
+      trouble ??= unpatched ?? lost;
     } catch (error) {
       trouble = forbiddenOf(error);
       if (!trouble) failure = error;
@@ -276,6 +280,16 @@ export class ClusterReconciler implements Reconciler {
       port && epoch !== undefined ? await stepNodes(steps, { runtime, port, cluster: live, epoch }) : undefined;
     const held = next && (await renewPod(next, this.#renewCall(observation, signal)));
     return trouble ?? refused ?? stuck ?? held;
+  }
+
+  async #replaceVolumes(
+    observation: ClusterObservation,
+    { blueprint }: ClusterPlan,
+    signal: AbortSignal,
+  ): Promise<Unfinished | undefined> {
+    const { live, spec, clusterSecret } = observation;
+    const connect = () => this.#deps.observer.connect(live, spec, clusterSecret);
+    return blueprint && this.#deps.replacer.replace({ observation, connect, signal });
   }
 
   /** Puts `spec.inheritedMetadata` on the pods and claims. */

@@ -8,12 +8,12 @@ import { messageOf } from "../../../node/base/errors.ts";
 import type { Logger } from "../../../node/base/log.ts";
 import { MACHINES_LEVEL, type MachineZones } from "../../../node/meta/api/machines-api.ts";
 import { statusOf } from "../../kube/api-error.ts";
-import type { KubeObject, Resource } from "../../kube/core/api-object.ts";
+import type { KubeObject } from "../../kube/core/api-object.ts";
 import type { KubeClient } from "../../kube/kube-client.ts";
+import { NODES } from "../../resources/kinds.ts";
 import type { ClusterObservation } from "../core/cluster-observation.ts";
 import { podsOf } from "./core/node-sets.ts";
 
-const NODES: Resource = { group: "", version: "v1", plural: "nodes", kind: "Node", isNamespaced: false };
 const ZONE_LABEL = "topology.kubernetes.io/zone";
 /** How long an answer or a refusal is reused. Zone labels rarely change. */
 export const REREAD_MS = 5 * 60_000;

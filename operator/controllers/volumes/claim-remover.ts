@@ -1,5 +1,5 @@
 /**
- * Deletes the volumes of nodes that are out for ever, as planned: the only place where the operator deletes a bound claim.
+ * Deletes the claims of retired nodes, as planned. Only this file and volume-replacer.ts delete a bound claim.
  * Each goes by UID and version, under a fresh Lease, and after the API server itself was asked for the PikaCluster and the
  * pod: a cache may be behind.
  */

@@ -1,6 +1,7 @@
 /** Nodes that do not serve, and states that a person has chosen and may have forgotten. Pure. */
 
 import type { Finding } from "../../../node/meta/api/findings-api.ts";
+import { REPLACEMENT_FIELD, REPLACEMENT_OWNER } from "../../../node/meta/api/replacement-api.ts";
 import { describeBusy, describeBusyCause, type NodeBusy } from "../../../node/meta/reports/node-busy.ts";
 import type { Member, RuleInput } from "../facts.ts";
 import { makeFinding } from "../finding.ts";
@@ -57,7 +58,25 @@ export function findChosenStates({ nodes }: RuleInput): Finding[] {
   ]);
 }
 
-function describeDraining({ name, replicas }: Member): Finding {
+/** If the replicas cannot move, the finding about the blocked moves says why. */
+function describeReplacement(name: string, replicas: number): Finding {
+  const progress =
+    replicas > 0
+      ? `${countOf(replicas, "replica")} must be rebuilt on other nodes`
+      : "other nodes have all its replicas now";
+  const ending =
+    replicas > 0 ? `\`pika drain ${name} --cancel\` stops this` : `\`pika retire ${name}\` removes it for good`;
+  return makeFinding("ReplacingNode", {
+    title: `${name} ${replicas > 0 ? "is being" : "was"} replaced`,
+    text: `${name} has been down for longer than ${REPLACEMENT_FIELD}: ${progress}`,
+    remedy: `it is used again when it returns, also with an empty disk; ${ending}`,
+    nodes: [name],
+    ...(replicas > 0 && { action: { kind: "undoDrain", node: name } }),
+  });
+}
+
+function describeDraining({ name, replicas, drainedBy }: Member): Finding {
+  if (drainedBy === REPLACEMENT_OWNER) return describeReplacement(name, replicas);
   const title = `${name} is ${replicas > 0 ? "draining" : "drained"}`;
   return makeFinding("NodeDraining", {
     title,

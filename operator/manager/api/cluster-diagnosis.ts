@@ -51,6 +51,7 @@ function reportCluster(moment: Moment, nodes: readonly NodeReply[]): Finding[] {
   const members = nodes.filter((node) => node.state !== "retired");
   const findings = [
     ...session.leadership.findings(state),
+    ...session.replacer.findings(state),
     ...session.found.findings(state),
     ...session.setbacks.findings(state, nowMs),
     ...findBrokenLinks(members, linkReportsOf(moment)),

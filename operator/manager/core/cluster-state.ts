@@ -33,6 +33,8 @@ export interface NodeRecord {
   readonly machine?: string | undefined;
   /** Who asked for the draining; undefined where nobody did. */
   readonly drainedBy?: string | undefined;
+  /** A person cancelled or took over its replacement. None starts until it has served again. */
+  readonly isReplacementDeclined?: true | undefined;
   /** It hands over what it leads, and is handed nothing, until its next start. */
   readonly isRelieved?: true | undefined;
 }

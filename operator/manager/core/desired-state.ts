@@ -13,6 +13,7 @@ import {
   type RequestedSpec,
   type TableSpec,
 } from "../../../node/meta/api/manager-api.ts";
+import { REPLACEMENT_FIELD, REPLACEMENT_LEVEL } from "../../../node/meta/api/replacement-api.ts";
 import { type TableId, tableId } from "../../../node/meta/ids.ts";
 import { MAX_TABLES } from "../../../node/meta/schemas.ts";
 import { findSourceFault, RESTORE_SOURCE_LEVEL } from "../../../node/meta/tables/restore-source.ts";
@@ -86,6 +87,10 @@ export function putCluster(stored: ClusterState, request: PutClusterRequest): De
   if (fault) return { ok: false, fault };
   const { owner, generation, spec } = request;
   const { settings } = state;
+  if (spec.failover?.replaceAfterSeconds !== undefined && settings.featureLevel < REPLACEMENT_LEVEL) {
+    const refusal = describeLevelRefusal({ field: REPLACEMENT_FIELD, level: REPLACEMENT_LEVEL });
+    return { ok: false, fault: { code: "NotSupported", ...refusal } };
+  }
   const before = current?.spec;
   // Below its feature level, a change of the external addresses makes no epoch that nodes could be behind.
   const isExternalKept = settings.featureLevel < EXTERNAL_ACCESS_LEVEL || isSameData(before?.external, spec.external);

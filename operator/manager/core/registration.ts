@@ -10,6 +10,7 @@ import type { RegisterRequest, UsedTerm } from "../../../node/meta/api/manager-a
 import type { NodeId, ReplicaId } from "../../../node/meta/ids.ts";
 import { MAX_NODES } from "../../../node/meta/schemas.ts";
 import type { SlotAssignment, TopologyNode } from "../../../node/meta/topology/topology.ts";
+import { isBeingReplaced } from "../replacement/core/replacement-marks.ts";
 import { type ClusterState, type NodeRecord, withEntry } from "./cluster-state.ts";
 
 export type RegistrationVerdict =
@@ -130,8 +131,8 @@ export function recordStart(state: ClusterState, request: RegisterRequest): Clus
   const known = state.nodes.get(request.nodeId);
   const namesake = findNamesake(state, request);
   const replaced = namesake && state.nodes.get(namesake.id);
-  // A name that is on its way out stays so, whatever disk it comes back with.
-  const drained = known ?? replaced;
+  // A node that is being removed stays draining, whatever disk it returns with. A replacement ends with the new disk.
+  const drained = known ?? (replaced && !isBeingReplaced(replaced) ? replaced : undefined);
   const node: TopologyNode = {
     id: request.nodeId,
     name: request.name,
@@ -150,6 +151,7 @@ export function recordStart(state: ClusterState, request: RegisterRequest): Clus
     maxFeatureLevel: request.maxFeatureLevel,
     ...(known?.machine !== undefined && { machine: known.machine }),
     drainedBy: drained?.drainedBy,
+    ...(known?.isReplacementDeclined && { isReplacementDeclined: true }),
     isRelieved: known?.startId === request.startId ? known.isRelieved : undefined,
   };
   let nodes = state.nodes;

@@ -62,6 +62,7 @@ const RECORDS = {
     maxFeatureLevel: z.int().min(1),
     machine: machineSchema.optional(),
     drainedBy: z.string().optional(),
+    isReplacementDeclined: z.literal(true).optional(),
     isRelieved: z.literal(true).optional(),
   }),
   table: z.object({

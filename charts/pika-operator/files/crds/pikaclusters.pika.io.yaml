@@ -970,6 +970,11 @@ spec:
                       minimum: 1
                       maximum: 300
                       default: 2
+                    replaceAfterSeconds:
+                      type: integer
+                      description: "Seconds after which the replicas of a node that stays down are rebuilt on the other nodes. If its machine no longer exists, its pod also gets a new volume. Absent: never. Needs feature level 4."
+                      minimum: 10
+                      maximum: 2592000
                 backup:
                   type: object
                   description: "Continuous backup: an archiver stores base copies and the log of the tables. Needs version 0.3.0 and feature level 3."

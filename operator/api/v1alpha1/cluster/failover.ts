@@ -10,7 +10,7 @@ type Failover = NonNullable<ClusterSpec["failover"]>;
 
 export function failoverOf({ failover }: { readonly failover: Failover }): Pick<ClusterSpec, "failover"> {
   const isDefault = failover.mode === "Automatic" && failover.detectionSeconds * 1000 === DEFAULT_DETECTION_MS;
-  return isDefault ? {} : { failover };
+  return isDefault && failover.replaceAfterSeconds === undefined ? {} : { failover };
 }
 
 type MinInSync = Pick<TableSpec, "minInSyncReplicas">;

@@ -1,11 +1,12 @@
 /** The fields of a PikaCluster that its own `spec.featureLevel` rules out. Pure. */
 
 import type { z } from "zod";
+import { REPLACEMENT_LEVEL } from "../../../../node/meta/api/replacement-api.ts";
 import { FAILOVER_LEVEL, MAX_FEATURE_LEVEL } from "../../../../node/meta/protocol-version.ts";
 import type { clusterSpec } from "../pika-cluster.ts";
 import { clusterPlacementOf } from "../table/placement.ts";
 import { failoverOf } from "./failover.ts";
-import { describeHeldLevel, isKnownLevel } from "./held-level.ts";
+import { describeHeldLevel, findHeldBelow, isKnownLevel } from "./held-level.ts";
 
 export interface LevelFault {
   /** A field of `spec`. */
@@ -22,6 +23,8 @@ export function findLevelFaults(spec: z.infer<typeof clusterSpec>): LevelFault[]
     const reason = `this release knows feature levels up to ${MAX_FEATURE_LEVEL}; leave it out, or hold one of them`;
     return [{ field: "featureLevel", reason }];
   }
+  const held = spec.failover.replaceAfterSeconds && findHeldBelow(REPLACEMENT_LEVEL, featureLevel);
+  if (held) return [{ field: "failover", reason: `with replaceAfterSeconds ${held}` }];
   const fields = featureLevel === "1" ? Object.keys({ ...clusterPlacementOf(spec), ...failoverOf(spec) }) : [];
   return fields.map((field) => ({ field, reason: LEVEL_IS_HELD }));
 }

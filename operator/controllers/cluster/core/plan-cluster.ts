@@ -65,6 +65,7 @@ import { isServiceExternal, listAnnounced, planExternalAccess } from "./external
 import { identify, isBootstrapped } from "./identity.ts";
 import { judgeRebuild } from "./metadata-rebuild.ts";
 import { hasSince, releaseOf } from "./release.ts";
+import { findReplacementWait, withholdReplacement } from "./replacement-field.ts";
 import { validateCluster } from "./validate-cluster.ts";
 
 /** What a plan may need that is random: used only where nothing is there yet. */
@@ -301,7 +302,8 @@ function planDesired(
   const generation = live.metadata.generation ?? 0;
   const level = hasSince(observation, settings, HELD_LEVEL_SINCE) ? heldLevelOf(spec) : {};
   // A manager that drops these fields would be told again and again.
-  const newer = (manager.status.maxFeatureLevel ?? 1) >= FAILOVER_LEVEL ? levelTwoFields(spec) : {};
+  const newer =
+    (manager.status.maxFeatureLevel ?? 1) >= FAILOVER_LEVEL ? levelTwoFields(withholdReplacement(observation)) : {};
   const backup = (manager.status.maxFeatureLevel ?? 1) >= BACKUP_LEVEL ? spec.backup : undefined;
   const external = planExternalAccess(observation, spread);
   const wanted = {
@@ -435,6 +437,8 @@ function judgeCounts({ manager, spec }: ClusterObservation): TaskResult {
 function judgeLevel(observation: ClusterObservation): TaskResult {
   const { manager, spec } = observation;
   const isTooLow = manager.kind === "Leads" && manager.status.featureLevel < FAILOVER_LEVEL;
+  const replacement = findReplacementWait(observation);
+  if (replacement) return replacement;
   const [field] = Object.keys(levelTwoFields(spec));
   return isTooLow && field ? waitForLevel(`spec.${field}`, FAILOVER_LEVEL) : (findEngineWait(observation) ?? COMPLETE);
 }

@@ -17,6 +17,7 @@ export const EVENT_REASONS = {
   MovesStarted: "Replicas started to move.",
   NodeBack: "A node returned. The message says how long the slots that it led were paused.",
   OptionsApplied: "All nodes use the current live options.",
+  PodRecreated: "The operator deleted a pending pod whose claim is gone, so that its StatefulSet creates both again.",
   PriorityChanged: "The managers accepted a new priority for a table. The message has the old and the new one.",
   QuotaChanged: "The managers accepted a new quota for a table. The message has the old and the new limits.",
   Renewing: "The operator is restarting a pod for a rolling update.",
@@ -30,6 +31,8 @@ export const EVENT_REASONS = {
   VolumeDeleted: "The operator deleted the volume of a removed node (`onScaleIn: Delete`).",
   VolumeGrown:
     "The operator requested a larger volume for a node (`storage.maxSize`). The message has both sizes and the node's figures.",
+  VolumeReplaced:
+    "The operator deleted a claim whose volume was lost with its machine (`failover.replaceAfterSeconds`).",
 } as const satisfies Record<string, string>;
 
 export type EventReason = keyof typeof EVENT_REASONS;

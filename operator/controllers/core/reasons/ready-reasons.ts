@@ -36,6 +36,8 @@ export const READY_REASONS = {
   InsufficientCapacity: "The table needs more nodes, zones or disk space than the cluster has.",
   InvalidSpec: "A field has a value that the operator or Kubernetes refuses.",
   LoadBalancerPending: "The load balancer of a node's Service has no address yet. Other nodes forward for that node.",
+  MachineLost:
+    "A pod's local volume is on a Kubernetes node that no longer exists. The message says when it is replaced.",
   ManagerUnavailable: "No manager leads, or the operator cannot reach the leader. Nodes keep serving.",
   MetadataLost: "etcd is empty although the cluster had metadata.",
   MoveBlocked: "A move that the table needs has failed, was cancelled or waits for a node.",

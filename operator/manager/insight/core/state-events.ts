@@ -7,6 +7,7 @@ import type { ClusterState } from "../../core/cluster-state.ts";
 import { leaderNodeOf } from "../../core/slot-changes.ts";
 import { nodeOf } from "../../core/together.ts";
 import { holdingsOf } from "../../moves/core/holdings.ts";
+import { isBeingReplaced, replaceAfterSecondsOf } from "../../replacement/core/replacement-marks.ts";
 import { countOf, type EventStep, type Tally } from "./event-log.ts";
 import { describeLoginChange, describePriorityChange, describeQuotaChange } from "./table-changes.ts";
 
@@ -39,9 +40,17 @@ function* nodeSteps(before: ClusterState, after: ClusterState): Iterable<EventSt
     if (state === was) continue;
     if (state === "retired") yield { kind: "NodeRetired", node, text: `${node} was retired` };
     else if (was === undefined) yield { kind: "NodeJoined", node, text: `${node} joined the cluster` };
+    else if (isBeingReplaced(record)) yield describeReplacement(after, id);
     else if (state === "draining") yield { kind: "Drain", node, text: `${node} began to drain` };
     else yield { kind: "Drain", node, text: `the drain of ${node} was cancelled` };
   }
+}
+
+function describeReplacement(state: ClusterState, id: NodeId): EventStep {
+  const node = state.nodes.get(id)?.node.name;
+  const count = holdingsOf(state, id).reduce((sum, { replicas }) => sum + replicas, 0);
+  const text = `${node} has been down for ${replaceAfterSecondsOf(state)} s: rebuilding its ${countOf(count, "replica")} on other nodes`;
+  return { kind: "Drain", severity: "warning", node, text };
 }
 
 function* tableSteps(before: ClusterState, after: ClusterState): Iterable<EventStep> {

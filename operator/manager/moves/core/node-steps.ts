@@ -18,6 +18,7 @@ import {
 } from "../../core/cluster-state.ts";
 import { leaderNodeOf, type PlacedSlot } from "../../core/slot-changes.ts";
 import { confirmWish } from "../../recovery/core/stale-wishes.ts";
+import { isBeingReplaced } from "../../replacement/core/replacement-marks.ts";
 import { suggestDamageRemedy } from "./damage-remedy.ts";
 import { countByTable, findUnsafeSlots, holdingsOf, slotsNeedingVote, slotsWithoutSuccessor } from "./holdings.ts";
 import { cancelMoves } from "./move-marks.ts";
@@ -55,7 +56,10 @@ export function epochFault(state: ClusterState, expectedEpoch: number): StepResu
   return refuse("EpochChanged", message);
 }
 
-/** A draining node gets no new replicas, and the plan of moves takes away what it has. */
+/**
+ * A draining node gets no new replicas, and the plan of moves takes away what it has.
+ * A request for a node that the manager is replacing overrules the manager: the drain then belongs to the caller, or stays cancelled.
+ */
 export function drainNode(state: ClusterState, idOrName: string, request: DrainRequest): StepResult {
   const record = findNode(state, idOrName);
   if (record === undefined) return notFound(idOrName);
@@ -63,10 +67,12 @@ export function drainNode(state: ClusterState, idOrName: string, request: DrainR
   if (node.state === "retired") return refuse("NodeRetired", `node ${node.name} (${node.id}) is permanently retired`);
   const wanted = request.isDraining ? "draining" : "active";
   const confirmed = confirmWish(state, node.id);
-  if (node.state === wanted) return { ok: true, state: confirmed };
+  const isOverruling = isBeingReplaced(record);
+  if (node.state === wanted && !isOverruling) return { ok: true, state: confirmed };
   const drainedBy = request.isDraining ? request.owner : undefined;
   const moving = request.isDraining ? resumeMoves(confirmed) : cancelMoves(confirmed, node.id);
-  return epochFault(state, request.expectedEpoch) ?? change(moving, record, { state: wanted, drainedBy });
+  const decided: NodeRecord = isOverruling ? { ...record, isReplacementDeclined: true } : record;
+  return epochFault(state, request.expectedEpoch) ?? change(moving, decided, { state: wanted, drainedBy });
 }
 
 /** A retired node is no member any more: when it comes back it sets its data aside and joins as a new one. */

@@ -1,0 +1,24 @@
+/** When the managers get `spec.failover.replaceAfterSeconds`. Pure. */
+
+import { REPLACEMENT_FIELD, REPLACEMENT_LEVEL } from "../../../../node/meta/api/replacement-api.ts";
+import type { ClusterObservation, ClusterSpec } from "../../core/cluster-observation.ts";
+import { type Unfinished, waitForLevel } from "../../core/task.ts";
+import { findConverting } from "../../pods/core/plan-engine.ts";
+
+/** The spec without the field while the managers would refuse it, and while nodes are down on purpose for a long time. */
+export function withholdReplacement(observation: ClusterObservation): ClusterSpec {
+  const { spec } = observation;
+  const { replaceAfterSeconds, ...failover } = spec.failover;
+  if (replaceAfterSeconds === undefined) return spec;
+  const isWithheld = isLevelTooLow(observation) || spec.suspend || findConverting(observation).length > 0;
+  return isWithheld ? { ...spec, failover } : spec;
+}
+
+export function findReplacementWait(observation: ClusterObservation): Unfinished | undefined {
+  const isWaiting = observation.spec.failover.replaceAfterSeconds !== undefined && isLevelTooLow(observation);
+  return isWaiting ? waitForLevel(`spec.${REPLACEMENT_FIELD}`, REPLACEMENT_LEVEL) : undefined;
+}
+
+function isLevelTooLow({ manager }: ClusterObservation): boolean {
+  return manager.kind === "Leads" && manager.status.featureLevel < REPLACEMENT_LEVEL;
+}

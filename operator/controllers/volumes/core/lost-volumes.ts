@@ -1,0 +1,109 @@
+/**
+ * Which pods may be waiting for a volume that was lost with its machine (docs/decisions/0064-replacing-nodes.md). Pure.
+ * Invariant: a volume counts as local only if every term of its node affinity names single machines. A volume that can be attached
+ * anywhere in a zone is never given up.
+ */
+
+import type { V1NodeSelectorTerm } from "@kubernetes/client-node";
+import { REPLACEMENT_LEVEL, REPLACEMENT_OWNER } from "../../../../node/meta/api/replacement-api.ts";
+import type { KubeObject } from "../../../kube/core/api-object.ts";
+import { etcdReplicas } from "../../../resources/addresses.ts";
+import { CLUSTER_ID } from "../../../resources/child-names.ts";
+import type { Claim, ClusterObservation, Pod } from "../../core/cluster-observation.ts";
+import { diagnosePod } from "../../pods/core/diagnose-pods.ts";
+import { claimNameOf, memberNamed } from "../../pods/core/node-places.ts";
+import { isReady, podsOf } from "../../pods/core/node-sets.ts";
+import type { VolumeRole } from "./unbound-claims.ts";
+
+export interface Volume extends KubeObject {
+  readonly spec?: {
+    readonly persistentVolumeReclaimPolicy?: string;
+    readonly claimRef?: { readonly uid?: string };
+    readonly nodeAffinity?: { readonly required?: { readonly nodeSelectorTerms: readonly V1NodeSelectorTerm[] } };
+  };
+}
+
+/** A pod that the scheduler cannot place. */
+export interface StrandedPod {
+  readonly pod: Pod;
+  readonly role: VolumeRole;
+  /** Undefined once it is deleted. */
+  readonly claim: Claim | undefined;
+}
+
+/** One machine: a Node's name, or the value of a label that only that Node has. */
+export interface MachinePin {
+  readonly name: string;
+  readonly label?: string;
+}
+
+const HOSTNAME_LABEL = "kubernetes.io/hostname";
+/** The scheduler's note of the machine for which a volume was provisioned. Network volumes have it too. */
+const SELECTED_NODE = "volume.kubernetes.io/selected-node";
+
+/** Empty unless the spec asks for replacements. A pod whose claim belongs to another cluster, or was never bound, is left out. */
+export function findStrandedPods(observation: ClusterObservation): StrandedPod[] {
+  const { live, spec, claims } = observation;
+  const isEnabled =
+    spec.failover.replaceAfterSeconds !== undefined && Number(live.status?.featureLevel) >= REPLACEMENT_LEVEL;
+  if (!isEnabled || spec.suspend) return [];
+  return (["etcd", "node"] as const).flatMap((role) =>
+    podsOf(observation, role)
+      .filter(isUnschedulable)
+      .flatMap((pod) => {
+        const claim = claims.find(({ metadata }) => metadata.name === claimNameOf(pod.metadata.name ?? ""));
+        return claim === undefined || isOwnAndBound(claim, observation) ? [{ pod, role, claim }] : [];
+      }),
+  );
+}
+
+export function isUnschedulable(pod: Pod): boolean {
+  return !pod.spec?.nodeName && !pod.metadata.deletionTimestamp && diagnosePod(pod)?.reason === "PodUnschedulable";
+}
+
+function isOwnAndBound({ metadata, status }: Claim, { live }: ClusterObservation): boolean {
+  const isOwn = metadata.annotations?.[CLUSTER_ID] === live.status?.clusterID;
+  return isOwn && metadata.deletionTimestamp === undefined && status?.phase === "Bound";
+}
+
+/** Whether the managers have begun to replace the pod's node. */
+export function isNodeReplaced(observation: ClusterObservation, { pod }: StrandedPod): boolean {
+  return memberNamed(observation, pod.metadata.name ?? "")?.drainedBy === REPLACEMENT_OWNER;
+}
+
+/** Why the volume is still needed, or may be; undefined if it can be given up. */
+export function findVolumeNeed(observation: ClusterObservation, { pod, role }: StrandedPod): string | undefined {
+  const { live, manager } = observation;
+  if (role === "etcd") {
+    const [ready, total] = [podsOf(observation, "etcd").filter(isReady).length, etcdReplicas(observation)];
+    if (2 * ready <= total) {
+      return `only ${ready} of ${total} etcd members are ready, so it may hold the only copy of the metadata. Bring the machine back, or follow docs/operations/restore.md#all-metadata-is-lost`;
+    }
+  }
+  if (manager.kind === "Away" || manager.cluster.clusterId !== live.status?.clusterID)
+    return "it is replaced when a manager leads";
+  if (role === "etcd") return undefined;
+  const node = memberNamed(observation, pod.metadata.name ?? "");
+  if (node?.isDiskDispensable) return undefined;
+  return "it is replaced when other nodes have all its data. `kubectl pika status` shows the progress and the blockers";
+}
+
+/**
+ * The machines that can mount the volume; undefined if it is not local.
+ * CSI drivers of local disks use a label of their own, which is recognized by having the machine's name as its value.
+ */
+export function findMachinePins(volume: Volume, claim: Claim): MachinePin[] | undefined {
+  const selected = claim.metadata.annotations?.[SELECTED_NODE];
+  const pins = (volume.spec?.nodeAffinity?.required?.nodeSelectorTerms ?? []).map((term) => pinsOf(term, selected));
+  return pins.length === 0 || pins.some(({ length }) => length === 0) ? undefined : pins.flat();
+}
+
+function pinsOf({ matchFields = [], matchExpressions = [] }: V1NodeSelectorTerm, selected?: string): MachinePin[] {
+  const field = matchFields.find(({ key, operator }) => key === "metadata.name" && operator === "In");
+  if (field) return (field.values ?? []).map((name) => ({ name }));
+  const label = matchExpressions.find(
+    ({ key, operator, values = [] }) =>
+      operator === "In" && (key === HOSTNAME_LABEL || (values.length === 1 && values[0] === selected)),
+  );
+  return label?.values?.map((name) => ({ name, label: label.key })) ?? [];
+}

@@ -1,0 +1,188 @@
+/**
+ * Gives a pod a new volume when the old one was lost with its machine: retain the volume, delete the claim, and evict the pending
+ * pod, so that its StatefulSet creates both again. Each step follows from what exists, so another operator continues after any.
+ * Invariant: just before a claim is deleted, the API server and the leading manager confirm every reason for it. No cache is trusted.
+ */
+
+import type { Clock } from "../../../node/base/clock.ts";
+import { statusOf } from "../../kube/api-error.ts";
+import { type KubeObject, keyOf } from "../../kube/core/api-object.ts";
+import { CLAIMS, NODES, PIKA_CLUSTERS, PODS, VOLUMES } from "../../resources/kinds.ts";
+import type { OperatorRuntime } from "../../runtime/operator-runtime.ts";
+import { readNow } from "../cluster/presence.ts";
+import type { Claim, ClusterObservation, Pod } from "../core/cluster-observation.ts";
+import { BLOCKED_RETRY_MS, retry, type Unfinished } from "../core/task.ts";
+import { isRightMissing } from "../forbidden.ts";
+import { mayPass } from "../manager-looks.ts";
+import type { ManagerPort } from "../manager-port.ts";
+import { claimNameOf, memberNamed } from "../pods/core/node-places.ts";
+import { isReady, podsOf } from "../pods/core/node-sets.ts";
+import {
+  findMachinePins,
+  findStrandedPods,
+  findVolumeNeed,
+  isNodeReplaced,
+  isUnschedulable,
+  type MachinePin,
+  type StrandedPod,
+  type Volume,
+} from "./core/lost-volumes.ts";
+
+export interface VolumeReplacerDeps {
+  readonly runtime: Pick<OperatorRuntime, "isLeading" | "events" | "client">;
+  readonly clock: Clock;
+  /** False: the operator must not ask for Kubernetes nodes. */
+  readonly readsNodes: boolean;
+}
+
+export interface ReplacementCall {
+  readonly observation: ClusterObservation;
+  readonly connect: () => ManagerPort | undefined;
+  readonly signal: AbortSignal;
+}
+
+type Bound = StrandedPod & { readonly claim: Claim };
+
+export class VolumeReplacer {
+  readonly #deps: VolumeReplacerDeps;
+  /** Since when each pod is stranded, by cluster and UID. The time is monotonic, and a new operator starts it again. */
+  readonly #sinceMs = new Map<string, ReadonlyMap<string | undefined, number>>();
+
+  constructor(deps: VolumeReplacerDeps) {
+    this.#deps = deps;
+  }
+
+  forget(key: string): void {
+    this.#sinceMs.delete(key);
+  }
+
+  /** Takes the next step for each stranded pod. Returns what the first of them waits for. */
+  async replace(call: ReplacementCall): Promise<Unfinished | undefined> {
+    const { observation } = call;
+    const stranded = findStrandedPods(observation);
+    const [key, nowMs] = [keyOf(observation.live), this.#deps.clock.monotonicMs()];
+    const known = this.#sinceMs.get(key);
+    const sinceMs = new Map(stranded.map(({ pod: { metadata } }) => [metadata.uid, known?.get(metadata.uid) ?? nowMs]));
+    this.#sinceMs.set(key, sinceMs);
+    const waitMs = 1000 * (observation.spec.failover.replaceAfterSeconds ?? Number.POSITIVE_INFINITY);
+    let first: Unfinished | undefined;
+    for (const one of stranded) {
+      const { pod, role, claim } = one;
+      // The managers time a node. They do not watch etcd's members.
+      const isDue =
+        role === "node" ? isNodeReplaced(observation, one) : nowMs - (sinceMs.get(pod.metadata.uid) ?? nowMs) >= waitMs;
+      if (claim === undefined) await this.#recreate(pod, call);
+      else if (isDue) {
+        const wait = await this.#replaceIfAllowed({ ...one, claim }, call);
+        first ??= wait;
+      }
+    }
+    return first;
+  }
+
+  async #replaceIfAllowed(stranded: Bound, call: ReplacementCall): Promise<Unfinished | undefined> {
+    try {
+      if (this.#deps.readsNodes) return await this.#replaceIfLost(stranded, call);
+    } catch (error) {
+      // An object has changed since it was read. The next reconcile decides again.
+      if (statusOf(error) === 409) return undefined;
+      if (!isRightMissing(error)) throw error;
+    }
+    const { pod, claim } = stranded;
+    const message =
+      `${pod.metadata.name} cannot be scheduled, and the operator lacks the rights to replace a lost volume: set the chart values ` +
+      `rbac.readNodes and rbac.replaceVolumes, or delete the claim ${claim.metadata.name} if its machine is gone for good`;
+    return retry("Forbidden", message, BLOCKED_RETRY_MS);
+  }
+
+  async #replaceIfLost(stranded: Bound, call: ReplacementCall): Promise<Unfinished | undefined> {
+    const { runtime } = this.#deps;
+    const { observation, signal } = call;
+    const { pod, claim } = stranded;
+    const { namespace = "", name = "", uid = "", resourceVersion = "" } = claim.metadata;
+    const scope = { name: claim.spec?.volumeName ?? "" };
+    const volume = await runtime.client.get<Volume>(VOLUMES, scope, { signal });
+    const pins = volume?.spec?.claimRef?.uid === uid ? findMachinePins(volume, claim) : undefined;
+    if (volume === undefined || pins === undefined || !(await this.#areGone(pins, signal))) return undefined;
+    const lost = `the volume of ${pod.metadata.name} is on the Kubernetes node ${pins[0]?.name}, which no longer exists`;
+    const need = findVolumeNeed(observation, stranded);
+    if (need !== undefined) return retry("MachineLost", `${lost}: ${need}`);
+    const replacing = retry("MachineLost", `${lost}: it is being replaced`);
+    const evidence = await this.#confirm(stranded, call);
+    if (evidence === undefined || !runtime.isLeading) return replacing;
+    const isRetained = volume.spec?.persistentVolumeReclaimPolicy === "Retain";
+    const isKept = isRetained || observation.spec.nodes.storage.onScaleIn === "Retain";
+    if (isKept && !isRetained) {
+      const metadata = { uid: volume.metadata.uid, resourceVersion: volume.metadata.resourceVersion };
+      const body = { metadata, spec: { persistentVolumeReclaimPolicy: "Retain" } };
+      await runtime.client.merge(VOLUMES, { scope, body, signal });
+    }
+    if (!(await runtime.client.delete(CLAIMS, { namespace, name }, { uid, resourceVersion, signal }))) return replacing;
+    const fate = `the PersistentVolume ${scope.name} (${claim.status?.capacity?.storage}) is ${isKept ? "kept" : "released for deletion"}`;
+    this.#record(observation.live, "VolumeReplaced", `${lost}: deleted the claim ${name}, since ${evidence}; ${fate}`);
+    return replacing;
+  }
+
+  /** A hostname label need not be its Node's name, so NotFound for that name proves nothing by itself. */
+  async #areGone(pins: readonly MachinePin[], signal: AbortSignal): Promise<boolean> {
+    const { client } = this.#deps.runtime;
+    for (const { name, label } of pins) {
+      if ((await client.get(NODES, { name }, { signal })) !== undefined) return false;
+      if (label === undefined) continue;
+      const parameters = { labelSelector: `${label}=${name}` };
+      if ((await client.listPage(NODES, { parameters, isMetadataOnly: true, signal })).items.length > 0) return false;
+    }
+    return true;
+  }
+
+  /** Asks again, past all caches. Returns why the volume is not needed, or undefined if that is no longer certain. */
+  async #confirm({ pod, role }: Bound, call: ReplacementCall): Promise<string | undefined> {
+    const { observation, signal } = call;
+    const { live } = observation;
+    const [cluster, current] = [await readNow(live, this.#deps.runtime, signal), await this.#readPod(pod, signal)];
+    if (cluster?.metadata.generation !== live.metadata.generation || !current || !isUnschedulable(current))
+      return undefined;
+    if (role === "node") return await confirmNode(pod, call);
+    const members = await Promise.all(podsOf(observation, "etcd").map((member) => this.#readPod(member, signal)));
+    const pods = members.filter((member) => member !== undefined);
+    if (findVolumeNeed({ ...observation, pods }, { pod, role, claim: undefined }) !== undefined) return undefined;
+    return `${pods.filter(isReady).length} other etcd members are ready`;
+  }
+
+  /** A StatefulSet creates a missing claim reliably only together with its pod. */
+  async #recreate(pod: Pod, { observation, signal }: ReplacementCall): Promise<void> {
+    const { runtime } = this.#deps;
+    const { namespace = "", name = "" } = pod.metadata;
+    if ((await runtime.client.get(CLAIMS, { namespace, name: claimNameOf(name) }, { signal })) !== undefined) return;
+    const current = await this.#readPod(pod, signal);
+    if (!current || !isUnschedulable(current) || !runtime.isLeading) return;
+    if (await runtime.client.evict(PODS, pod, { signal }))
+      this.#record(observation.live, "PodRecreated", `deleted the pending pod ${name}, so that it gets a new claim`);
+  }
+
+  /** Undefined if the pod is gone, or another one has its name. */
+  async #readPod({ metadata }: Pod, signal: AbortSignal): Promise<Pod | undefined> {
+    const { namespace = "", name = "", uid } = metadata;
+    const pod = await this.#deps.runtime.client.get<Pod>(PODS, { namespace, name }, { signal });
+    return pod?.metadata.uid === uid ? pod : undefined;
+  }
+
+  #record(object: KubeObject, reason: "VolumeReplaced" | "PodRecreated", message: string): void {
+    const type = reason === "VolumeReplaced" ? "Warning" : "Normal";
+    this.#deps.runtime.events.record({ resource: PIKA_CLUSTERS, object, type, reason, action: "Replace", message });
+  }
+}
+
+async function confirmNode(pod: Pod, { observation, connect }: ReplacementCall): Promise<string | undefined> {
+  const id = memberNamed(observation, pod.metadata.name ?? "")?.id;
+  try {
+    const node = id === undefined ? undefined : await connect()?.node(id);
+    if (!node?.isDiskDispensable) return undefined;
+    return node.replicas === 0
+      ? "all its replicas were rebuilt on other nodes"
+      : `other nodes lead all ${node.replicas} slots that it still holds`;
+  } catch (error) {
+    if (mayPass(error)) return undefined;
+    throw error;
+  }
+}

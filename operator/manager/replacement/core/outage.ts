@@ -1,0 +1,53 @@
+/** Which members do not serve, and whether they are a single failure: one node, or the nodes of one machine. Pure. */
+
+import type { NodeId } from "../../../../node/meta/ids.ts";
+import type { ClusterState, NodeRecord } from "../../core/cluster-state.ts";
+import type { FailoverView } from "../../failover/core/failover.ts";
+import { isTroubled } from "../../failover/core/witnesses.ts";
+
+export interface Outage {
+  /** Members that do not serve. Some may be starting, or only be cut off from the manager. */
+  readonly missing: readonly NodeRecord[];
+  /** The missing members that are known to be down. */
+  readonly down: ReadonlySet<NodeId>;
+  /** The missing members that the cluster still relies on. A drained node is left out, or it would block all later replacements. */
+  readonly needed: readonly NodeRecord[];
+  /** The needed members are on more than one machine. That suggests an outage of a zone or the network, or a start of everything. */
+  readonly isWide: boolean;
+}
+
+export function findOutage(state: ClusterState, view: FailoverView): Outage {
+  const members = [...state.nodes.values()].filter(({ node }) => node.state !== "retired");
+  const missing = members.filter(({ node }) => !isServing(node.id, view));
+  const holders = missing.some(({ node }) => node.state === "draining") ? listHolders(state) : undefined;
+  const needed = missing.filter(({ node }) => node.state === "active" || holders?.has(node.id));
+  const reached = missing.length === 0 ? undefined : listReached(members, view);
+  const isDown = (node: NodeId) => (view.isAlive(node) ? isReady(node, view) : !reached?.has(node));
+  return {
+    missing,
+    down: new Set(missing.map(({ node }) => node.id).filter(isDown)),
+    needed,
+    isWide: new Set(needed.map(({ node, machine }) => machine ?? node.id)).size > 1,
+  };
+}
+
+export function isServing(node: NodeId, view: FailoverView): boolean {
+  return view.isAlive(node) && !view.isAbsent(node) && isReady(node, view);
+}
+
+function isReady(node: NodeId, view: FailoverView): boolean {
+  return Number.isFinite(view.reportOf(node)?.readySinceMs);
+}
+
+/** The nodes that a live peer still hears, unless most peers have lost them. */
+function listReached(members: readonly NodeRecord[], view: FailoverView): Set<NodeId> {
+  const reports = members.flatMap(({ node }) => (view.isAlive(node.id) && view.reportOf(node.id)?.peers) || []);
+  return new Set(reports.filter((peer) => !isTroubled(peer) && !view.isAbsent(peer.node)).map(({ node }) => node));
+}
+
+function listHolders({ assignments }: ClusterState): Set<NodeId> {
+  const holders = new Set<NodeId>();
+  for (const slots of assignments.values())
+    for (const { replicas } of slots) for (const { node } of replicas) holders.add(node);
+  return holders;
+}

@@ -1,0 +1,115 @@
+/**
+ * Starts and cancels the drains of nodes that stay down (docs/decisions/0064-replacing-nodes.md). Pure.
+ * Invariants: a drain starts only while other nodes lead all the node's slots, and no other machine is missing. The manager
+ * cancels only its own drains. Once a person has overruled one, it starts no other until the node has served again.
+ */
+
+import type { Obstacle } from "../../../../node/meta/api/moves-api.ts";
+import { REPLACEMENT_OWNER } from "../../../../node/meta/api/replacement-api.ts";
+import type { NodeId } from "../../../../node/meta/ids.ts";
+import { votersOf } from "../../../../node/meta/topology/voters.ts";
+import type { Explanation } from "../../../diagnosis/finding.ts";
+import { countOf, joinNames, nameTables } from "../../../diagnosis/wording.ts";
+import { type ClusterState, type NodeRecord, withEntry } from "../../core/cluster-state.ts";
+import { isReplicaInSync } from "../../core/plan.ts";
+import { findSlots, leaderNodeOf, type PlacedSlot } from "../../core/slot-changes.ts";
+import { isLed } from "../../core/status.ts";
+import { nodeOf, replicaOn } from "../../core/together.ts";
+import type { FailoverView } from "../../failover/core/failover.ts";
+import { countByTable, slotsNeedingVote } from "../../moves/core/holdings.ts";
+import { cancelMoves, stageOf } from "../../moves/core/move-marks.ts";
+import { isServing, type Outage } from "./outage.ts";
+import { isBeingReplaced, replaceAfterSecondsOf } from "./replacement-marks.ts";
+
+export interface ReplacementView extends FailoverView {
+  readonly outage: Outage;
+  /** For how long the node has been down while no other machine was missing. */
+  aloneMsOf(node: NodeId): number;
+}
+
+/** The blockers of moves that only a new node, or a new volume, removes. */
+const LACKS_OF_TARGET: ReadonlySet<string> = new Set(["TooFewNodes", "NoRoom"]);
+
+export function planReplacements(before: ClusterState, view: ReplacementView): ClusterState {
+  const seconds = replaceAfterSecondsOf(before);
+  let state = before;
+  for (const [id, record] of before.nodes) {
+    if (seconds === undefined || isServing(id, view)) state = endReplacement(state, record);
+    else if (isDue(record, seconds, view) && findBlocker(state, record, view) === undefined) {
+      const node = { ...record.node, state: "draining" } as const;
+      state = { ...state, nodes: withEntry(state.nodes, id, { ...record, node, drainedBy: REPLACEMENT_OWNER }) };
+    }
+  }
+  return state;
+}
+
+function isDue({ node }: NodeRecord, seconds: number, view: ReplacementView): boolean {
+  return node.state === "active" && view.outage.down.has(node.id) && view.aloneMsOf(node.id) >= seconds * 1000;
+}
+
+function endReplacement(state: ClusterState, record: NodeRecord): ClusterState {
+  const { isReplacementDeclined, ...rest } = record;
+  const { id } = record.node;
+  if (!isBeingReplaced(record))
+    return isReplacementDeclined ? { ...state, nodes: withEntry(state.nodes, id, rest) } : state;
+  const active: NodeRecord = { ...rest, node: { ...record.node, state: "active" }, drainedBy: undefined };
+  return { ...cancelMoves(state, id), nodes: withEntry(state.nodes, id, active) };
+}
+
+/** Why the replacement of a node that is down may not start now. */
+export function findBlocker(state: ClusterState, record: NodeRecord, view: ReplacementView): Explanation | undefined {
+  const { id, name } = record.node;
+  if (record.isReplacementDeclined) {
+    return { text: "a person cancelled its replacement", remedy: `bring it back, or run \`pika drain ${name}\`` };
+  }
+  if (view.outage.isWide) {
+    const others = view.outage.needed.filter(({ node }) => node.id !== id).map(({ node }) => node.name);
+    return {
+      text: `${joinNames(others)} ${others.length === 1 ? "is" : "are"} missing too, which may be an outage of a zone or of the network`,
+      remedy: `bring the nodes back, or run \`pika drain ${name}\` if it is lost`,
+    };
+  }
+  const unled = findUnled(state, id, view);
+  if (unled.length > 0) {
+    const tables = nameTables(countByTable(state, unled).map(({ table }) => table));
+    return {
+      text: `no other node leads ${countOf(unled.length, "slot")} of ${tables}`,
+      remedy: "bring it back, or follow the findings about these slots",
+    };
+  }
+  const { wish, stale } = state.settings.moves ?? {};
+  if (wish !== "cancel" && stale === undefined) return undefined;
+  const text = wish === "cancel" ? "moves are cancelled" : "the metadata was restored from a backup";
+  return { text, remedy: "`pika rebalance` allows moves again" };
+}
+
+/** The node's slots that no serving node leads. */
+function findUnled(state: ClusterState, node: NodeId, view: FailoverView): PlacedSlot[] {
+  return findSlots(state, (slot) => {
+    if (replicaOn(slot, node) === undefined) return false;
+    const leader = leaderNodeOf(slot);
+    return leader === undefined || leader === node || !isServing(leader, view) || !isLed(slot, view);
+  });
+}
+
+/**
+ * Whether the disk of a node that is being replaced may be given up: other nodes have all its data, and the drain has copied all
+ * that it can. Without a spare node that is nothing, and the replicas are rebuilt on the node's next disk.
+ */
+export function isDiskDispensable(
+  state: ClusterState,
+  record: NodeRecord,
+  view: ReplacementView & { readonly obstacles: readonly Obstacle[] },
+): boolean {
+  const { id, name } = record.node;
+  if (!isBeingReplaced(record) || view.isAlive(id) || !view.outage.down.has(id) || view.outage.isWide) return false;
+  if (findUnled(state, id, view).length > 0 || slotsNeedingVote(state, id, view).length > 0) return false;
+  const open = findSlots(state, (slot) => replicaOn(slot, id) !== undefined).filter(({ table, slot }) => {
+    const counted = slot.consensus === undefined ? slot.replicas : votersOf(slot);
+    const others = counted.filter((replica) => replica.node !== id && isReplicaInSync(replica, view));
+    return others.length < (state.tables.get(table)?.table.replicas ?? 1);
+  });
+  const isCopying = ({ slot }: PlacedSlot) => nodeOf(slot, slot.move?.from) === id && stageOf(slot) === "copying";
+  const lacksTarget = view.obstacles.some(({ reason, nodes }) => LACKS_OF_TARGET.has(reason) && nodes.includes(name));
+  return open.length === 0 || (lacksTarget && !open.some(isCopying));
+}

@@ -1,0 +1,14 @@
+/** What the metadata record of a node's replacement. Pure. */
+
+import { REPLACEMENT_OWNER } from "../../../../node/meta/api/replacement-api.ts";
+import type { ClusterState, NodeRecord } from "../../core/cluster-state.ts";
+
+/** Undefined if nodes are never replaced. */
+export function replaceAfterSecondsOf({ settings }: ClusterState): number | undefined {
+  return settings.desired?.spec.failover?.replaceAfterSeconds;
+}
+
+/** Whether the manager drains the node on its own initiative. */
+export function isBeingReplaced({ node, drainedBy }: NodeRecord): boolean {
+  return node.state === "draining" && drainedBy === REPLACEMENT_OWNER;
+}

@@ -1,0 +1,98 @@
+/**
+ * Measures how long nodes are down, and applies `failover.replaceAfterSeconds`. The times are monotonic and in memory, so a newly
+ * elected manager starts them again. A replacement that has begun is in the metadata, and goes on.
+ */
+
+import type { Finding } from "../../../node/meta/api/findings-api.ts";
+import type { MoveSummary } from "../../../node/meta/api/moves-api.ts";
+import { REPLACEMENT_FIELD } from "../../../node/meta/api/replacement-api.ts";
+import type { NodeId } from "../../../node/meta/ids.ts";
+import { makeFinding } from "../../diagnosis/finding.ts";
+import type { ClusterState, NodeRecord } from "../core/cluster-state.ts";
+import type { FailoverView } from "../failover/core/failover.ts";
+import { findOutage } from "./core/outage.ts";
+import { findBlocker, isDiskDispensable, planReplacements, type ReplacementView } from "./core/plan-replacement.ts";
+import { isBeingReplaced, replaceAfterSecondsOf } from "./core/replacement-marks.ts";
+
+export interface NodeReplacerDeps {
+  readonly viewOf: (state: ClusterState) => FailoverView;
+  /** Undefined while the manager is settling. */
+  readonly moves: () => MoveSummary | undefined;
+}
+
+interface Downtime {
+  readonly totalMs: number;
+  /** The part during which no other machine was missing. */
+  readonly aloneMs: number;
+}
+
+const NO_DOWNTIME: Downtime = { totalMs: 0, aloneMs: 0 };
+/** A longer gap between two plans counts as this much: the manager may have stalled, and has then observed nothing. */
+const LONGEST_GAP_MS = 3000;
+
+export class NodeReplacer {
+  readonly #deps: NodeReplacerDeps;
+  #downtimes = new Map<NodeId, Downtime>();
+  #plannedMs = 0;
+
+  constructor(deps: NodeReplacerDeps) {
+    this.#deps = deps;
+  }
+
+  /** @param state as it is committed. @param isSettled all nodes that live have been heard. */
+  plan(state: ClusterState, isSettled: boolean): ClusterState {
+    const isMarked = (record: NodeRecord) => isBeingReplaced(record) || record.isReplacementDeclined;
+    if (!isSettled || (replaceAfterSecondsOf(state) === undefined && !state.nodes.values().some(isMarked))) {
+      this.#downtimes.clear();
+      return state;
+    }
+    const view = this.#viewOf(state);
+    this.#measure(view);
+    return planReplacements(state, view);
+  }
+
+  /** See `isDiskDispensable`. */
+  isDispensable(state: ClusterState, record: NodeRecord): boolean {
+    const moves = isBeingReplaced(record) ? this.#deps.moves() : undefined;
+    if (moves === undefined) return false;
+    return isDiskDispensable(state, record, { ...this.#viewOf(state), obstacles: moves.obstacles });
+  }
+
+  /** The nodes whose time is over, and which are not replaced. */
+  findings(state: ClusterState): Finding[] {
+    const seconds = replaceAfterSecondsOf(state) ?? Number.POSITIVE_INFINITY;
+    const overdue = [...state.nodes.values()].filter(
+      ({ node }) => node.state === "active" && (this.#downtimes.get(node.id)?.totalMs ?? 0) >= seconds * 1000,
+    );
+    if (overdue.length === 0) return [];
+    const view = this.#viewOf(state);
+    return overdue.flatMap((record) => {
+      const { id, name } = record.node;
+      const blocker = view.outage.down.has(id) ? findBlocker(state, record, view) : undefined;
+      if (blocker === undefined) return [];
+      return makeFinding("ReplacementBlocked", {
+        title: `The replacement of ${name} is blocked`,
+        text: `${name} has been down for more than ${seconds} s (${REPLACEMENT_FIELD}), and is not replaced: ${blocker.text}`,
+        remedy: blocker.remedy,
+        nodes: [name],
+      });
+    });
+  }
+
+  /** Only a node that serves again loses its time, so a crash loop does not prevent a replacement. */
+  #measure({ outage, nowMs }: ReplacementView): void {
+    const gapMs = Math.min(LONGEST_GAP_MS, nowMs - this.#plannedMs);
+    const advance = (node: NodeId): Downtime => {
+      const before = this.#downtimes.get(node);
+      if (before === undefined || !outage.down.has(node)) return before ?? NO_DOWNTIME;
+      return { totalMs: before.totalMs + gapMs, aloneMs: before.aloneMs + (outage.isWide ? 0 : gapMs) };
+    };
+    this.#downtimes = new Map(outage.missing.map(({ node }) => [node.id, advance(node.id)]));
+    this.#plannedMs = nowMs;
+  }
+
+  #viewOf(state: ClusterState): ReplacementView {
+    const view = this.#deps.viewOf(state);
+    return { ...view, outage: findOutage(state, view), aloneMsOf: (node) => this.#downtimes.get(node)?.aloneMs ?? 0 };
+  }
+}

@@ -1,0 +1,122 @@
+import { expect, test } from "vitest";
+import { REPLACEMENT_OWNER } from "../../../../node/meta/api/replacement-api.ts";
+import { withholdReplacement } from "../../../../operator/controllers/cluster/core/replacement-field.ts";
+import type { ClusterObservation } from "../../../../operator/controllers/core/cluster-observation.ts";
+import { VolumeReplacer } from "../../../../operator/controllers/volumes/volume-replacer.ts";
+import { ApiError } from "../../../../operator/kube/api-error.ts";
+import { CLUSTER_ID as ID_ANNOTATION } from "../../../../operator/resources/child-names.ts";
+import { CLUSTER_ID, leads, memberReply, observe, readyPods } from "../../../support/operator/cluster-observations.ts";
+
+const FAILOVER = { failover: { replaceAfterSeconds: 60 } };
+const UNSCHEDULABLE = { conditions: [{ type: "PodScheduled", status: "False", reason: "Unschedulable" }] };
+const REPLACED = { state: "draining", drainedBy: REPLACEMENT_OWNER, isDiskDispensable: true } as const;
+
+function termOf(key: string, ...values: string[]) {
+  return { matchExpressions: [{ key, operator: "In", values }] };
+}
+
+interface Scene {
+  readonly role?: "node" | "etcd";
+  readonly spec?: object;
+  readonly terms?: readonly object[];
+  /** The names of the Nodes that exist, and the label selectors that find one. */
+  readonly machines?: readonly string[];
+  /** The node in the operator's last poll, and in the manager's reply just before the deletion. */
+  readonly seen?: object;
+  readonly now?: object;
+  readonly generation?: number;
+  readonly readyCount?: number;
+  readonly hasClaim?: boolean;
+  readonly isForbidden?: boolean;
+  readonly waitedMs?: number;
+}
+
+/** Reconciles twice, `waitedMs` apart. The last pod of the role is pending. Returns the second reconcile's writes and result. */
+async function run(scene: Scene) {
+  const { role = "node", spec = FAILOVER, machines = [], hasClaim = true, readyCount = 2, waitedMs = 60_000 } = scene;
+  const pods = readyPods(role, 3).map((pod, i) => ({
+    metadata: { ...pod.metadata, uid: `pod-${i}` },
+    status: i === 2 ? UNSCHEDULABLE : i < readyCount ? pod.status : {},
+  }));
+  const name = pods[2]?.metadata.name ?? "";
+  const annotations = { [ID_ANNOTATION]: CLUSTER_ID, "volume.kubernetes.io/selected-node": "m" };
+  const metadata = { name: `data-${name}`, uid: "claim", annotations };
+  const claim = { metadata, spec: { volumeName: "pv" }, status: { phase: "Bound" } };
+  const manager = leads(3, { members: [memberReply(name, { ...REPLACED, ...scene.seen })] });
+  const base = observe(spec, { pods, claims: hasClaim ? [claim] : [], manager } as Partial<ClusterObservation>);
+  const live = { ...base.live, status: { ...base.live.status, featureLevel: "4" } };
+  const nodeAffinity = { required: { nodeSelectorTerms: scene.terms ?? [termOf("kubernetes.io/hostname", "m")] } };
+  const objects: Record<string, (name: string) => object | undefined> = {
+    pikaclusters: () => ({ metadata: { ...live.metadata, generation: scene.generation ?? 1 } }),
+    pods: (wanted) => pods.find((pod) => pod.metadata.name === wanted),
+    nodes: (wanted) => (machines.includes(wanted) ? {} : undefined),
+    persistentvolumes: () => {
+      if (scene.isForbidden) throw new ApiError('x cannot get resource "y"', { status: 403, reason: "Forbidden" });
+      return { metadata: {}, spec: { claimRef: { uid: "claim" }, nodeAffinity } };
+    },
+  };
+  const writes: string[] = [];
+  const write = (verb: string) => async (resource: { plural: string }) => writes.push(`${verb} ${resource.plural}`) > 0;
+  const client = {
+    get: async ({ plural }: { plural: string }, scope: { name: string }) => objects[plural]?.(scope.name),
+    listPage: async (_: unknown, query: { parameters: { labelSelector: string } }) => ({
+      items: machines.filter((one) => one === query.parameters.labelSelector),
+    }),
+    ...{ merge: write("patch"), delete: write("delete"), evict: write("evict") },
+  };
+  let nowMs = 0;
+  const runtime = { isLeading: true, client, events: { record() {} } };
+  const replacer = new VolumeReplacer({ runtime, clock: { monotonicMs: () => nowMs }, readsNodes: true } as never);
+  const connect = () => ({ node: async () => memberReply(name, { ...REPLACED, ...scene.now }) }) as never;
+  const call = { observation: { ...base, live }, connect, signal: new AbortController().signal };
+  await replacer.replace(call);
+  writes.length = 0;
+  nowMs += waitedMs;
+  return { result: await replacer.replace(call), writes };
+}
+
+const RETAINED = ["patch persistentvolumes", "delete persistentvolumeclaims"];
+
+test.each<[string, Scene, string[]]>([
+  ["a node's volume is retained before its claim goes", {}, RETAINED],
+  ["an etcd member's too", { role: "etcd" }, RETAINED],
+  ["a CSI driver's own label names a machine", { terms: [termOf("lvm.example/node", "m")] }, RETAINED],
+  [
+    "onScaleIn Delete leaves the volume to its reclaim policy",
+    { spec: { ...FAILOVER, nodes: { storage: { onScaleIn: "Delete" } } } },
+    ["delete persistentvolumeclaims"],
+  ],
+  ["a pending pod without a claim is created again", { hasClaim: false }, ["evict pods"]],
+])("%s", async (_, scene, writes) => {
+  expect((await run(scene)).writes).toEqual(writes);
+});
+
+test.each<[string, Scene, string?]>([
+  ["without the field", { spec: {} }],
+  ["during a suspension", { spec: { ...FAILOVER, suspend: true } }],
+  ["while the Node exists", { machines: ["m"] }],
+  ["while a Node of another name has the hostname", { machines: ["kubernetes.io/hostname=m"] }],
+  ["while another of its machines exists", { terms: [termOf("kubernetes.io/hostname", "m", "n")], machines: ["n"] }],
+  ["for a zonal volume", { terms: [termOf("topology.kubernetes.io/zone", "a")] }],
+  ["for a volume that is also zonal", { terms: [termOf("kubernetes.io/hostname", "m"), termOf("zone", "a")] }],
+  ["for a volume without an affinity", { terms: [] }],
+  ["for a person's drain", { seen: { drainedBy: "cli" } }],
+  ["while the node has data that others lack", { seen: { isDiskDispensable: undefined } }, "MachineLost"],
+  ["if the manager has changed its mind", { now: { isDiskDispensable: undefined } }, "MachineLost"],
+  ["if the spec has changed meanwhile", { generation: 2 }, "MachineLost"],
+  ["for an etcd member before its time", { role: "etcd", waitedMs: 59_000 }],
+  ["for an etcd member without a quorum of others", { role: "etcd", readyCount: 1 }, "MachineLost"],
+  ["without the rights", { isForbidden: true }, "Forbidden"],
+])("nothing is written %s", async (_, scene, reason = undefined) => {
+  const { writes, result } = await run(scene);
+  expect([writes, result?.reason]).toEqual([[], reason]);
+});
+
+test.each([
+  [4, false, 60],
+  [3, false, undefined],
+  [4, true, undefined],
+])("at level %i with suspend %s, the managers get %s", (featureLevel, suspend, seconds) => {
+  const observation = observe({ ...FAILOVER, suspend }, { manager: leads(3, { featureLevel }) });
+  expect(withholdReplacement(observation).failover.replaceAfterSeconds).toBe(seconds);
+});
