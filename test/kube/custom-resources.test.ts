@@ -72,6 +72,9 @@ const CREATED: readonly (readonly [what: string, resource: Resource, spec: Spec,
   ["no replicas", CLUSTERS, nodes({ replicas: 0 }), "greater than or equal to 1"],
   ["too many replicas", CLUSTERS, nodes({ replicas: 257 }), "less than or equal to 256"],
   ["a size that is no amount", CLUSTERS, sized("ten"), "should match"],
+  ["a maxSize that equals the size", CLUSTERS, nodes({ storage: { size: "1Gi", maxSize: "1024Mi" } }), ""],
+  ["a maxSize below the default size", CLUSTERS, nodes({ storage: { maxSize: "9Gi" } }), "maxSize must be at least"],
+  ["a maxSize that is no amount", CLUSTERS, nodes({ storage: { maxSize: "20GB" } }), "must be an amount"],
   ["a size with a fraction", CLUSTERS, sized("1.5Gi"), ""],
   ["a size in GB", CLUSTERS, sized("20GB"), "20Gi for 20GB"],
   ["a size in thousandths", TABLES, table({ quota: { maxBytes: "500m" } }), "500Mi for 500m"],
@@ -580,7 +583,13 @@ describe.runIf(hasControlPlane())("the CustomResourceDefinitions", () => {
     await change({ time: "2026-12-27T09:29:00Z" });
     await expect(change(null)).rejects.toThrow("spec.restore cannot be removed");
     await report({ phase: "Running", time: "2026-12-27T09:29:00Z" });
-    for (const other of [{ time: TIME }, { time: null }, { table: "other" }, { url: "s3://other" }, { expiries: "Drop" }]) {
+    for (const other of [
+      { time: TIME },
+      { time: null },
+      { table: "other" },
+      { url: "s3://other" },
+      { expiries: "Drop" },
+    ]) {
       await expect(change(other)).rejects.toThrow("once status.restore.time is set");
     }
     await change({ scratch: { size: "1Gi" } });

@@ -71,7 +71,6 @@ export const CLUSTER_CASES: Readonly<Record<string, AlertCase>> = {
   PikaMajorityLost: gauge("pika_manager_slots_without_majority_count", 1),
   PikaSlotsLost: gauge("pika_manager_slots_lost_count", 1),
   PikaPeerUnreachable: gauge("pika_manager_peer_links_broken_count", 1),
-  PikaDiskFillingUp: withInputs(gauge(FULL_IN, 5, [3 * DAY, 2 * DAY]), {}, { [FULL_IN]: steady(0) }),
   PikaNoManagerLeads: {
     ...gauge("pika_manager_is_leading", 5, [1, 0]),
     fires: [{ pika_manager_is_leading: steady(0) }, { pika_manager_is_leading: "_" }],
@@ -80,6 +79,7 @@ export const CLUSTER_CASES: Readonly<Record<string, AlertCase>> = {
     pika_manager_nodes_desired_count: steady(3),
   }),
   PikaSlotsUnderReplicated: gauge("pika_manager_slots_under_replicated_count", 15),
+  PikaDiskFillingUp: withInputs(gauge(FULL_IN, 5, [3 * DAY, 2 * DAY]), {}, { [FULL_IN]: steady(0) }),
   PikaFailoversRepeat: {
     fires: [{ pika_manager_failovers_total: `0 0 1 2 3 ${steady(4)}` }],
     afterMinutes: 4,

@@ -1,4 +1,4 @@
-/** The operator on a real API server: a volume whose StorageClass does not let it grow. */
+/** The operator on a real API server: volumes that grow, and a StorageClass that does not let them. */
 
 import { randomBytes } from "node:crypto";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
@@ -7,6 +7,7 @@ import type { KubeObject } from "../control-plane/kube-api.ts";
 import { hasControlPlane } from "../control-plane/shared-control-plane.ts";
 import { GROWING_CLASS } from "../ground/fake-volumes.ts";
 import { conditionOf, OperatorGround } from "../ground/operator-ground.ts";
+import { untilRest } from "../ground/rest.ts";
 
 interface Claim extends KubeObject {
   readonly metadata: KubeObject["metadata"] & { readonly ownerReferences?: readonly { readonly kind: string }[] };
@@ -72,5 +73,54 @@ describe.runIf(hasControlPlane())("the operator's volumes", () => {
     const isBack = async () => (await place.api.get<KubeObject>(set)).metadata.labels?.["pika.io/cluster"] === "demo";
     await waitFor(isBack, { timeoutMs: 40_000, what: "the label to be back" });
     await place.ready("pikaclusters", "demo");
+  }, 180_000);
+
+  test("grow by themselves once their class allows it, one step for each reported size, up to maxSize", async () => {
+    await ground.api.patch(`${CLASSES}/${storageClassName}`, { allowVolumeExpansion: false });
+    const place = await ground.place({ hasVolumes: true });
+    const report = (sizeMi: number) => {
+      const [sizeBytes, roomBytes] = [sizeMi * 2 ** 20, sizeMi * 2 ** 18];
+      place.kubelet.load = () => ({ roomBytes, disk: { state: "Ok", sizeBytes, availableBytes: roomBytes } });
+    };
+    report(200);
+    const operator = await place.operator();
+    await place.apply([
+      {
+        apiVersion: "pika.io/v1alpha1",
+        kind: "PikaCluster",
+        metadata: { name: "demo" },
+        spec: {
+          nodes: { replicas: 1, storage: { size: "200Mi", maxSize: "400Mi", storageClassName } },
+          manager: { replicas: 1 },
+          etcd: { managed: { replicas: 1, storage: { size: "1Gi", storageClassName: GROWING_CLASS } } },
+        },
+      },
+    ]);
+    const blocked = (reason: string) =>
+      place.until("pikaclusters", "demo", { type: "VolumeGrowthBlocked", status: "True", reason });
+    const claim = () => place.api.get<Claim>(place.path("v1", "persistentvolumeclaims", "data-demo-nodes-0"));
+    const size = async () => (await claim()).spec.resources.requests.storage;
+    expect(conditionOf(await blocked("ExpansionRefused"), "VolumeGrowthBlocked")?.message).toContain(
+      "set allowVolumeExpansion: true",
+    );
+    await place.ready("pikaclusters", "demo");
+
+    await ground.api.patch(`${CLASSES}/${storageClassName}`, { allowVolumeExpansion: true });
+    await waitFor(async () => (await size()) === "300Mi", { timeoutMs: 40_000, what: "the first step" });
+    await untilRest(operator);
+    expect(await size()).toBe("300Mi");
+
+    report(300);
+    await waitFor(async () => (await size()) === "400Mi", { timeoutMs: 40_000, what: "the second step" });
+    report(400);
+    await blocked("MaxSizeReached");
+    const events = await place.list<KubeObject & { reason: string; message: string }>("v1", "events");
+    expect(events.filter(({ reason }) => reason === "VolumeGrown").map(({ message }) => message)).toContain(
+      "expanding the volume data-demo-nodes-0 from 200Mi to 300Mi (maxSize 400Mi): demo-nodes-0 has used 150 MiB of 200 MiB (75 %)",
+    );
+
+    await place.edit("pikaclusters", "demo", { spec: { nodes: { storage: { maxSize: null } } } });
+    expect(conditionOf(await place.ready("pikaclusters", "demo"), "VolumeGrowthBlocked")).toBeUndefined();
+    expect(await size()).toBe("400Mi");
   }, 180_000);
 });

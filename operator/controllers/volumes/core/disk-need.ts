@@ -3,6 +3,7 @@
 import { formatBytes } from "../../../../node/base/text/format-bytes.ts";
 import type { NodeReply } from "../../../../node/meta/api/manager-api.ts";
 import { DAY_SECONDS, formatTimeLeft } from "../../../../node/meta/reports/disk-forecast.ts";
+import type { LeadingManager } from "../../core/cluster-observation.ts";
 
 /** The share of its usable space from which a node needs more. */
 export const NEED_SHARE = 0.7;
@@ -33,6 +34,14 @@ export function measureDisk({ state, isAlive, silentMs, load }: NodeReply): Disk
   const { sizeBytes, availableBytes } = load.disk;
   const usedBytes = Math.max(0, sizeBytes - availableBytes);
   return { sizeBytes, usedBytes, usableBytes: usedBytes + load.roomBytes };
+}
+
+/**
+ * Whether the node has the cluster's options. Until then it reports its room above the default watermark, which makes a small
+ * volume look full.
+ */
+export function hasOptions({ cluster, status }: LeadingManager, { name }: NodeReply): boolean {
+  return cluster.spec !== null && !status.behind?.config.includes(name);
 }
 
 /** Defined if the node has used `share` of its usable space, or will within a day. */

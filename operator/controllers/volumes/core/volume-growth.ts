@@ -12,7 +12,7 @@ import { COMPONENT_LABEL } from "../../../resources/child-names.ts";
 import { toBytes } from "../../../resources/stateful-sets.ts";
 import type { Claim, ClusterObservation } from "../../core/cluster-observation.ts";
 import { claimNameOf, memberNamed } from "../../pods/core/node-places.ts";
-import { findDiskNeed, measureDisk } from "./disk-need.ts";
+import { findDiskNeed, hasOptions, measureDisk } from "./disk-need.ts";
 import { GROWTH_REFUSED, LAST_GROWTH, type LastGrowth, lastGrowthOf, refusalOf } from "./growth-marks.ts";
 
 const MIB = 1024 ** 2;
@@ -79,7 +79,7 @@ export function findGrowthStep(
   const { manager, spec, nowMs } = observation;
   const [bytes, maxBytes, node] = [sizeOf(claim), maxBytesOf(observation), nodeOf(observation, claim)];
   if (bytes >= maxBytes || manager.kind === "Away" || spec.suspend || claim.status?.phase !== "Bound") return undefined;
-  if (isExpanding(claim, node) || isShared(claim, node)) return undefined;
+  if (isExpanding(claim, node) || isShared(claim, node) || (node && !hasOptions(manager, node))) return undefined;
   // A node that is being drained is about to lose its data, so it grows only when it is short of space.
   const need = node && (node.state !== "draining" || isShort(node)) ? findDiskNeed(node) : undefined;
   const peerBytes = Math.min(maxBytes, inheritedBytes(claim, peers, node));

@@ -41,6 +41,12 @@ test("tells how the cluster is", async () => {
   expect(lines.find(([name]) => name === "t")).toEqual(expect.arrayContaining(["yes", "NONE"]));
 });
 
+test("says when a disk is full, if there is a forecast", async () => {
+  const diskForecast = { bytesPerDay: 1e9, fullInSeconds: 12 * 86_400, basisSeconds: 86_400 };
+  expect(await print({}, { diskForecast }, {})).toContainEqual(["disks", "at the present rate, n is full in 12 days"]);
+  expect(await printText(sourceOf({}, {}, {}))).not.toContain("disks");
+});
+
 test("puts problems first with their remedies and remarks last, as text and in JSON", async () => {
   const slots = { total: 8, withLeader: 0, underReplicated: 8, lost: 8 };
   const quota = { isFull: true, isThrottled: false, opsPerSecond: 0, evictedKeys: 0 };
