@@ -64,7 +64,7 @@ export class Routes {
     }
     for (const table of epochs.keys()) if (!tables.has(table)) epochs.delete(table);
     this.#topology = topology;
-    this.table = new RouteTable(topology, this.self);
+    this.table = new RouteTable(topology, this.self, this.table);
     this.epoch = epoch;
     this.waitMs = leases === undefined ? RESTART_WAIT_MS : leases.detectionMs + FAILOVER_WAIT_MS;
     return new Set(takeovers.flatMap(({ replaced }) => replaced ?? []));

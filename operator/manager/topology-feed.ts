@@ -1,6 +1,6 @@
 /**
  * The topology as nodes ask for it: the newest, the difference to the one they have, and waiting for the next.
- * Keeps the last topologies in memory; who is further behind gets the whole.
+ * It keeps the last topologies in memory. A node that is further behind gets the whole topology.
  */
 
 import type { Clock } from "../../node/base/clock.ts";
@@ -16,6 +16,8 @@ export class TopologyFeed {
   readonly #clock: Clock;
   #history: Topology[] = [];
   readonly #waiters = new Set<() => void>();
+  /** By the epoch that a reply starts from, or 0 for the whole. Most nodes ask for the same one. */
+  readonly #replies = new Map<number, TopologyReply>();
   #isClosed = false;
 
   constructor(clock: Clock) {
@@ -31,6 +33,7 @@ export class TopologyFeed {
     const isNew = topology.epoch !== this.current?.epoch;
     if (!isNew) this.#history.pop();
     this.#history.push(topology);
+    this.#replies.clear();
     if (this.#history.length > HISTORY_COUNT) this.#history.shift();
     if (isNew) this.#wake();
   }
@@ -57,8 +60,12 @@ export class TopologyFeed {
     if (newest === undefined) return undefined;
     if (epoch === newest.epoch && epoch > 0) return { kind: "same", epoch };
     const known = epoch === 0 ? undefined : this.#history.find((topology) => topology.epoch === epoch);
-    if (known === undefined || mayBeDoubled(known)) return { kind: "whole", topology: encodeTopology(newest) };
-    return { kind: "delta", delta: diffTopology(known, newest) };
+    const base = known === undefined || mayBeDoubled(known) ? undefined : known;
+    const reply: TopologyReply =
+      this.#replies.get(base?.epoch ?? 0) ??
+      (base ? { kind: "delta", delta: diffTopology(base, newest) } : { kind: "whole", topology: encodeTopology(newest) });
+    this.#replies.set(base?.epoch ?? 0, reply);
+    return reply;
   }
 
   /** Ends all waits. */
@@ -73,8 +80,8 @@ export class TopologyFeed {
 }
 
 /**
- * Whether another topology may have the same epoch: managers of 0.1.0 gave epochs twice where a copy of the metadata was put back.
- * Only what they left has no gaps. A change of the one would make something else of the other.
+ * Whether another topology may have the same epoch. Managers of 0.1.0 reused epochs after a restore of the metadata, and only
+ * their topologies have no gaps. A delta for one of the two would corrupt the other.
  */
 function mayBeDoubled({ history }: Topology): boolean {
   return history?.epochs.length === 0;

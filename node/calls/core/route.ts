@@ -29,30 +29,42 @@ export class RouteTable {
   readonly #routes = new Map<TableId, readonly Route[]>();
   readonly #leaders = new Map<TableId, readonly NodeId[]>();
   readonly #self: NodeId;
-  readonly #assignments: Topology["assignments"];
+  readonly #topology: Topology;
 
-  constructor(topology: Topology, self: NodeId) {
+  /** @param previous an earlier table of the same node. Only the slots that differ from its slots are routed again. */
+  constructor(topology: Topology, self: NodeId, previous?: RouteTable) {
     this.#self = self;
-    this.#assignments = topology.assignments;
+    this.#topology = topology;
     this.epoch = topology.epoch;
-    for (const [id, assignments] of topology.assignments) {
-      const shared = new Map<NodeId, Route>();
-      const isRedirecting = topology.tables.get(id)?.clientRouting === "Redirect";
-      this.#routes.set(
-        id,
-        assignments.map((assignment) => {
-          const node = leadingNode(topology, assignment);
-          if (node === undefined) return assignment.replicas.length === 0 ? NO_REPLICA : NO_LEADER;
-          if (node.id === self) return LOCAL;
-          const known = shared.get(node.id);
-          if (known !== undefined) return known;
-          const route: Route = isRedirecting ? { kind: "redirect", node } : { kind: "forward", node: node.id };
-          shared.set(node.id, route);
-          return route;
-        }),
-      );
-      this.#leaders.set(id, leadersOf(topology, assignments));
+    const base = previous && haveSameNodes(previous.#topology, topology) ? previous : undefined;
+    for (const [id, assignments] of topology.assignments) this.#routes.set(id, this.#route(id, assignments, base));
+  }
+
+  #route(id: TableId, assignments: readonly SlotAssignment[], base: RouteTable | undefined): readonly Route[] {
+    const topology = this.#topology;
+    const table = topology.tables.get(id);
+    const isComparable = base !== undefined && base.#topology.tables.get(id) === table;
+    const before = isComparable ? base.#topology.assignments.get(id) : undefined;
+    const routesBefore = (isComparable && base.#routes.get(id)) || [];
+    if (before === assignments) return routesBefore;
+    const shared = new Map<NodeId, Route>();
+    const routeOf = (assignment: SlotAssignment): Route => {
+      const node = leadingNode(topology, assignment);
+      if (node === undefined) return assignment.replicas.length === 0 ? NO_REPLICA : NO_LEADER;
+      if (node.id === this.#self) return LOCAL;
+      const known = shared.get(node.id);
+      if (known !== undefined) return known;
+      const isRedirecting = table?.clientRouting === "Redirect";
+      const route: Route = isRedirecting ? { kind: "redirect", node } : { kind: "forward", node: node.id };
+      shared.set(node.id, route);
+      return route;
+    };
+    if (before?.length !== assignments.length) return assignments.map(routeOf);
+    const routes = routesBefore.slice();
+    for (let slot = 0; slot < assignments.length; slot++) {
+      if (assignments[slot] !== before[slot]) routes[slot] = routeOf(assignments[slot] as SlotAssignment);
     }
+    return routes;
   }
 
   /** Where commands for a slot go. */
@@ -69,7 +81,7 @@ export class RouteTable {
 
   /** A value that is the same in two topologies exactly if the slot has the same leader and term in both. */
   leadershipOf(table: TableId, slot: number): string {
-    const assignment = this.#assignments.get(table)?.[slot];
+    const assignment = this.#topology.assignments.get(table)?.[slot];
     return `${assignment?.replicas[assignment.leader]?.node}/${assignment?.term}`;
   }
 
@@ -81,7 +93,11 @@ export class RouteTable {
 
   /** The nodes that lead slots of a table, this one included, each once; for the commands that visit all leaders. */
   leaders(table: TableId): readonly NodeId[] {
-    return this.#leaders.get(table) ?? [];
+    const assignments = this.#topology.assignments.get(table);
+    if (assignments === undefined) return [];
+    const leaders = this.#leaders.get(table) ?? leadersOf(this.#topology, assignments);
+    this.#leaders.set(table, leaders);
+    return leaders;
   }
 
   /** The slots of a table that a node leads, or is about to. */
@@ -96,6 +112,11 @@ export class RouteTable {
   hasLeaderless(table: TableId): boolean {
     return this.#routes.get(table)?.includes(NO_LEADER) ?? false;
   }
+}
+
+function haveSameNodes({ nodes }: Topology, other: Topology): boolean {
+  if (nodes === other.nodes) return true;
+  return nodes.size === other.nodes.size && nodes.values().every((node) => other.nodes.get(node.id) === node);
 }
 
 function leadingNode(topology: Topology, assignment: SlotAssignment): TopologyNode | undefined {

@@ -2,7 +2,7 @@
 
 import type { NodeId, TableId } from "../../meta/ids.ts";
 import { isBarred } from "../../meta/lease-rules.ts";
-import type { Topology } from "../../meta/topology/topology.ts";
+import type { SlotAssignment, Topology } from "../../meta/topology/topology.ts";
 
 /** A slot that may have lost its last writes. */
 export interface Takeover {
@@ -20,8 +20,10 @@ export function findTakeovers(before: Topology, now: Topology, self: NodeId): Ta
   for (const [table, slots] of before.assignments) {
     const nextSlots = now.assignments.get(table);
     if (nextSlots === slots || nextSlots === undefined) continue;
-    for (const [slot, old] of slots.entries()) {
+    for (let slot = 0; slot < slots.length; slot++) {
+      const old = slots[slot] as SlotAssignment;
       const next = nextSlots[slot] ?? old;
+      if (next === old) continue;
       const node = old.replicas[old.leader]?.node;
       if (next.consensus !== undefined) {
         // An election loses nothing that a client was told of. A failover before the first one may.
@@ -51,10 +53,12 @@ export function findDeposed(before: Topology, now: Topology): ReadonlyMap<NodeId
   const deposed = new Map<NodeId, Map<TableId, Set<number>>>();
   for (const [table, slots] of now.assignments) {
     const oldSlots = before.assignments.get(table);
-    if (oldSlots === slots || slots[0]?.consensus === undefined) continue;
-    for (const [slot, { replicas, leader }] of oldSlots?.entries() ?? []) {
-      const node = replicas[leader]?.node;
+    if (oldSlots === undefined || oldSlots === slots || slots[0]?.consensus === undefined) continue;
+    for (let slot = 0; slot < oldSlots.length; slot++) {
+      const old = oldSlots[slot] as SlotAssignment;
       const next = slots[slot];
+      if (next === old) continue;
+      const node = old.replicas[old.leader]?.node;
       if (node === undefined || next?.replicas[next.leader]?.node === node) continue;
       const tables = deposed.get(node) ?? new Map<TableId, Set<number>>();
       deposed.set(node, tables.set(table, (tables.get(table) ?? new Set<number>()).add(slot)));

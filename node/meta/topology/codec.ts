@@ -196,17 +196,19 @@ export function decodeSlots(text: string, path: string): Decoded<readonly SlotAs
 
 /**
  * Whether the parts of a topology agree with one another.
- * @param tables the assignments that must be checked; all when absent.
+ * @param checked a topology that has passed, and whose nodes are all in `topology`. The slots that both share are skipped.
  */
-export function checkTopology(topology: Topology, tables?: ReadonlySet<TableId>): Decoded<Topology> {
+export function checkTopology(topology: Topology, checked?: Topology): Decoded<Topology> {
   for (const [table, slots] of topology.assignments) {
-    if (tables !== undefined && !tables.has(table)) continue;
     const path = `assignments.${table}`;
     const wanted = topology.tables.get(table)?.slots;
     if (wanted === undefined) return { ok: false, path, message: "is of a table that is not there" };
     if (slots.length !== wanted) return { ok: false, path, message: `has ${slots.length} slots, the table ${wanted}` };
-    for (const [slot, assignment] of slots.entries()) {
-      const fault = faultOfSlot(assignment, topology.nodes);
+    const before = checked?.assignments.get(table);
+    if (before === slots) continue;
+    for (let slot = 0; slot < slots.length; slot++) {
+      const assignment = slots[slot] as SlotAssignment;
+      const fault = assignment === before?.[slot] ? undefined : faultOfSlot(assignment, topology.nodes);
       if (fault !== undefined) return { ok: false, path: `${path}.${slot}`, message: fault };
     }
   }

@@ -206,10 +206,8 @@ export function applyDelta(from: Topology, data: unknown): Decoded<Topology> {
     copyLimits: delta.copyLimits ?? from.copyLimits,
     ...(external && { external }),
   };
-  // A large cluster changes in a few slots at a time; what was right before stays so unless nodes went.
-  if (delta.removedNodes !== undefined) return checkTopology(topology);
-  const changed = [...Object.keys(delta.assignments ?? {}).map(Number), ...(delta.tables ?? []).map(({ id }) => id)];
-  return checkTopology(topology, new Set(changed as TableId[]));
+  // A slot that was valid stays so, unless a node was removed.
+  return checkTopology(topology, delta.removedNodes === undefined ? from : undefined);
 }
 
 function applyTableChange(

@@ -21,6 +21,8 @@ export class ElectedTopology implements TopologySource {
   /** By the first slot of each group. A leader stays here until another is known. */
   readonly #leaders = new Map<TableId, Map<number, ElectedLeader>>();
   readonly #listeners = new Set<() => void>();
+  /** The groups whose leaders have changed since `#current` was built. */
+  #changed: GroupName[] = [];
   #base: Topology | undefined;
   #current: Topology | undefined;
   #isChangeDue = false;
@@ -54,6 +56,7 @@ export class ElectedTopology implements TopologySource {
     const known = leaders.get(slot);
     if (known?.node === leader.node && known.term === leader.term) return;
     this.#leaders.set(table, leaders.set(slot, leader));
+    this.#changed.push({ table, slot });
     if (this.#isChangeDue) return;
     this.#isChangeDue = true;
     queueMicrotask(() => {
@@ -63,7 +66,10 @@ export class ElectedTopology implements TopologySource {
     });
   }
 
+  /** Slots that have not changed keep their objects, so that the routes need not look at them again. */
   #build(base: Topology | undefined): void {
+    const [formerBase, former, changed] = [this.#base, this.#current, Map.groupBy(this.#changed, ({ table }) => table)];
+    this.#changed = [];
     this.#base = base;
     this.#current = base;
     if (base === undefined || this.#leaders.size === 0) return;
@@ -71,11 +77,22 @@ export class ElectedTopology implements TopologySource {
     for (const [table, leaders] of this.#leaders) {
       const slots = assignments.get(table);
       if (slots?.[0]?.consensus === undefined) continue;
-      const leaderOf = (slot: number) => leaders.get(groupOf(base, { table, slot }).slot);
-      assignments.set(
-        table,
-        slots.map((assignment, slot) => ledBy(assignment, leaderOf(slot))),
-      );
+      const lead = (assignment: SlotAssignment, slot: number) =>
+        ledBy(assignment, leaders.get(groupOf(base, { table, slot }).slot));
+      const before = formerBase?.assignments.get(table);
+      const built = former?.assignments.get(table);
+      const record = base.tables.get(table);
+      const isSpread = record === formerBase?.tables.get(table) && record?.leaders !== "Together";
+      if (!isSpread || built === undefined || before?.[0]?.consensus === undefined) {
+        assignments.set(table, slots.map(lead));
+        continue;
+      }
+      const led =
+        slots === before
+          ? built.slice()
+          : slots.map((one, slot) => (one === before[slot] ? (built[slot] as SlotAssignment) : lead(one, slot)));
+      for (const { slot } of changed.get(table) ?? []) if (slots[slot]) led[slot] = lead(slots[slot], slot);
+      assignments.set(table, led);
     }
     this.#current = { ...base, assignments };
   }
@@ -85,6 +102,7 @@ function ledBy(assignment: SlotAssignment, elected: ElectedLeader | undefined): 
   if (elected === undefined || elected.term < assignment.term) return assignment;
   const { node, term } = elected;
   const leader = assignment.replicas.findIndex((replica) => replica.node === node);
+  if (leader >= 0 && leader === assignment.leader && term === assignment.term) return assignment;
   if (leader >= 0) return { ...assignment, term, leader };
   const replicas = [...assignment.replicas, { id: UNKNOWN_REPLICA, node }];
   return { ...assignment, term, replicas, leader: replicas.length - 1 };

@@ -25,8 +25,20 @@ export function findSlots(state: ClusterState, isWanted: (slot: SlotAssignment) 
   return found;
 }
 
-export function slotsLedBy(state: ClusterState, node: NodeId): PlacedSlot[] {
-  return findSlots(state, (slot) => leaderNodeOf(slot) === node);
+/** A table's slot numbers by their leader's node. When a zone fails, each of its nodes is looked up many times a second. */
+const LED_INDEXES = new WeakMap<readonly SlotAssignment[], ReadonlyMap<NodeId | undefined, readonly number[]>>();
+
+/** The slots whose leader is on one of the nodes, in order. Undefined stands for the slots without a leader. */
+export function slotsLedBy(state: ClusterState, ...nodes: readonly (NodeId | undefined)[]): PlacedSlot[] {
+  return [...state.assignments].flatMap(([table, slots]) => {
+    const at = (index: number) => slots[index] as SlotAssignment;
+    const led = LED_INDEXES.get(slots) ?? Map.groupBy(slots.keys(), (index) => leaderNodeOf(at(index)));
+    LED_INDEXES.set(slots, led);
+    return nodes
+      .flatMap((node) => led.get(node) ?? [])
+      .sort((a, b) => a - b)
+      .map((index) => ({ table, index, slot: at(index) }));
+  });
 }
 
 /**
@@ -34,7 +46,7 @@ export function slotsLedBy(state: ClusterState, node: NodeId): PlacedSlot[] {
  * A table that is becoming consistent still counts, because its first election needs this leader.
  */
 export function slotsAssignedTo(state: ClusterState, node: NodeId): PlacedSlot[] {
-  return findSlots(state, (slot) => (slot.consensus ?? "joining") === "joining" && leaderNodeOf(slot) === node);
+  return slotsLedBy(state, node).filter(({ slot }) => (slot.consensus ?? "joining") === "joining");
 }
 
 /** The state with each of the slots replaced by what `change` makes of it; undefined leaves a slot alone. */

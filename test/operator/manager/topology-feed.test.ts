@@ -25,6 +25,15 @@ describe("the topology feed", () => {
     expect(feed.since(70)).toEqual({ kind: "same", epoch: 70 });
   });
 
+  test("makes a reply once for all nodes that ask for it, until the topology changes", () => {
+    const feed = new TopologyFeed(new SystemClock());
+    for (const epoch of [1, 2]) feed.publish(at(epoch));
+    for (const epoch of [0, 1]) expect(feed.since(epoch)).toBe(feed.since(epoch));
+    feed.publish({ ...at(2), managers: [] });
+    expect(feed.since(0)).toMatchObject({ kind: "whole", topology: { managers: [] } });
+    expect(feed.since(1)).toMatchObject({ kind: "delta", delta: { managers: [] } });
+  });
+
   test("gives the whole where another topology may have had the same epoch", () => {
     const feed = new TopologyFeed(new SystemClock());
     const history = { epochs: [], tables: [], nextTable: 9 };

@@ -18,11 +18,11 @@ import { type ClusterState, isRetired, memberIds, unfitnessOf } from "../../core
 import { isReplicaInSync } from "../../core/plan.ts";
 import {
   changeSlots,
-  findSlots,
   leaderNodeOf,
   ledBy,
   type PlacedSlot,
   slotsAssignedTo,
+  slotsLedBy,
 } from "../../core/slot-changes.ts";
 import { commonNodes, type Group, groupSlots, replicaOn, wantsTogether } from "../../core/together.ts";
 import { findCompleteFollowers, hearsEnough } from "./complete-followers.ts";
@@ -94,10 +94,9 @@ function listUnelected(state: ClusterState, replacement: Replacement, view: Fail
   if (acceptsLoss || isRetired(state, node)) return [];
   const isWaiting = (slot: SlotAssignment) =>
     slot.consensus === "joining" &&
-    leaderNodeOf(slot) === node &&
     (isRestarted ? awaitsFormerLeader(slot, view) : !hasElected(slot, view)) &&
     isMajority(slot, (voter) => voter.node !== node && canVote(slot, voter, view));
-  return findSlots(state, isWaiting).filter((placed) => isMeant(state, replacement, placed));
+  return slotsLedBy(state, node).filter((placed) => isWaiting(placed.slot) && isMeant(state, replacement, placed));
 }
 
 /** Whether a failover of the node would let the first election of some slot go on. */
@@ -112,7 +111,7 @@ export function canReplaceFormerLeader(state: ClusterState, replacement: Replace
 export function slotsToReplace(state: ClusterState, replacement: Replacement): PlacedSlot[] {
   const isIts = (slot: SlotAssignment) =>
     slot.consensus === undefined && formerLeaderOf(state, slot) === replacement.node;
-  return findSlots(state, isIts).filter((placed) => isMeant(state, replacement, placed));
+  return slotsLedBy(state, replacement.node, undefined).filter((placed) => isIts(placed.slot) && isMeant(state, replacement, placed));
 }
 
 /** One slot of a table that leads together stands for all. */

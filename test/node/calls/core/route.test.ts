@@ -2,7 +2,7 @@ import fc from "fast-check";
 import { expect, it } from "vitest";
 import { RouteTable } from "../../../../node/calls/core/route.ts";
 import type { TableId } from "../../../../node/meta/ids.ts";
-import type { Topology, TopologyNode } from "../../../../node/meta/topology/topology.ts";
+import type { SlotAssignment, Topology, TopologyNode } from "../../../../node/meta/topology/topology.ts";
 import { nodeIdOf, topologyArbitrary } from "../../../support/topology-arbitrary.ts";
 
 const SELF = nodeIdOf(1);
@@ -49,6 +49,26 @@ it("names each leader of a table once, and tells when a slot has none", () => {
         expect(new Set(named)).toEqual(new Set(leaders.filter((node) => node !== undefined)));
         const isHeld = (slot: number) => (slots[slot]?.replicas.length ?? 0) > 0;
         expect(routes.hasLeaderless(table)).toBe(leaders.some((node, slot) => node === undefined && isHeld(slot)));
+      }
+    }),
+  );
+});
+
+it("gives the same routes from an earlier table as from nothing", () => {
+  const changes = fc.record({ slots: fc.array(fc.nat(7)), isMoved: fc.boolean(), isRedirecting: fc.boolean() });
+  fc.assert(
+    fc.property(topologyArbitrary(), changes, (any, { slots, isMoved, isRedirecting }) => {
+      const before = withRouting(any, "Redirect");
+      const change = (slot: SlotAssignment, index: number) =>
+        slots.includes(index) ? { ...slot, leader: slot.leader === 0 ? slot.replicas.length - 1 : 0 } : slot;
+      const now: Topology = {
+        ...(isRedirecting ? before : withRouting(before, "Forward")),
+        nodes: new Map([...before.nodes].map(([id, node]) => [id, isMoved ? { ...node, announcePort: 1 } : node])),
+        assignments: new Map([...before.assignments].map(([table, all]) => [table, all.map(change)])),
+      };
+      const [fresh, updated] = [new RouteTable(now, SELF), new RouteTable(now, SELF, new RouteTable(before, SELF))];
+      for (const [table, all] of now.assignments) {
+        for (const slot of all.keys()) expect(updated.find(table, slot)).toEqual(fresh.find(table, slot));
       }
     }),
   );
