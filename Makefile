@@ -138,6 +138,10 @@ chaos: test-tools ## put five nodes, three managers and etcd through faults unde
 chaos-ordered: install ## compare ordered keys with their model on four real nodes, under kills, failovers and moves: MINUTES=5
 	$(NODE) test/chaos/ordered-keys.ts --minutes $(or $(MINUTES),5)
 
+.PHONY: many-nodes
+many-nodes: install ## start 24 real nodes, measure their idle CPU, and kill one under writers: NODES=24
+	$(NODE) test/chaos/many-nodes.ts --nodes $(or $(NODES),24)
+
 .PHONY: apps
 apps: install ## run real clients and frameworks against three nodes and kill the leader: APPS="celery rq" CONSISTENT=1 (needs their languages)
 	@test/support/install-tools.sh sidekiq:ruby-sidekiq

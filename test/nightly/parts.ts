@@ -40,6 +40,7 @@ export const PARTS: Readonly<Record<string, Part>> = {
   "chaos-asynchronous": timed("chaos", 5),
   "chaos-consistent": timed("chaos", 5, "CONSISTENT=1"),
   "chaos-ordered": timed("chaos-ordered", 2),
+  "large-processes": () => ["many-nodes"],
   "stop-orders": () => ["stop-orders"],
   "kube-install": () => ["kube-test"],
   "kube-more": () => ["kube-more"],
