@@ -63,7 +63,9 @@ export class TopologyFeed {
     const base = known === undefined || mayBeDoubled(known) ? undefined : known;
     const reply: TopologyReply =
       this.#replies.get(base?.epoch ?? 0) ??
-      (base ? { kind: "delta", delta: diffTopology(base, newest) } : { kind: "whole", topology: encodeTopology(newest) });
+      (base
+        ? { kind: "delta", delta: diffTopology(base, newest) }
+        : { kind: "whole", topology: encodeTopology(newest) });
     this.#replies.set(base?.epoch ?? 0, reply);
     return reply;
   }

@@ -111,7 +111,9 @@ export function canReplaceFormerLeader(state: ClusterState, replacement: Replace
 export function slotsToReplace(state: ClusterState, replacement: Replacement): PlacedSlot[] {
   const isIts = (slot: SlotAssignment) =>
     slot.consensus === undefined && formerLeaderOf(state, slot) === replacement.node;
-  return slotsLedBy(state, replacement.node, undefined).filter((placed) => isIts(placed.slot) && isMeant(state, replacement, placed));
+  return slotsLedBy(state, replacement.node, undefined).filter(
+    (placed) => isIts(placed.slot) && isMeant(state, replacement, placed),
+  );
 }
 
 /** One slot of a table that leads together stands for all. */

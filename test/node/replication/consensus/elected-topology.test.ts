@@ -40,7 +40,9 @@ test("a slot is led by its elected leader unless the manager knows a later term,
         }
         await Promise.resolve();
         const leaderOf = (one: SlotAssignment) => ({ node: one.replicas[one.leader]?.node, term: one.term });
-        const wanted = slots.map((one, at) => ((elected.get(at)?.term ?? 0) >= one.term ? elected.get(at) : leaderOf(one)));
+        const wanted = slots.map((one, at) =>
+          (elected.get(at)?.term ?? 0) >= one.term ? elected.get(at) : leaderOf(one),
+        );
         expect(read().map(leaderOf)).toEqual(wanted);
         expect(SLOTS.filter((at) => at !== slot && read()[at] !== before[at])).toEqual([]);
       }
