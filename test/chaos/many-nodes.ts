@@ -74,7 +74,9 @@ async function measureIdleCpu(): Promise<void> {
   const [ofNode, ofManager] = [read(nodes), read(["manager-0"])];
   await delay(clock, IDLE_MS);
   const describe = (seconds: number) => `${((1e6 * seconds) / IDLE_MS).toFixed(1)} ms of CPU a second`;
-  say(`an idle node takes ${describe(read(nodes) - ofNode)}, and the manager ${describe(read(["manager-0"]) - ofManager)}`);
+  say(
+    `an idle node takes ${describe(read(nodes) - ofNode)}, and the manager ${describe(read(["manager-0"]) - ofManager)}`,
+  );
 }
 
 async function killUnderLoad(clients: readonly Redis[]): Promise<readonly string[]> {
@@ -114,9 +116,12 @@ try {
   const { code, stderr } = await cluster.up(writeManifest());
   if (code !== 0) throw new Error(stderr);
   await cluster.ready(PATIENCE_MS);
-  say(`${nodeCount} nodes with ${SLOT_COUNT} slots were ready after ${((clock.monotonicMs() - startMs) / 1000).toFixed(0)} s`);
+  say(
+    `${nodeCount} nodes with ${SLOT_COUNT} slots were ready after ${((clock.monotonicMs() - startMs) / 1000).toFixed(0)} s`,
+  );
   await measureIdleCpu();
-  const connect = (number: number) => new Redis({ host: "127.0.0.1", port: cluster.clientPort(number % (nodeCount - 1)) });
+  const connect = (number: number) =>
+    new Redis({ host: "127.0.0.1", port: cluster.clientPort(number % (nodeCount - 1)) });
   const clients = Array.from({ length: WRITER_COUNT }, (_, number) => connect(number));
   const keys = await killUnderLoad(clients);
   const found = await Promise.all(keys.map((key, at) => clients[at % WRITER_COUNT]?.get(key)));

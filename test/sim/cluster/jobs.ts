@@ -31,10 +31,14 @@ const NODE_FLAGS = [
   "--invocation-count-for-maglev=50",
 ];
 
+/** A hundred nodes have ten thousand links, each with its buffers. */
+const LARGE_HEAP_FLAGS = ["--initial-old-space-size=4000", "--max-old-space-size=8000"];
+
 /** The process ends when the caller stops reading. */
 export async function* runJob(job: Job): AsyncGenerator<SeedResult> {
   const stacks = job.count === 1 ? [] : ["--stack-trace-limit=0"];
-  const args = [...NODE_FLAGS, ...stacks, `${import.meta.dirname}/worker.ts`, JSON.stringify(job)];
+  const heap = (job.large?.nodes ?? 0) > 30 ? LARGE_HEAP_FLAGS : [];
+  const args = [...NODE_FLAGS, ...heap, ...stacks, `${import.meta.dirname}/worker.ts`, JSON.stringify(job)];
   const child = spawn(process.execPath, args, { stdio: ["ignore", "pipe", "inherit"] });
   const closed = once(child, "close");
   let count = 0;

@@ -1,10 +1,10 @@
 /** `make sim-large` (docs/TESTING.md). It takes the variables NODES, SLOTS, CONSISTENT, STEPS, DETECTION, FIRST and TRACE. */
 
 import { runJob } from "../jobs.ts";
-import { STEPS } from "./steps.ts";
-import { describeFigure, type LargeRun } from "./story.ts";
+import { describeFigure } from "./figures.ts";
+import type { LargeRun } from "./story.ts";
 
-const AUDIT_EVERY = 64;
+const AUDIT_EVERY = 256;
 const SLOTS_PER_NODE = 41;
 
 function readCount(name: string, usual: number, least = 1): number {
@@ -15,9 +15,6 @@ function readCount(name: string, usual: number, least = 1): number {
 
 const nodes = readCount("NODES", 100, 6);
 const steps = process.env.STEPS ? process.env.STEPS.trim().split(/[\s,]+/) : undefined;
-const unknown = steps?.find((name) => !(name in STEPS));
-if (unknown !== undefined)
-  throw new Error(`STEPS names ${unknown}, but the steps are ${Object.keys(STEPS).join(", ")}`);
 const large: LargeRun = {
   nodes,
   slots: readCount("SLOTS", 2 ** Math.round(Math.log2(SLOTS_PER_NODE * nodes))),

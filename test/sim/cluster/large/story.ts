@@ -8,6 +8,7 @@ import { Cluster, CONVERGE_MS, type Shape } from "../cluster.ts";
 import { ConsistentCluster } from "../consistent/cluster.ts";
 import type { Figure, SimulatedWorld } from "../world.ts";
 import { Costs } from "./costs.ts";
+import { describeFigure } from "./figures.ts";
 import { STEPS } from "./steps.ts";
 import { Writers } from "./writers.ts";
 
@@ -29,13 +30,6 @@ const YEAR_MS = 365 * 86_400_000;
 /** Segments and caches that suit a hundred replicas on a node. */
 const PLANE_OPTIONS = { segmentBytes: 64 * 1024, cacheBytes: 4 * 1024 * 1024 };
 
-export function describeFigure({ name, value, unit, floor, goal }: Figure): string {
-  const text = `${name}: ${value.toFixed(2)} ${unit}`;
-  if (floor === undefined || goal === undefined) return text;
-  const verdict = value > floor ? "MISSES THE FLOOR" : value > goal ? "meets the floor" : "meets the goal";
-  return `${text} (floor ${floor}, goal ${goal}: ${verdict})`;
-}
-
 export function setLargeStage(
   world: SimulatedWorld,
   run: LargeRun,
@@ -43,6 +37,9 @@ export function setLargeStage(
   const { nodes, slots, consistency, auditEvery, detectionMs = DEFAULT_DETECTION_MS } = run;
   // Before that date the managers skip no epochs, and then send whole topologies instead of deltas.
   world.wallStartMs = NUMBERS_BEGIN_MS + YEAR_MS;
+  const unknown = run.steps?.find((name) => !(name in STEPS));
+  if (unknown !== undefined)
+    throw new Error(`there is no step ${unknown}; the steps are ${Object.keys(STEPS).join(", ")}`);
   const names = Object.keys(STEPS).filter((name) => run.steps?.includes(name) ?? true);
   const shape: Shape = {
     ...{ slots, detectionMs, auditEvery, replicas: 3, zones: 3, minInSyncReplicas: 0 },

@@ -1,0 +1,10 @@
+/** How `make sim-large` prints what it has measured. */
+
+import type { Figure } from "../world.ts";
+
+export function describeFigure({ name, value, unit, floor, goal }: Figure): string {
+  const text = `${name}: ${value.toFixed(2)} ${unit}`;
+  if (floor === undefined || goal === undefined) return text;
+  const verdict = value > floor ? "MISSES THE FLOOR" : value > goal ? "meets the floor" : "meets the goal";
+  return `${text} (floor ${floor}, goal ${goal}: ${verdict})`;
+}
