@@ -113,7 +113,9 @@ export const tableQuotaSchema = z.object({
 }) satisfies z.ZodType<TableQuota>;
 export const storedPrioritySchema = z.enum(TABLE_PRIORITIES).exclude(["Normal"]);
 export const nodeStateSchema = z.enum(["active", "draining", "retired"]);
-/** A cluster has at most 256 nodes; retired ones that still hold a lost replica come on top. */
+/** The largest cluster that the tests run (`make sim-large`). A larger one is accepted with a warning. */
+export const SUPPORTED_NODES = 100;
+/** The bound of lists of nodes. A spec asks for at most 256, and retired nodes that still hold a lost replica come on top. */
 export const MAX_NODES = 1024;
 export const MAX_TABLES = 4096;
 export const MAX_MANAGERS = 16;

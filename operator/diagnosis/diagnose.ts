@@ -11,7 +11,13 @@ import { REASONS, rowOf } from "./reasons.ts";
 import { isRemark } from "./remarks.ts";
 import { findArchiveDamage, findBackupFaults, findFailedBackups } from "./rules/backups.ts";
 import { findSlotsAhead, findWrongClocks } from "./rules/clocks.ts";
-import { findMemberCount, findStoreFault, findUnapplied, findUnappliedPasswords } from "./rules/control-plane.ts";
+import {
+  findMemberCount,
+  findStoreFault,
+  findUnapplied,
+  findUnappliedPasswords,
+  findUnsupportedSize,
+} from "./rules/control-plane.ts";
 import { findDamage, findDiskFaults, findFillingDisks } from "./rules/disks.ts";
 import { findEngineBlockers, findOlderEngine } from "./rules/engines.ts";
 import { findHeldQuotas } from "./rules/evictions.ts";
@@ -45,6 +51,7 @@ export const SHARED_RULES: readonly Rule[] = [
 const CLUSTER_RULES: readonly Rule[] = [
   findStoreFault,
   findMemberCount,
+  findUnsupportedSize,
   findSlotsAhead,
   findBackupFaults,
   findArchiveDamage,

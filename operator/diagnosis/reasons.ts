@@ -420,6 +420,12 @@ const ROWS = {
   },
 
   // Risks and reminders.
+  TooManyNodes: {
+    severity: "warning",
+    about: "cluster",
+    manual: "reference/limits.md#the-size-of-a-cluster",
+    meaning: "The cluster has more than the supported 100 nodes, or its spec asks for more.",
+  },
   NodesSurplus: {
     severity: "info",
     about: "cluster",

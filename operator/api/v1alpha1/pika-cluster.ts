@@ -45,7 +45,12 @@ const zone = z.strictObject({
 
 const nodes = z
   .strictObject({
-    replicas: z.int().min(1).max(256).default(3).describe("Number of storage nodes."),
+    replicas: z
+      .int()
+      .min(1)
+      .max(256)
+      .default(3)
+      .describe("Number of storage nodes. Up to 100 are supported, and more cause a warning."),
     zones: z
       .array(zone)
       .max(16)

@@ -1,6 +1,7 @@
 /** What keeps the desired state from taking effect: the metadata store, missing nodes, nodes that lag. Pure. */
 
 import type { Finding } from "../../../node/meta/api/findings-api.ts";
+import { SUPPORTED_NODES } from "../../../node/meta/schemas.ts";
 import type { RuleInput, TableFacts } from "../facts.ts";
 import { makeFinding } from "../finding.ts";
 import { countOf, joinNames } from "../wording.ts";
@@ -24,6 +25,18 @@ export function findMemberCount({ status }: RuleInput): Finding[] {
   const title = `${countOf(desired - registered, "node")} ${desired - registered === 1 ? "is" : "are"} missing`;
   return [
     makeFinding("NodesMissing", { title, text: `${desired - registered} of ${desired} nodes have not registered` }),
+  ];
+}
+
+export function findUnsupportedSize({ status }: RuleInput): Finding[] {
+  const count = Math.max(status.nodes.desired, status.nodes.registered);
+  if (count <= SUPPORTED_NODES) return [];
+  return [
+    makeFinding("TooManyNodes", {
+      title: "The cluster is larger than the supported size",
+      text: `${count} nodes are more than the ${SUPPORTED_NODES} that are tested and supported`,
+      remedy: "use fewer and larger nodes, or divide the tables among several clusters",
+    }),
   ];
 }
 

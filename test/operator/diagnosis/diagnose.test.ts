@@ -169,6 +169,16 @@ describe("ranking", () => {
 });
 
 describe("rules", () => {
+  test("more than 100 nodes are a warning, as soon as the spec asks for them and until they are gone", () => {
+    const find = (desired: number, registered: number) =>
+      readFindings(snapshotOf({}, { nodes: { desired, registered, alive: registered, ready: registered } })).filter(
+        ({ reason }) => reason === "TooManyNodes",
+      );
+    expect(find(100, 100)).toEqual([]);
+    const warning = { severity: "warning", text: "101 nodes are more than the 100 that are tested and supported" };
+    expect([...find(101, 3), ...find(100, 101)]).toMatchObject([warning, warning]);
+  });
+
   test("disks: the worst first, without nodes that are down or retired and without states of later versions", () => {
     const nodes = [
       loaded(0, disk("Low")),

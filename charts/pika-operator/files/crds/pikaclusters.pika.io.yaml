@@ -170,7 +170,7 @@ spec:
                   properties:
                     replicas:
                       type: integer
-                      description: Number of storage nodes.
+                      description: Number of storage nodes. Up to 100 are supported, and more cause a warning.
                       minimum: 1
                       maximum: 256
                       default: 3
