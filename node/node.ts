@@ -392,6 +392,7 @@ class PikaNode implements RunningNode {
         calls,
         node: {
           infoLines: (section) => describeNode(section, told),
+          zone: () => this.#options.zone || (this.#member?.machineZone ?? ""),
           setActiveExpiry: (isOn) => plane.setActiveExpiry(isOn),
           time: plane.time,
           resetStatistics: () => {

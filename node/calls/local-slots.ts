@@ -163,7 +163,9 @@ export class LocalSlots {
     if (!backlog.admits(call.table.id, call.weightBytes > HEAVY_BYTES)) return "backlog";
     const fromMs = clock.monotonicMs();
     const attempt = this.#run(call, executor, reply);
-    backlog.spend(call.table.id, clock.monotonicMs() - fromMs);
+    const elapsedMs = clock.monotonicMs() - fromMs;
+    backlog.spend(call.table.id, elapsedMs);
+    if (executor !== undefined) executor.timedMs += elapsedMs;
     return attempt;
   }
 

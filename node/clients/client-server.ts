@@ -9,6 +9,7 @@ import type { Calls } from "../calls/calls.ts";
 import { CommandRegistry, dataCommands } from "../commands/registry.ts";
 import type { UserStore } from "../meta/tables/user-store.ts";
 import type { NodeTime } from "../shard/time/node-time.ts";
+import { zoneLines, zoneParameter } from "./admin/availability-zone.ts";
 import { ClientList } from "./admin/client-list.ts";
 import { createClusterView } from "./admin/cluster-view.ts";
 import { Config, type Parameter } from "./admin/config.ts";
@@ -89,6 +90,8 @@ export interface ClientServerOptions {
 export interface NodeServices {
   /** Lines for INFO by section. */
   readonly infoLines: (section: string) => InfoLines;
+  /** The node's availability zone, or "" if it has none. Absent: none. */
+  readonly zone?: () => string;
   readonly setActiveExpiry: (isOn: boolean) => void;
   /** Absent: TIME shows the wall clock. */
   readonly time?: Pick<NodeTime, "correct">;
@@ -173,6 +176,7 @@ export class ClientServer implements Service {
     this.tls = new ClientTls(options.tls ?? { tlsMode: "disabled", tlsDir: "" }, { clock, log });
     this.config = new Config([
       ...listParameters(settings, facts),
+      zoneParameter(deps.node),
       ...this.tls.listParameters(),
       ...observers.parameters,
       ...listScriptParameters(calls.scripting, options.scripts),
@@ -260,6 +264,7 @@ export class ClientServer implements Service {
           ? { ...this.clients.aclLog.describe(), evicted_clients: this.memory.evictedCount }
           : {}),
         ...(section === "server" ? { io_threads_active: Math.min(1, ioThreads), io_threads: ioThreads } : {}),
+        ...(section === "server" && zoneLines(node)),
         ...node.infoLines(section),
       }),
     });

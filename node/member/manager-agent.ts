@@ -108,6 +108,8 @@ export class ManagerAgent implements Service, TopologySource {
   readonly keeper: TopologyKeeper;
   /** Called after each heartbeat while somebody watches the cluster. */
   onWatched: (() => void) | undefined;
+  /** The zone label of this node's machine, as a manager last reported it. */
+  machineZone: string | undefined;
   readonly #options: ManagerAgentOptions;
   readonly #deps: ManagerAgentDeps;
   readonly #link: ManagerLink;
@@ -277,6 +279,8 @@ export class ManagerAgent implements Service, TopologySource {
     });
     for (const position of positions) this.#sent.set(position[0], position);
     this.#wantsFull = reply.wantsFull;
+    // A process never changes its machine, so a manager that has forgotten the zone does not make it wrong.
+    this.machineZone = reply.machineZone ?? this.machineZone;
     if (reply.wantsFull && !isFull) this.hurry();
     this.#link.learn(reply.managers, reply.leaderUrl);
     if (reply.state === "retired") this.#fail("NodeRetired", this.#retiredText());
@@ -434,6 +438,7 @@ export class ManagerAgent implements Service, TopologySource {
       this.#clusterId = reply.clusterId;
     }
     this.#heartbeatMs = reply.heartbeatMs;
+    this.machineZone = reply.machineZone ?? this.machineZone;
     this.#wantsFull = true;
     this.#link.learn(reply.managers, reply.leaderUrl);
     // Registering again (a manager without memory of this start) takes nothing back: what was led is led in the same term.

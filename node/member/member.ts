@@ -91,6 +91,8 @@ export class Member {
   readonly #node: MemberHost;
   readonly #loads = new SlotLoads();
   #peering: Peering | undefined;
+  #agent: ManagerAgent | undefined;
+  #calls: Calls | undefined;
 
   constructor(options: NodeOptions, node: MemberHost) {
     this.#options = options;
@@ -99,6 +101,11 @@ export class Member {
 
   get peering(): Peering | undefined {
     return this.#peering;
+  }
+
+  /** The zone label of this node's machine. Undefined until a manager has reported one. */
+  get machineZone(): string | undefined {
+    return this.#agent?.machineZone;
   }
 
   async start(directory: DataDirectory): Promise<void> {
@@ -115,6 +122,7 @@ export class Member {
     let cluster = directory.identity.cluster;
     const joined = Promise.withResolvers<ClusterId>();
     const agent = this.#createAgent(directory, { secret, tls }, joined.resolve);
+    this.#agent = agent;
     let plane: DataPlane;
     if (cluster === undefined) {
       await this.#register(agent);
@@ -156,6 +164,7 @@ export class Member {
     const { host, peerPort } = this.#options;
     const routes = new ElectedTopology(agent);
     const calls = this.#node.createCalls(plane, routes, self);
+    this.#calls = calls;
     const manager = new LeadershipCalls(agent, this.#node.clock, this.#node.log);
     const peering = new Peering(
       { identity: { cluster, node: self }, host, port: peerPort, secret },
@@ -267,6 +276,7 @@ export class Member {
           diskBytes: this.#node.diskBytes,
           memoryLimitBytes: this.#node.memoryLimitBytes,
           storage: () => makeEngineReport(this.#node.storage(), this.#options.engine),
+          clientCommandsOf: (table) => this.#calls?.tables.get(table)?.counts.commands() ?? 0,
           busyMs: () => performance.eventLoopUtilization().active,
         }),
         onJoined: async (cluster) => {

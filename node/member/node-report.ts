@@ -26,6 +26,7 @@ import type { NodeReport } from "./manager-agent.ts";
 import { type ReplicaIndex, reportOrderedKeys } from "./ordered-keys-progress.ts";
 import type { Peering } from "./peering.ts";
 import { SlotLoads } from "./slot-loads.ts";
+import { SlotTimes, type TableWork } from "./slot-times.ts";
 import { ThreadLoad } from "./thread-load.ts";
 
 /** A learner is not in sync while it has more entries than this to execute: a hand-over would have to wait for them. */
@@ -56,6 +57,8 @@ export interface ReportSources {
   readonly storage?: () => EngineReport;
   /** How long the thread has worked since its start. Absent if that is not measured. */
   readonly busyMs?: () => number;
+  /** How many commands this node's clients have sent to the table. */
+  readonly clientCommandsOf?: (table: TableId) => number;
 }
 
 export class NodeReporter implements NodeReport {
@@ -65,6 +68,7 @@ export class NodeReporter implements NodeReport {
   readonly #loads: SlotLoads;
   readonly #executed = new CommandRate();
   readonly #thread = new ThreadLoad();
+  readonly #slotTimes = new SlotTimes();
   #lostSeen = { entries: 0, sinceMs: 0 };
   #lostTold: NodeLoad["lostWrites"];
 
@@ -185,7 +189,29 @@ export class NodeReporter implements NodeReport {
     const account = plane()?.engine.account;
     const tableMs = new Map<TableId, number>();
     for (const table of topology?.()?.tables.keys() ?? []) tableMs.set(table, account?.tableMsOf(table) ?? 0);
-    return this.#thread.report({ nowMs: clock.monotonicMs(), busyMs: busyMs(), tableMs });
+    const nowMs = clock.monotonicMs();
+    const led = this.#slotTimes.report(nowMs, () => this.#listWork(tableMs));
+    return { ...this.#thread.report({ nowMs, busyMs: busyMs(), tableMs }), led };
+  }
+
+  *#listWork(tableMs: ReadonlyMap<TableId, number>): Iterable<TableWork> {
+    const { plane, topology, clientCommandsOf } = this.#sources;
+    for (const [table, replicas] of Map.groupBy(plane()?.replicas.all() ?? [], (replica) => replica.table)) {
+      yield {
+        table,
+        isTogether: topology?.()?.tables.get(table)?.leaders === "Together",
+        chargedMs: tableMs.get(table) ?? 0,
+        clientCommandCount: clientCommandsOf?.(table) ?? 0,
+        replicas: replicas.map(({ replica: id, slot, role, shard }) => ({
+          id,
+          slot,
+          isLeader: role === "leader",
+          commandsPerSecond: this.#loads.rateOf(id),
+          timedMs: shard.timedMs,
+          index: shard.state.index,
+        })),
+      };
+    }
   }
 
   #slotsAhead(): SlotsAhead {

@@ -80,6 +80,8 @@ export interface SlotExecutor {
   readonly log: { readonly leadTerm: number };
   /** Grows when its role changes or a turn is undone. The versions of watched keys are lost then. */
   readonly interruptionCount: number;
+  /** The time of its commands that were timed, in total. Callers add to it. Small commands are only counted. */
+  timedMs: number;
   /** Why the last call answered `refused`. */
   readonly refusal: Refusal | undefined;
   /** Runs one command and, if it changed data, makes its log entry. */

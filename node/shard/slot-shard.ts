@@ -77,6 +77,7 @@ export class SlotShard implements SlotExecutor, RunHost, RunSlot {
   interruptionCount = 0;
   /** Commands executed for clients since the slot's load was last measured. */
   commandCount = 0;
+  timedMs = 0;
   isClosed = false;
   readonly #node: ShardNode;
   /** Made when someone watches for the first time. */

@@ -28,6 +28,7 @@ import { DiskForecaster } from "./capacity/disk-forecaster.ts";
 import { ConsensusKeeper } from "./consensus/keeper.ts";
 import { type ClusterState, findTable, isRetired, type Observations, toTopology } from "./core/cluster-state.ts";
 import { type DesiredResult, deleteTable, putCluster, putTable } from "./core/desired-state.ts";
+import { describeMachine } from "./core/locations.ts";
 import { planState } from "./core/plan.ts";
 import {
   judgeRegistration,
@@ -351,6 +352,7 @@ export class LeaderSession {
       state: state.nodes.get(request.nodeId)?.node.state ?? "active",
       epoch: state.epoch,
       heartbeatMs: this.options.heartbeatMs,
+      machineZone: describeMachine(state, request.machine).machineZone,
       managers: [...this.#deps.managerUrls()],
       leaderUrl: this.options.selfUrl,
     };
@@ -389,6 +391,7 @@ export class LeaderSession {
       wantsFull: isMember && !isComplete,
       ...(this.insight.relay.isWatched && { isWatched: true }),
       grantMs,
+      machineZone: describeMachine(state, request.machine).machineZone,
       managers: [...this.#deps.managerUrls()],
       leaderUrl: this.options.selfUrl,
     };

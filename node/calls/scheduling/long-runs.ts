@@ -128,6 +128,7 @@ export class LongRuns {
       reply.isRedis74 = entry.call.table.isRedis74;
       outcome = run.step(reply);
     });
+    entry.executor.timedMs += this.#deps.clock.monotonicMs() - fromMs;
     this.#deps.rests.noteStep(fromMs);
     if (piece.length > 0) pieces.push(piece);
     progress.sizeBytes += piece.length;

@@ -24,7 +24,7 @@ export interface SlicedCallDeps {
   readonly clock: Clock;
   readonly backlog: Backlog;
   readonly runner: ScriptRunner;
-  readonly executors: Pick<Executors, "activity">;
+  readonly executors: Pick<Executors, "activity" | "find">;
   readonly limitMs: () => number;
   readonly attendance: Attendance;
   readonly origin: CallOrigin | undefined;
@@ -42,6 +42,8 @@ export class SlicedCall implements Slices {
   readonly #deps: SlicedCallDeps;
   readonly #steps: readonly BatchStep[];
   readonly #reply = new ReplyWriter();
+  /** When the present slice began. Undefined between slices. */
+  #sliceFromMs: number | undefined;
 
   constructor(hold: Hold, deps: SlicedCallDeps) {
     const { call } = hold;
@@ -56,10 +58,10 @@ export class SlicedCall implements Slices {
   /** Gives the replies of all commands, or what a script needs from other nodes before the call begins again. */
   async run(): Promise<Buffer | ScriptNeed> {
     try {
-      this.#showActivity();
+      this.#beginSlice();
       return await this.#runSteps();
     } finally {
-      this.#deps.executors.activity?.leave();
+      this.#endSlice();
     }
   }
 
@@ -79,8 +81,8 @@ export class SlicedCall implements Slices {
   }
 
   async pause(): Promise<void> {
-    const { clock, backlog, check, executors } = this.#deps;
-    executors.activity?.leave();
+    const { clock, backlog, check } = this.#deps;
+    this.#endSlice();
     const { call, table, pace } = this.#hold;
     await table.run.loaded();
     if (backlog.shares.isContended) this.endMs = await backlog.nextSlice(call.table.id);
@@ -89,13 +91,24 @@ export class SlicedCall implements Slices {
       this.endMs = clock.monotonicMs() + pace.leftMs;
     }
     check();
-    this.#showActivity();
+    this.#beginSlice();
   }
 
-  #showActivity(): void {
+  #beginSlice(): void {
     const { call } = this.#hold;
     const code = call.kind === "command" ? call.command.activityCode : EXEC_CODE;
     this.#deps.executors.activity?.enter(call.table.id, code);
+    this.#sliceFromMs = this.#deps.clock.monotonicMs();
+  }
+
+  #endSlice(): void {
+    const { clock, executors } = this.#deps;
+    const { table, slot } = this.#hold.call;
+    executors.activity?.leave();
+    const executor = executors.find(table.id, slot);
+    if (executor !== undefined && this.#sliceFromMs !== undefined)
+      executor.timedMs += clock.monotonicMs() - this.#sliceFromMs;
+    this.#sliceFromMs = undefined;
   }
 
   /** A script only gets ready here, and interrupts its command to be run by `#runScript`. */

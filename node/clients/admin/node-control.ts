@@ -19,6 +19,7 @@ import type { NodeControl } from "../commands/session.ts";
 import type { CommandPlan } from "../dispatch/command-plan.ts";
 import { createSentinelView } from "../sentinel/masters.ts";
 import type { ClientSession } from "../state/session.ts";
+import { type ZoneSource, zoneOf } from "./availability-zone.ts";
 import type { InfoText, KeyCounts } from "./info.ts";
 import type { Saves } from "./saves.ts";
 import type { Statistics } from "./statistics.ts";
@@ -27,11 +28,12 @@ export interface NodeControlDeps {
   readonly clock: Clock;
   readonly info: InfoText;
   readonly saves: Saves;
-  readonly node: Pick<NodeControl, "setActiveExpiry" | "resetStatistics"> & {
-    readonly onShutdown: () => void;
-    readonly compact?: NodeControl["compact"];
-    readonly time?: Pick<NodeTime, "correct">;
-  };
+  readonly node: Pick<NodeControl, "setActiveExpiry" | "resetStatistics"> &
+    ZoneSource & {
+      readonly onShutdown: () => void;
+      readonly compact?: NodeControl["compact"];
+      readonly time?: Pick<NodeTime, "correct">;
+    };
   readonly calls: Calls;
   readonly statistics: Statistics;
   readonly plans: () => Iterable<CommandPlan>;
@@ -54,6 +56,7 @@ export function createNodeControl(session: ClientSession, deps: NodeControlDeps)
         replication: (lines) => ({ ...readdressFollowers(session, lines), ...replicaLines(session) }),
       }),
     infoLines: (section) => readdressFollowers(session, info.lines(section, session.access.table)),
+    zone: () => zoneOf(node),
     sentinel: createSentinelView(deps.calls, session.access),
     latencies: () =>
       [...deps.plans()]

@@ -182,6 +182,8 @@ export interface NodeControl {
   info(sections: readonly string[]): Promise<string>;
   /** The lines of one of INFO's sections, but for the keyspace. */
   infoLines(section: string): Readonly<Record<string, string | number>>;
+  /** The node's availability zone, or "" if it has none. */
+  zone(): string;
   /** The latencies of the commands that were called. */
   latencies(): readonly CommandLatency[];
   /** What V8 says of its heap. */

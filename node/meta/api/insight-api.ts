@@ -188,6 +188,7 @@ export type EventKind =
   | "MajorityLost"
   | "LostWrites"
   | "HandOver"
+  | "LoadSpread"
   | "Move"
   | "Drain"
   | "NodeJoined"

@@ -107,6 +107,9 @@ export const registerRequestSchema = z.object({
 });
 export type RegisterRequest = z.infer<typeof registerRequestSchema>;
 
+/** The zone label of the node's machine, which the node shows to clients unless it has a zone of its own. Absent if unknown, and before 0.4.0. */
+const machineZoneSchema = z.string().max(63).optional();
+
 /** What every reply to a node carries, so that it finds the managers. */
 const managerListSchema = {
   managers: managersSchema,
@@ -120,6 +123,7 @@ export const registerReplySchema = z.object({
   /** The terms for this start are in the topology of this epoch and later ones. */
   epoch: countSchema,
   heartbeatMs: z.int().min(10),
+  machineZone: machineZoneSchema,
   ...managerListSchema,
 });
 export type RegisterReply = z.infer<typeof registerReplySchema>;
@@ -232,6 +236,7 @@ export const heartbeatReplySchema = z.object({
   isWatched: z.boolean().optional(),
   /** For so long from the sending of the request the manager helps nobody to replace this node. 0 from feature level 2 on. */
   grantMs: countSchema,
+  machineZone: machineZoneSchema,
   ...managerListSchema,
 });
 export type HeartbeatReply = z.infer<typeof heartbeatReplySchema>;

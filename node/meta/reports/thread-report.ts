@@ -5,6 +5,8 @@ import { countSchema, MAX_TABLES, nodeNameSchema, tableIdSchema } from "../schem
 
 const percentSchema = z.number().min(0);
 
+export const MAX_LED_SHARES = 256;
+
 export const threadReportSchema = z.object({
   /** The part of the last minute in which the thread worked. */
   busyPercent: countSchema,
@@ -17,6 +19,14 @@ export const threadReportSchema = z.object({
   tables: z
     .array(z.tuple([tableIdSchema, percentSchema]))
     .max(MAX_TABLES)
+    .optional(),
+  /** What the slots that it leads took in the last five seconds. Absent before 0.4.0, and in the first five seconds. */
+  led: z
+    .object({
+      percent: percentSchema,
+      /** `[table id, slot, percent]` of the busiest ones. Slot 0 stands for all slots of a `Together` table. */
+      slots: z.array(z.tuple([tableIdSchema, countSchema, percentSchema])).max(MAX_LED_SHARES),
+    })
     .optional(),
 });
 export type ThreadReport = z.infer<typeof threadReportSchema>;

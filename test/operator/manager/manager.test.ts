@@ -18,6 +18,19 @@ const play = new Playground();
 afterEach(() => play.stop());
 
 describe("one manager on the embedded store", () => {
+  test("tells a node the zone of its machine, at its registration or once that is known", async () => {
+    const { manager } = await play.manager(await play.embedded());
+    await waitForLeader([manager]);
+    const early = await play.node([manager.url], { machine: "m1" });
+    await early.agent.admitted;
+    expect(early.agent.machineZone).toBeUndefined();
+    const { spec, ...request } = putClusterRequest(2);
+    await play.client([manager]).putCluster({ ...request, spec: { ...spec, machineZones: { m1: "a", m2: "b" } } });
+    const late = await play.node([manager.url], { machine: "m2" });
+    await late.agent.admitted;
+    expect([await waitFor(() => early.agent.machineZone), late.agent.machineZone]).toEqual(["a", "b"]);
+  });
+
   test("makes a cluster: nodes register, a table is placed and everything becomes ready", async () => {
     const { manager } = await play.manager(await play.embedded());
     await waitForLeader([manager]);

@@ -38,6 +38,7 @@ export interface HarnessOptions {
   readonly clock?: Clock;
   readonly log?: Logger;
   readonly writeDelayMs?: () => number;
+  readonly zone?: () => string;
   /** Followers of what a node leads, by the node's number. */
   readonly waitFollowers?: (index: number) => WaitFollowers;
 }
@@ -195,6 +196,7 @@ export class Harness {
         calls,
         node: {
           infoLines: () => ({}),
+          zone: this.#options.zone ?? (() => ""),
           setActiveExpiry: () => {},
           resetStatistics: () => {},
           saveTarget: { lastSaveMs: 0, save: () => Promise.resolve() },

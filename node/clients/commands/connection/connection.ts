@@ -111,7 +111,8 @@ function hello(session: Session, argv: Argv, reply: ReplyWriter): void {
   if (options.name !== undefined) session.identity.name = options.name;
   session.setProtocol(options.protocol);
   reply.protocol = options.protocol;
-  reply.map(7);
+  const zone = session.node.zone();
+  reply.map(zone === "" ? 7 : 8);
   reply.bulkText("server");
   reply.bulkText("redis");
   reply.bulkText("version");
@@ -126,6 +127,9 @@ function hello(session: Session, argv: Argv, reply: ReplyWriter): void {
   reply.bulkText(masterFollowed(session) === undefined ? "master" : "replica");
   reply.bulkText("modules");
   reply.array(0);
+  if (zone === "") return;
+  reply.bulkText("availability_zone");
+  reply.bulkText(zone);
 }
 
 /** In a cluster with several tables. Names do not count as client memory, so one table could fill the node's memory with them. */

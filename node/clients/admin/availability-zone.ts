@@ -1,0 +1,27 @@
+/**
+ * The node's zone under Valkey's names, by which clients choose a near replica (docs/develop/zones.md).
+ * A node without a zone adds nothing to INFO and HELLO. CLUSTER SHARDS never has it, because clients may refuse unknown fields there.
+ */
+
+import type { Parameter } from "./config.ts";
+
+export interface ZoneSource {
+  /** "" or absent: the node has no zone. */
+  readonly zone?: () => string;
+}
+
+/** A line break would end the line of INFO. */
+export function zoneOf({ zone }: ZoneSource): string {
+  return zone?.().replaceAll(/[\r\n]/g, " ") ?? "";
+}
+
+/** For the section `server` of INFO. */
+export function zoneLines(source: ZoneSource): Readonly<Record<string, string>> {
+  const zone = zoneOf(source);
+  return zone === "" ? {} : { availability_zone: zone };
+}
+
+/** It cannot be set, because placement relies on the same zone. */
+export function zoneParameter(source: ZoneSource): Parameter {
+  return { name: "availability-zone", value: "", read: () => zoneOf(source), kind: "text", isFixed: true };
+}

@@ -1,0 +1,64 @@
+import { expect, test } from "vitest";
+import { type ReplicaWork, SlotTimes, type TableWork } from "../../../node/member/slot-times.ts";
+import type { TableId } from "../../../node/meta/ids.ts";
+import { MAX_LED_SHARES, threadReportSchema } from "../../../node/meta/reports/thread-report.ts";
+
+const TABLE = 1 as TableId;
+
+/** The report after five seconds of this work. Slots are numbered in order. */
+function measure(table: Partial<TableWork>, replicas: readonly Partial<ReplicaWork>[]) {
+  const idle = replicas.map((_, slot) => ({
+    id: slot,
+    slot,
+    isLeader: true,
+    commandsPerSecond: 0,
+    timedMs: 0,
+    index: 0,
+  }));
+  const start: TableWork = { table: TABLE, isTogether: false, chargedMs: 0, clientCommandCount: 0, replicas: idle };
+  const times = new SlotTimes();
+  expect(times.report(0, () => [start])).toBeUndefined();
+  return times.report(5000, () => [
+    { ...start, ...table, replicas: idle.map((one, i) => ({ ...one, ...replicas[i] })) },
+  ]);
+}
+
+const percentsOf = (report: ReturnType<typeof measure>) => report?.slots.map(([, slot, percent]) => [slot, percent]);
+
+test("a few expensive commands weigh more than many small ones", () => {
+  const report = measure({ chargedMs: 3000 }, [{ commandsPerSecond: 9990 }, { commandsPerSecond: 10, timedMs: 2500 }]);
+  expect(percentsOf(report)).toEqual([
+    [1, 50],
+    [0, 10],
+  ]);
+  expect(report?.percent).toBe(60);
+});
+
+test.each<[string, Partial<TableWork>, Partial<ReplicaWork>]>([
+  ["forwarding", { clientCommandCount: 100_000 }, {}],
+  ["replay", {}, { index: 95_000 }],
+])("the time of %s is not charged to the slots that the node leads", (_, table, followed) => {
+  const report = measure({ chargedMs: 2000, ...table }, [
+    { commandsPerSecond: 1000 },
+    { isLeader: false, ...followed },
+  ]);
+  expect(percentsOf(report)).toEqual([[0, 2]]);
+});
+
+test("a table's background work is not charged to its few commands", () => {
+  expect(measure({ chargedMs: 4000 }, [{ commandsPerSecond: 2 }])?.percent).toBe(0.2);
+});
+
+test("a Together table is reported as one", () => {
+  const slots = Array.from({ length: 1024 }, () => ({ commandsPerSecond: 10 }));
+  expect(percentsOf(measure({ chargedMs: 2000, isTogether: true }, slots))).toEqual([[0, 40]]);
+});
+
+test("the list is bounded, and the total includes the slots that it omits", () => {
+  const led = measure(
+    { chargedMs: 5000 },
+    Array.from({ length: 500 }, () => ({ commandsPerSecond: 100 })),
+  );
+  expect([led?.slots.length, led?.percent]).toEqual([MAX_LED_SHARES, 100]);
+  expect(threadReportSchema.parse({ busyPercent: 100, led }).led).toEqual(led);
+});
