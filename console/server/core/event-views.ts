@@ -13,6 +13,7 @@ const LANES: Readonly<Record<EventKind, EventView["kind"]>> = {
   Election: "election",
   MajorityLost: "election",
   ManagerElected: "election",
+  LoadSpread: "move",
   Move: "move",
   Drain: "move",
   Backup: "backup",

@@ -22,6 +22,7 @@ import type {
   TopologyNode,
   TopologyTable,
 } from "../../../node/meta/topology/topology.ts";
+import type { LoadMark } from "../leader-load/core/load-marks.ts";
 
 export interface NodeRecord {
   readonly node: TopologyNode;
@@ -84,6 +85,8 @@ export interface Settings {
   /** From feature level 2 on. */
   readonly leases?: LeaseRules | undefined;
   readonly moves?: MoveSettings | undefined;
+  /** The leaders that were placed by load, the oldest first. From feature level 4 on, and absent instead of empty. */
+  readonly loadMarks?: LoadMark[] | undefined;
   /** The store was empty, and the nodes' topology is not stored yet (rebuild.ts). */
   readonly isRebuilding?: true | undefined;
 }

@@ -19,6 +19,7 @@ import { type ClusterState, isRetired, memberIds, type Observations } from "../c
 import { findSlots } from "../core/slot-changes.ts";
 import type { Executor } from "../executor.ts";
 import type { HeartbeatBook } from "../heartbeats.ts";
+import { LoadSpread } from "../leader-load/core/load-spread.ts";
 import { holdingsOf } from "../moves/core/holdings.ts";
 import {
   explainObstacle,
@@ -77,6 +78,7 @@ export class Leadership {
   readonly wishes = new Set<Replacement>();
   readonly #deps: LeadershipDeps;
   readonly #detector: FailureDetector;
+  readonly #loadSpread = new LoadSpread();
   readonly #electedMs: number;
   readonly #restartedMs = new Map<NodeId, number>();
   readonly #leftAloneUntilMs = new Map<ReplicaId, number>();
@@ -167,10 +169,14 @@ export class Leadership {
     );
     const hasFailed = (replica: ReplicaId) => this.#failedUntilMs.has(replica);
     const isLeftAlone = (replica: ReplicaId) => this.#leftAloneUntilMs.has(replica) || hasFailed(replica);
-    return spreadLeaders(relieveUnfit(relieved, hasFailed, view), isLeftAlone, view);
+    const { clock, heartbeats } = this.#deps;
+    const threadOf = (node: NodeId) => heartbeats.of(node)?.load?.thread;
+    const loadView = { ...view, wallMs: clock.wallMs(), threadOf, isLeftAlone };
+    const loaded = this.#loadSpread.plan(relieveUnfit(relieved, hasFailed, view), loadView);
+    return spreadLeaders(loaded, { isLeftAlone, guard: this.#loadSpread.guardOf(loaded) }, view);
   }
 
-  /** The even spread neither takes the replica's slot nor gives it one for so long. */
+  /** For so long, the spreads by number and by load neither take the replica's slot nor give it one. */
   leaveAlone(replica: ReplicaId, durationMs: number): void {
     this.#leftAloneUntilMs.set(replica, this.#deps.clock.monotonicMs() + durationMs);
   }

@@ -16,6 +16,7 @@ import { type DiskView, diskBytesOf } from "../core/room-ledger.ts";
 import type { FailoverView } from "../failover/core/failover.ts";
 import { Takers } from "../failover/core/hand-overs.ts";
 import type { HeartbeatBook } from "../heartbeats.ts";
+import { findPlacedLeaders } from "../leader-load/core/load-spread.ts";
 import { bookRooms } from "./core/disk-rooms.ts";
 import { holdMoves } from "./core/held-moves.ts";
 import { holdingsOf } from "./core/holdings.ts";
@@ -99,6 +100,7 @@ export class Mover {
 
   viewOf(state: ClusterState): FailoverView & MoveView {
     const view = this.#deps.viewOf(state);
+    const isPlacedLeader = findPlacedLeaders(state);
     return {
       ...view,
       isUp: (node) => view.isAlive(node) && !view.isAbsent(node),
@@ -106,7 +108,8 @@ export class Mover {
       loadsOf: (table) => this.#loads.of(table),
       isShunned: (table, slot, to) =>
         this.failed.isShunned(table, slot, to) || view.nowMs - (this.#unfitMs.get(to) ?? view.nowMs) >= UNFIT_MS,
-      isPinned: (table, slot) => this.#pinnedMs.size > 0 && this.#pinnedMs.has(`${table}/${slot}`),
+      isPinned: (table, slot, node) =>
+        (this.#pinnedMs.size > 0 && this.#pinnedMs.has(`${table}/${slot}`)) || isPlacedLeader(table, slot, node),
     };
   }
 

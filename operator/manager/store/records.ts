@@ -28,6 +28,7 @@ import { topologyNodeSchema, topologyTableSchema } from "../../../node/meta/topo
 import { type Gaps, NO_GAPS } from "../../../node/meta/topology/gaps.ts";
 import type { SlotAssignment, TopologyTable } from "../../../node/meta/topology/topology.ts";
 import type { Settings, TableRecord } from "../core/cluster-state.ts";
+import { loadMarkSchema } from "../leader-load/core/load-marks.ts";
 import type { MetadataKeys } from "./keys.ts";
 import type { MetadataEntry } from "./metadata-store.ts";
 import { type Appended, readAssignment, type StoredState } from "./stored-assignment.ts";
@@ -47,6 +48,7 @@ const RECORDS = {
     credentialsEpoch: countSchema.optional(),
     leases: leaseRulesSchema.optional(),
     isRebuilding: z.literal(true).optional(),
+    loadMarks: z.array(loadMarkSchema).optional(),
     moves: z
       .object({
         wish: z.enum(["rebalance", "cancel"]).optional(),

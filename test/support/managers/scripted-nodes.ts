@@ -16,6 +16,7 @@ import type { CopyReport } from "../../../node/meta/api/moves-api.ts";
 import type { NodeId, ReplicaId, TableId } from "../../../node/meta/ids.ts";
 import { BOUND_MS, isBarred } from "../../../node/meta/lease-rules.ts";
 import type { FitnessReports } from "../../../node/meta/reports/fitness.ts";
+import type { ThreadReport } from "../../../node/meta/reports/thread-report.ts";
 import { encodeTopology } from "../../../node/meta/topology/codec.ts";
 import { matchRoute } from "../../../operator/manager/api/routes.ts";
 import { type ClusterState, toTopology } from "../../../operator/manager/core/cluster-state.ts";
@@ -79,6 +80,8 @@ export class ScriptedNodes {
   slotBytes = 0;
   /** What nodes report of a slot, by its number in its table. */
   loadOf = (_slot: number): [bytes: number, opsPerSecond: number] => [this.slotBytes, 0];
+  /** The percent of its leader's thread that a slot takes. Absent: nodes report no load of their threads. */
+  percentOf: ((slot: number, table: string) => number) | undefined;
   /** Between two heartbeats of a node. */
   stepMs = STEP_MS;
   /** Runs after each step of time. */
@@ -296,6 +299,7 @@ export class ScriptedNodes {
         diskBytes: node.diskBytes ?? 0,
         tables: this.#tableLoads(node),
         roomBytes: node.roomBytes,
+        thread: this.#threadReport(node),
         ...node.health,
       },
       slotLoads: findSlots(state, () => true).flatMap(({ index, slot }) =>
@@ -324,6 +328,20 @@ export class ScriptedNodes {
       startId,
       slots: marked.map(({ table, index, slot }) => [table, index, slot.term]),
     });
+  }
+
+  #threadReport({ nodeId }: ScriptedNode): ThreadReport | undefined {
+    const { percentOf, state } = this;
+    if (percentOf === undefined) return undefined;
+    const slots = slotsLedBy(state, nodeId)
+      .map(({ table, index }): [TableId, number, number] => [
+        table,
+        index,
+        percentOf(index, state.tables.get(table)?.table.name ?? ""),
+      ])
+      .filter(([, , percent]) => percent > 0);
+    const percent = slots.reduce((sum, [, , one]) => sum + one, 0);
+    return { busyPercent: percent, led: { percent, slots } };
   }
 
   #tableLoads({ nodeId }: ScriptedNode): [TableId, number, number][] {

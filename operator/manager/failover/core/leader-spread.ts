@@ -1,7 +1,7 @@
 /**
  * Spreads leaders evenly over the fit nodes by hand-overs: within each table first, then over all tables. Pure.
  * Invariant: each hand-over makes a table more even, or leaves it as even and makes the whole more so. So the spreading ends,
- * and a cluster that is even is left alone.
+ * and a cluster that is even is left alone. The spread by load (leader-load/) takes precedence through a `LoadGuard`.
  */
 
 import type { NodeId, ReplicaId, TableId } from "../../../../node/meta/ids.ts";
@@ -18,17 +18,38 @@ export const STEADY_MS = 10_000;
 
 type Counts = Map<NodeId | undefined, number>;
 
-/** @param isLeftAlone says of a replica that it neither gives its slot nor takes it. */
-export function spreadLeaders(
-  state: ClusterState,
-  isLeftAlone: (replica: ReplicaId) => boolean,
-  view: FailoverView,
-): ClusterState {
-  const takers = new Takers(state, view);
+/** A slot, or without `slot` a whole `Together` table. */
+interface Unit {
+  readonly table: TableId;
+  readonly slot?: number;
+}
+
+/** Decides which hand-overs the nodes' loads permit. */
+export interface LoadGuard {
+  allows(unit: Unit, from: NodeId, to: NodeId): boolean;
+  /** The hand-over was chosen, and counts for later answers. */
+  note(unit: Unit, from: NodeId, to: NodeId): void;
+}
+
+export interface SpreadLimits {
+  /** Whether the replica neither gives its slot nor takes it. */
+  readonly isLeftAlone: (replica: ReplicaId) => boolean;
+  /** Absent: load does not matter. */
+  readonly guard?: LoadGuard | undefined;
+}
+
+/** The nodes that leaders are spread over. */
+export function listSteadyNodes(state: ClusterState, takers: Takers, view: FailoverView): NodeId[] {
   const isSteady = (node: NodeId) => view.nowMs - (view.reportOf(node)?.readySinceMs ?? view.nowMs) >= STEADY_MS;
-  const nodes = [...takers.nodes].filter(
+  return [...takers.nodes].filter(
     (node) => state.nodes.get(node)?.node.state === "active" && isSteady(node) && unfitnessOf(node, view) === FIT,
   );
+}
+
+export function spreadLeaders(state: ClusterState, limits: SpreadLimits, view: FailoverView): ClusterState {
+  const { isLeftAlone, guard } = limits;
+  const takers = new Takers(state, view);
+  const nodes = listSteadyNodes(state, takers, view);
   const tables = [...state.assignments].map(([table, slots]) => ({ table, slots, counts: countLeaders(slots) }));
   const totals: Counts = new Map(
     nodes.map((node) => [node, tables.reduce((sum, { counts }) => sum + (counts.get(node) ?? 0), 0)]),
@@ -36,7 +57,7 @@ export function spreadLeaders(
   const chosen: PlacedSlot[] = [];
   for (const { table, slots, counts } of tables) {
     if (wantsTogether(state, table)) {
-      chosen.push(...leadTogether({ table, slots, counts }, { totals, takers, isLeftAlone, view }));
+      chosen.push(...leadTogether({ table, slots, counts }, { totals, takers, view, ...limits }));
       continue;
     }
     if (spanOf(counts, nodes) < 2 && spanOf(totals, nodes) < 2) continue;
@@ -52,12 +73,14 @@ export function spreadLeaders(
         const gain = (within: Counts, to: Replica) => (within.get(from.node) ?? 0) - (within.get(to.node) ?? 0);
         const isGain = (to: Replica) => gain(counts, to) >= (gain(totals, to) >= 2 ? 1 : 2);
         if (!slot.replicas.some((to) => isWanted(to) && isGain(to))) continue;
+        const unit = { table, slot: index };
         const [to] = takers
           .of(slot)
-          .filter(isWanted)
+          .filter((one) => isWanted(one) && (guard?.allows(unit, from.node, one.node) ?? true))
           .toSorted((a, b) => gain(counts, b) - gain(counts, a) || gain(totals, b) - gain(totals, a));
         if (to === undefined || !isGain(to)) continue;
         for (const within of [counts, totals]) add(add(within, from.node, -1), to.node, 1);
+        guard?.note(unit, from.node, to.node);
         taken.add(index);
         chosen.push({ table, index, slot: { ...slot, successor: to.id } });
       }
@@ -77,29 +100,28 @@ function leadTogether(
     totals,
     takers,
     isLeftAlone,
+    guard,
     view,
-  }: {
-    readonly totals: Counts;
-    readonly takers: Takers;
-    readonly isLeftAlone: (replica: ReplicaId) => boolean;
-    readonly view: FailoverView;
-  },
+  }: SpreadLimits & { readonly totals: Counts; readonly takers: Takers; readonly view: FailoverView },
 ): PlacedSlot[] {
   if (!haveSameNodes(slots) || slots.some(({ move, successor }) => move ?? successor)) return [];
   const placed = slots.map((slot, index) => ({ table, index, slot }));
   const othersOf = (node: NodeId | undefined) =>
     (totals.get(node) ?? Number.MAX_SAFE_INTEGER) - (counts.get(node) ?? 0);
+  const [from] = counts.size === 1 ? counts.keys() : [];
+  const isAllowed = (node: NodeId) =>
+    from === undefined || node === from || (guard?.allows({ table }, from, node) ?? true);
   const [to] = commonNodes(placed, ({ slot }) => [
     ...takers.of(slot),
     ...slot.replicas.slice(slot.leader, slot.leader + 1),
   ])
-    .filter((node) => takers.nodes.has(node))
+    .filter((node) => takers.nodes.has(node) && isAllowed(node))
     .toSorted((a, b) => unfitnessOf(a, view) - unfitnessOf(b, view) || othersOf(a) - othersOf(b));
   if (to === undefined) return [];
   if (counts.size === 1) {
-    const [from] = counts.keys();
     const isGain = totals.has(from) && othersOf(from) - othersOf(to) > slots.length / 2;
     if (!isGain || slots.some(({ replicas }) => replicas.some(({ id }) => isLeftAlone(id)))) return [];
+    if (from !== undefined) guard?.note({ table }, from, to);
   }
   for (const [node, count] of counts) if (totals.has(node)) add(totals, node, -count);
   if (totals.has(to)) add(totals, to, slots.length);

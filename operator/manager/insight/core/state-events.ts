@@ -6,6 +6,7 @@ import type { SlotAssignment, TopologyTable } from "../../../../node/meta/topolo
 import type { ClusterState } from "../../core/cluster-state.ts";
 import { leaderNodeOf } from "../../core/slot-changes.ts";
 import { nodeOf } from "../../core/together.ts";
+import { findLoadEvents } from "../../leader-load/core/load-events.ts";
 import { holdingsOf } from "../../moves/core/holdings.ts";
 import { isBeingReplaced, replaceAfterSecondsOf } from "../../replacement/core/replacement-marks.ts";
 import { countOf, type EventStep, type Tally } from "./event-log.ts";
@@ -28,6 +29,7 @@ export function findStateEvents(before: ClusterState, after: ClusterState): Even
     ...(before.nodes === after.nodes ? [] : nodeSteps(before, after)),
     ...(before.tables === after.tables ? [] : tableSteps(before, after)),
     ...wishSteps(before, after),
+    ...findLoadEvents(before, after),
     ...(before.assignments === after.assignments ? [] : slotSteps(before, after)),
     ...(before.backups === after.backups ? [] : backupSteps(before, after)),
   ];

@@ -31,8 +31,8 @@ export interface MoveView {
   loadsOf(table: TableId): SlotLoads | undefined;
   /** Whether a move of the slot to that node has failed. */
   isShunned(table: TableId, slot: number, to: NodeId): boolean;
-  /** Whether a person has placed the slot, so that it does not move for evenness. */
-  isPinned(table: TableId, slot: number): boolean;
+  /** Whether the slot's replica on that node does not move for evenness: a person has placed the slot, or its load has placed its leader there. */
+  isPinned(table: TableId, slot: number, node: NodeId): boolean;
 }
 
 export const NO_NODE = -1;

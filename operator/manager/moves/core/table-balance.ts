@@ -296,7 +296,8 @@ export class TableBalance {
       if (layout.weightOf(unit) > most.weight || layout.sizeOf(unit) > most.size) continue;
       const miss = Math.abs(layout.weightOf(unit) - idealWeight);
       if (miss >= leastMiss || layout.costIn(cell, at(this.#fleet.domains.ofNode, to)) > this.#costOf(cell)) continue;
-      if (this.#fleet.view.isPinned(layout.record.table.id, unit) || !this.#takes(to, unit)) continue;
+      const isPinned = this.#fleet.view.isPinned(layout.record.table.id, unit, this.#fleet.node(most.from).id);
+      if (isPinned || !this.#takes(to, unit)) continue;
       if (!layout.hasRanges) return cell;
       best = cell;
       leastMiss = miss;

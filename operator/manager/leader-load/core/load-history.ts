@@ -1,0 +1,83 @@
+/**
+ * The load of each unit in the last five minutes, from the reports of its leaders. Pure, and in memory only.
+ * A unit keeps its history when its leader changes. Units without load take no room.
+ */
+
+import type { NodeId } from "../../../../node/meta/ids.ts";
+import { meanOf } from "./load-step.ts";
+
+/** Nodes measure over this period. */
+export const READING_MS = 5000;
+const READINGS_PER_SAMPLE = 6;
+export const SAMPLE_COUNT = 10;
+export const WINDOW_MS = READING_MS * READINGS_PER_SAMPLE * SAMPLE_COUNT;
+/** A new leader's first reports cover a time in which it did not lead. */
+const SKIPPED_READINGS = 2;
+
+interface Entry {
+  leader: NodeId | undefined;
+  skipCount: number;
+  /** The last reading that counted. */
+  percent: number;
+  /** The sum of the readings since the last sample. */
+  sum: number;
+  /** The oldest first. */
+  readonly samples: number[];
+  /** The readings since it first had load. */
+  readingCount: number;
+}
+
+export class LoadHistory {
+  readonly #entries = new Map<string, Entry>();
+  #readingCount = 0;
+
+  /**
+   * Takes one reading, and returns true if that completes a sample.
+   * @param percents by key. A unit that is missing had no load.
+   * @param leaderOf gives undefined while the unit has no leader that reports. The unit then keeps its last load.
+   */
+  read(percents: ReadonlyMap<string, number>, leaderOf: (key: string) => NodeId | undefined): boolean {
+    for (const key of percents.keys()) {
+      if (this.#entries.has(key)) continue;
+      const samples = new Array<number>(SAMPLE_COUNT).fill(0);
+      this.#entries.set(key, { leader: leaderOf(key), skipCount: 0, percent: 0, sum: 0, samples, readingCount: 0 });
+    }
+    const isComplete = ++this.#readingCount % READINGS_PER_SAMPLE === 0;
+    for (const [key, entry] of this.#entries) {
+      const leader = leaderOf(key);
+      if (leader !== entry.leader) entry.skipCount = SKIPPED_READINGS;
+      entry.leader = leader;
+      if (entry.skipCount > 0) entry.skipCount--;
+      else if (leader !== undefined) entry.percent = percents.get(key) ?? 0;
+      entry.sum += entry.percent;
+      entry.readingCount++;
+      if (!isComplete) continue;
+      entry.samples.shift();
+      entry.samples.push(entry.sum / READINGS_PER_SAMPLE);
+      entry.sum = 0;
+      if (entry.samples.every((percent) => percent === 0)) this.#entries.delete(key);
+    }
+    return isComplete;
+  }
+
+  forget(key: string): void {
+    this.#entries.delete(key);
+  }
+
+  keys(): string[] {
+    return [...this.#entries.keys()];
+  }
+
+  /** Zeros stand for the time before the unit had load, or before this history began. */
+  samplesOf(key: string): readonly number[] {
+    return this.#entries.get(key)?.samples ?? [];
+  }
+
+  /** The mean since the unit first had load, within the window. Unlike the samples, it is usable from the first reading on. */
+  recentPercentOf(key: string): number {
+    const entry = this.#entries.get(key);
+    if (entry === undefined) return 0;
+    const count = Math.min(SAMPLE_COUNT, Math.floor(entry.readingCount / READINGS_PER_SAMPLE) - 1);
+    return count < 1 ? entry.percent : meanOf(entry.samples.slice(-count));
+  }
+}

@@ -1,0 +1,238 @@
+/**
+ * Spreads leaders by load: keeps the history of the nodes' reports, decides when a step is due, and names its successors
+ * (docs/decisions/0065-leaders-by-load.md). Pure. What must outlive this manager is in the marks.
+ * Invariant: a step rests on a whole window in which the same nodes were fit to lead and reported their loads.
+ */
+
+import { present } from "../../../../node/base/assert.ts";
+import type { NodeId, ReplicaId, TableId } from "../../../../node/meta/ids.ts";
+import type { ThreadReport } from "../../../../node/meta/reports/thread-report.ts";
+import { type ClusterState, placementOf } from "../../core/cluster-state.ts";
+import { changeSlots, findSlots, leaderNodeOf, type PlacedSlot } from "../../core/slot-changes.ts";
+import { areTogether, commonNodes, handingTo, nodeOf, wantsTogether } from "../../core/together.ts";
+import type { FailoverView } from "../../failover/core/failover.ts";
+import { Takers } from "../../failover/core/hand-overs.ts";
+import { type LoadGuard, listSteadyNodes } from "../../failover/core/leader-spread.ts";
+import { LoadHistory, READING_MS, WINDOW_MS } from "./load-history.ts";
+import {
+  indexMarks,
+  isHeld,
+  isOld,
+  keyOfUnit,
+  LOAD_SPREAD_LEVEL,
+  type LoadMark,
+  MAX_MARKS,
+  type UnitId,
+} from "./load-marks.ts";
+import { BUSY_PERCENT, chooseLoadStep, type LoadedUnit } from "./load-step.ts";
+
+/** The threads' averages need about this time to show a step. */
+export const STEP_PAUSE_MS = 60_000;
+/** The spread by number may hand over a unit with less load to any node. */
+const IDLE_PERCENT = 0.2;
+/** It may also fill a node up to this load. */
+const CALM_PERCENT = BUSY_PERCENT / 2;
+
+export interface LoadView extends FailoverView {
+  readonly wallMs: number;
+  /** The last report of the node. */
+  threadOf(node: NodeId): ThreadReport | undefined;
+  /** Whether the replica neither gives its slot nor takes it. */
+  isLeftAlone(replica: ReplicaId): boolean;
+}
+
+/** A unit, or with `node` the slots of that node that are too idle to be listed. */
+type Subject = UnitId | { readonly node: NodeId };
+
+interface KnownUnit extends LoadedUnit {
+  readonly subject: Subject;
+}
+
+export class LoadSpread {
+  #history = new LoadHistory();
+  /** What each key of the history stands for. */
+  #subjects = new Map<string, Subject>();
+  #readMs = Number.NEGATIVE_INFINITY;
+  #steppedMs = Number.NEGATIVE_INFINITY;
+  /** The nodes that may give and take, and since when they are the same. */
+  #members = { key: "", sinceMs: 0 };
+
+  /** Call it with every plan, once all live nodes have been heard. */
+  plan(state: ClusterState, view: LoadView): ClusterState {
+    if (!isSpreadByLoad(state)) {
+      this.#history = new LoadHistory();
+      this.#subjects.clear();
+      this.#members = { key: "", sinceMs: view.nowMs };
+      return withMarks(state, []);
+    }
+    const sinceReadMs = view.nowMs - this.#readMs;
+    if (sinceReadMs < READING_MS) return state;
+    this.#readMs = view.nowMs;
+    const takers = new Takers(state, view);
+    const nodes = listSteadyNodes(state, takers, view).filter((node) => view.threadOf(node)?.led !== undefined);
+    const key = nodes.toSorted().join();
+    if (key !== this.#members.key || sinceReadMs > WINDOW_MS) this.#members = { key, sinceMs: view.nowMs };
+    if (!this.#read(state, view) || view.nowMs - this.#members.sinceMs < WINDOW_MS) return state;
+    const pruned = this.#prune(state, view.wallMs);
+    const isWaiting =
+      view.nowMs - this.#steppedMs < STEP_PAUSE_MS ||
+      state.settings.moves?.wish === "cancel" ||
+      findSlots(state, ({ successor }) => successor !== undefined).length > 0;
+    return isWaiting ? pruned : this.#step(pruned, view, { nodes, takers });
+  }
+
+  /** For one pass of the spread by number. It refuses hand-overs that undo a step, or that would call for one. */
+  guardOf(state: ClusterState): LoadGuard | undefined {
+    if (!isSpreadByLoad(state)) return undefined;
+    const marks = indexMarks(state.settings.loadMarks);
+    if (marks.size + this.#subjects.size === 0) return undefined;
+    let loads: Map<NodeId | undefined, number> | undefined;
+    const loadOf = (node: NodeId) => {
+      loads ??= this.#sumLoads(state);
+      return loads.get(node) ?? 0;
+    };
+    return {
+      allows: (unit, from, to) => {
+        const key = keyOfUnit(unit);
+        if (marks.get(key)?.to === from) return false;
+        const percent = this.#history.recentPercentOf(key);
+        return percent < IDLE_PERCENT || loadOf(to) + percent <= Math.max(loadOf(from), CALM_PERCENT);
+      },
+      note: (unit, from, to) => {
+        const percent = this.#history.recentPercentOf(keyOfUnit(unit));
+        const [left, added] = [loadOf(from) - percent, loadOf(to) + percent];
+        loads?.set(from, left).set(to, added);
+      },
+    };
+  }
+
+  #sumLoads(state: ClusterState): Map<NodeId | undefined, number> {
+    const loads = new Map<NodeId | undefined, number>();
+    for (const [key, subject] of this.#subjects) {
+      const node = comingLeaderOf(state, subject);
+      loads.set(node, (loads.get(node) ?? 0) + this.#history.recentPercentOf(key));
+    }
+    return loads;
+  }
+
+  /** Returns true if a sample is complete. */
+  #read(state: ClusterState, view: LoadView): boolean {
+    const reportOf = (node: NodeId | undefined) => (node && view.isAlive(node) ? view.threadOf(node)?.led : undefined);
+    const percents = new Map<string, number>();
+    const note = (key: string, subject: Subject, percent: number) => {
+      this.#subjects.set(key, subject);
+      percents.set(key, percent);
+    };
+    for (const node of state.nodes.keys()) {
+      const { percent: total = 0, slots = [] } = reportOf(node) ?? {};
+      let rest = total;
+      for (const [table, slot, percent] of slots) {
+        const unit = unitOf(state, table, slot);
+        if (leaderOf(state, unit) === node) note(keyOfUnit(unit), unit, percent);
+        rest -= percent;
+      }
+      if (rest >= IDLE_PERCENT) note(node, { node }, rest);
+    }
+    for (const [key, subject] of this.#subjects) if (!exists(state, subject)) this.#history.forget(key);
+    const isComplete = this.#history.read(percents, (key) => {
+      const leader = leaderOf(state, present(this.#subjects.get(key), "the subject of a load"));
+      return reportOf(leader) && leader;
+    });
+    if (isComplete) {
+      const subjects = this.#subjects;
+      this.#subjects = new Map(this.#history.keys().map((key) => [key, present(subjects.get(key), "a subject")]));
+    }
+    return isComplete;
+  }
+
+  #prune(state: ClusterState, wallMs: number): ClusterState {
+    const isInEffect = (mark: LoadMark) =>
+      leaderOf(state, mark) === mark.to && this.#history.recentPercentOf(keyOfUnit(mark)) >= IDLE_PERCENT;
+    const marks = state.settings.loadMarks ?? [];
+    const kept = marks.filter((mark) => exists(state, mark) && (!isOld(mark, wallMs) || isInEffect(mark)));
+    return kept.length === marks.length ? state : withMarks(state, kept);
+  }
+
+  #step(state: ClusterState, view: LoadView, { nodes, takers }: { nodes: NodeId[]; takers: Takers }): ClusterState {
+    const marks = indexMarks(state.settings.loadMarks);
+    const units = [...this.#subjects].flatMap(([key, subject]): KnownUnit[] => {
+      const node = leaderOf(state, subject);
+      return node === undefined ? [] : [{ subject, node, samples: this.#history.samplesOf(key) }];
+    });
+    const step = chooseLoadStep({
+      units,
+      threadPercents: new Map(nodes.map((node) => [node, view.threadOf(node)?.busyPercent ?? 0])),
+      takersOf: ({ subject, node }) => {
+        if (!("table" in subject) || isHeld(marks.get(keyOfUnit(subject)), node, view.wallMs)) return [];
+        const placed = slotsOf(state, subject);
+        const isFree = ({ slot }: PlacedSlot) =>
+          slot.move === undefined &&
+          !slot.replicas.slice(slot.leader, slot.leader + 1).some(({ id }) => view.isLeftAlone(id));
+        if (!placed.every(isFree) || !areTogether(placed.map(({ slot }) => slot))) return [];
+        return commonNodes(placed, ({ slot }) => takers.of(slot).filter(({ id }) => !view.isLeftAlone(id)));
+      },
+    });
+    if (step.length === 0) return state;
+    this.#steppedMs = view.nowMs;
+    const added = step.map(({ unit, to, percent, fromPercent, toPercent }): LoadMark => {
+      const id = unit.subject as UnitId;
+      const count = (marks.get(keyOfUnit(id))?.count ?? 0) + 1;
+      const percents: LoadMark["percents"] = [Math.round(percent), Math.round(fromPercent), Math.round(toPercent)];
+      return { ...id, from: unit.node, to, atMs: Math.round(view.wallMs), count, percents };
+    });
+    const replaced = indexMarks(added);
+    const others = [...marks].flatMap(([key, mark]) => (replaced.has(key) ? [] : mark));
+    return added.reduce(
+      (next, mark) => changeSlots(next, slotsOf(next, mark), ({ slot }) => handingTo(mark.to)(slot)),
+      withMarks(state, [...others, ...added].slice(-MAX_MARKS)),
+    );
+  }
+}
+
+/** Gives a test for the planner of moves: whether the node leads the slot because of its load, so that its replica should stay. */
+export function findPlacedLeaders(state: ClusterState): (table: TableId, slot: number, node: NodeId) => boolean {
+  const marks = indexMarks(state.settings.loadMarks);
+  return (table, slot, node) => {
+    const mark = marks.size === 0 ? undefined : marks.get(keyOfUnit(unitOf(state, table, slot)));
+    return mark?.to === node && comingLeaderOf(state, mark) === node;
+  };
+}
+
+function isSpreadByLoad({ settings }: ClusterState): boolean {
+  return settings.featureLevel >= LOAD_SPREAD_LEVEL && placementOf(settings).rebalance === "Automatic";
+}
+
+function withMarks(state: ClusterState, marks: readonly LoadMark[]): ClusterState {
+  const { loadMarks: before, ...settings } = state.settings;
+  if (marks.length > 0) return { ...state, settings: { ...settings, loadMarks: [...marks] } };
+  return before === undefined ? state : { ...state, settings };
+}
+
+function unitOf(state: ClusterState, table: TableId, slot: number): UnitId {
+  return wantsTogether(state, table) ? { table } : { table, slot };
+}
+
+/** A unit ends with its table, or when the table's `leaders` changes. */
+function exists(state: ClusterState, subject: Subject): boolean {
+  if (!("table" in subject)) return (state.nodes.get(subject.node)?.node.state ?? "retired") !== "retired";
+  return state.assignments.has(subject.table) && wantsTogether(state, subject.table) === (subject.slot === undefined);
+}
+
+function slotsOf(state: ClusterState, { table, slot: only }: UnitId): PlacedSlot[] {
+  const slots = state.assignments.get(table) ?? [];
+  if (only === undefined) return slots.map((slot, index) => ({ table, index, slot }));
+  return slots.slice(only, only + 1).map((slot) => ({ table, index: only, slot }));
+}
+
+/** The first slot of a `Together` table stands for all. */
+function leaderOf(state: ClusterState, subject: Subject): NodeId | undefined {
+  if (!("table" in subject)) return subject.node;
+  const slot = state.assignments.get(subject.table)?.[subject.slot ?? 0];
+  return slot && leaderNodeOf(slot);
+}
+
+/** As `leaderOf`, but a unit that is being handed over counts for its successor. */
+function comingLeaderOf(state: ClusterState, subject: Subject): NodeId | undefined {
+  const slot = "table" in subject ? state.assignments.get(subject.table)?.[subject.slot ?? 0] : undefined;
+  return (slot && nodeOf(slot, slot.successor)) ?? leaderOf(state, subject);
+}

@@ -1,0 +1,125 @@
+/**
+ * Chooses the hand-overs that relieve one busy node (docs/decisions/0065-leaders-by-load.md). Pure.
+ * A unit is what has one leader: a slot, or a whole `Together` table. All loads are percent of one thread.
+ * Invariant: a step lowers the highest load among the nodes that it touches, on average and in every sample.
+ * So steps end under a steady load, and a unit never moves to a node that would then be as busy as its source was.
+ */
+
+import { present } from "../../../../node/base/assert.ts";
+import type { NodeId } from "../../../../node/meta/ids.ts";
+
+/** A node whose thread is less busy keeps its leaders. */
+export const BUSY_PERCENT = 40;
+/** A step must gain both so many points and this part of the node's load. Each sample must show half of that. */
+const GAIN_POINTS = 10;
+const GAIN_SHARE = 0.15;
+/** A hand-over that adds less to the gain is not worth its pause. */
+const MIN_UNIT_PERCENT = 1;
+export const MAX_STEP_UNITS = 8;
+
+export interface LoadedUnit {
+  readonly node: NodeId;
+  /** One for each sample of the window. */
+  readonly samples: readonly number[];
+}
+
+export interface LoadInput<Unit extends LoadedUnit> {
+  readonly units: readonly Unit[];
+  /** How busy the whole thread is, for each node that may give or take. It includes replay and forwarding. */
+  readonly threadPercents: ReadonlyMap<NodeId, number>;
+  /** The nodes that the unit may be handed to now. */
+  takersOf(unit: Unit): readonly NodeId[];
+}
+
+export interface LoadHandOver<Unit> {
+  readonly unit: Unit;
+  readonly to: NodeId;
+  /** The mean loads of the unit, and of all that the two nodes led before the step. */
+  readonly percent: number;
+  readonly fromPercent: number;
+  readonly toPercent: number;
+}
+
+/** The samples of what each node leads. */
+type NodeSamples = ReadonlyMap<NodeId, readonly number[]>;
+
+/** The hand-overs for the busiest node that can be relieved. Empty if there is none. */
+export function chooseLoadStep<Unit extends LoadedUnit>(input: LoadInput<Unit>): LoadHandOver<Unit>[] {
+  const { units, threadPercents } = input;
+  const byNode = Map.groupBy(units, ({ node }) => node);
+  const samples: NodeSamples = new Map([...byNode].map(([node, own]) => [node, addSamples(own)]));
+  const means = new Map([...threadPercents.keys()].map((node) => [node, meanOf(samples.get(node) ?? [])]));
+  const busy = [...means].filter(([node]) => present(threadPercents.get(node), "a thread") >= BUSY_PERCENT);
+  for (const [from] of busy.sort((a, b) => b[1] - a[1])) {
+    const step = relieve({ ...input, units: (byNode.get(from) ?? []).filter(isLasting) }, from, means);
+    if (step.length > 0 && isClearGain(step, from, samples)) return step;
+  }
+  return [];
+}
+
+function isLasting({ samples }: LoadedUnit): boolean {
+  const mean = meanOf(samples);
+  return mean >= MIN_UNIT_PERCENT && Math.min(...samples) >= mean / 2;
+}
+
+/** Adds the hand-over that lowers the highest load most, for as long as one does. */
+function relieve<Unit extends LoadedUnit>(
+  { units, threadPercents, takersOf }: LoadInput<Unit>,
+  from: NodeId,
+  means: ReadonlyMap<NodeId, number>,
+): LoadHandOver<Unit>[] {
+  const fromPercent = present(means.get(from), "the load of a busy node");
+  const fromThread = present(threadPercents.get(from), "the thread of a busy node");
+  let choices = units.flatMap((unit) =>
+    takersOf(unit).flatMap((to): LoadHandOver<Unit>[] => {
+      const toPercent = means.get(to);
+      return toPercent === undefined ? [] : [{ unit, to, percent: meanOf(unit.samples), fromPercent, toPercent }];
+    }),
+  );
+  const step: LoadHandOver<Unit>[] = [];
+  const received = new Map<NodeId, number>();
+  let [leftPercent, highestTaker] = [fromPercent, 0];
+  while (step.length < MAX_STEP_UNITS) {
+    let best: { readonly choice: LoadHandOver<Unit>; readonly peak: number; readonly taker: number } | undefined;
+    for (const choice of choices) {
+      const added = (received.get(choice.to) ?? 0) + choice.percent;
+      if (present(threadPercents.get(choice.to), "the thread of a taker") + added >= fromThread) continue;
+      const taker = choice.toPercent + added;
+      const peak = Math.max(leftPercent - choice.percent, highestTaker, taker);
+      if (best === undefined || (peak - best.peak || taker - best.taker) < 0) best = { choice, peak, taker };
+    }
+    if (best === undefined || Math.max(leftPercent, highestTaker) - best.peak < MIN_UNIT_PERCENT) break;
+    const { unit, to, percent } = best.choice;
+    step.push(best.choice);
+    received.set(to, (received.get(to) ?? 0) + percent);
+    leftPercent -= percent;
+    highestTaker = Math.max(highestTaker, best.taker);
+    choices = choices.filter((choice) => choice.unit !== unit);
+  }
+  return step;
+}
+
+function isClearGain(step: readonly LoadHandOver<LoadedUnit>[], from: NodeId, samples: NodeSamples): boolean {
+  const before = present(samples.get(from), "the samples of a busy node");
+  const gains = before.map((fromPercent, at) => {
+    const after = new Map([[from, fromPercent]]);
+    for (const { unit, to } of step) {
+      const percent = unit.samples[at] ?? 0;
+      after.set(from, (after.get(from) ?? 0) - percent);
+      after.set(to, (after.get(to) ?? samples.get(to)?.[at] ?? 0) + percent);
+    }
+    return fromPercent - Math.max(...after.values());
+  });
+  const needed = Math.max(GAIN_POINTS, GAIN_SHARE * meanOf(before));
+  return meanOf(gains) >= needed && Math.min(...gains) >= needed / 2;
+}
+
+function addSamples(units: readonly LoadedUnit[]): number[] {
+  const sums: number[] = [];
+  for (const { samples } of units) for (const [at, percent] of samples.entries()) sums[at] = (sums[at] ?? 0) + percent;
+  return sums;
+}
+
+export function meanOf(values: readonly number[]): number {
+  return values.length === 0 ? 0 : values.reduce((sum, value) => sum + value, 0) / values.length;
+}

@@ -1,0 +1,110 @@
+/** The spread by load in a leading manager, with scripted nodes. */
+
+import { describe, expect, test } from "vitest";
+import type { TableSpec } from "../../../../node/meta/api/manager-api.ts";
+import { leaderNodeOf } from "../../../../operator/manager/core/slot-changes.ts";
+import { WINDOW_MS } from "../../../../operator/manager/leader-load/core/load-history.ts";
+import { tableSpec } from "../../../support/managers/cluster-states.ts";
+import { ScriptedNodes } from "../../../support/managers/scripted-nodes.ts";
+
+/** As rare as keeps a node alive, so that minutes pass quickly. */
+const HEARTBEAT_MS = 1667;
+/** A window, and the time until its last sample and the hand-over. */
+const STEP_MS = WINDOW_MS + 50_000;
+
+/** Three nodes, and two busy slots on the first. */
+async function start(table: Partial<TableSpec> = {}, level = 4) {
+  const play = await ScriptedNodes.onMachines(["a", "b", "c"], { slots: 8, replicas: 3, ...table }, level);
+  play.stepMs = HEARTBEAT_MS;
+  const hot = play.slots.flatMap((slot, i) => (leaderNodeOf(slot) === play.node(0).nodeId ? i : [])).slice(0, 2);
+  play.percentOf = (slot) => (hot.includes(slot) ? 35 : 0);
+  const leaders = () => hot.map((index) => play.slots.map(leaderNodeOf)[index]);
+  return { play, hot, leaders, areApart: () => new Set(leaders()).size === 2 };
+}
+
+const eventsOf = (play: ScriptedNodes) =>
+  play.session.insight.timeline.list()?.flatMap(({ kind, text }) => (kind === "LoadSpread" ? text : []));
+
+const putCluster = (play: ScriptedNodes, rebalance: "Automatic" | "Manual") =>
+  play.session.putCluster({
+    owner: "o",
+    generation: 2,
+    spec: { nodes: 3, adminPasswordHashes: [], placement: { rebalance, maxConcurrentMoves: 2, bandwidthMiBps: 50 } },
+  });
+
+test.each([
+  ["an asynchronous", {}],
+  ["a consistent", { consistency: "Consistent" } as const],
+])("two busy slots of %s table part with one event, and stay apart under the next manager", async (_, table) => {
+  const { play, hot, leaders, areApart } = await start(table);
+  play.check = () => expect(play.session.mover.summary?.isBalanced).not.toBe(false);
+  await play.pass(WINDOW_MS);
+  expect(areApart()).toBe(false);
+  await play.pass(STEP_MS - WINDOW_MS);
+  expect([areApart(), play.leads.toSorted()]).toEqual([true, [2, 3, 3]]);
+  const figures = "it took 35 % of a thread in the last five minutes, all leaders on demo-nodes-0 took 70 %";
+  const event = new RegExp(
+    `^demo-nodes-0 hands over slot (${hot.join("|")}) of table t to demo-nodes-[12]: ${figures}`,
+  );
+  const placed = leaders();
+  await play.elect();
+  await play.pass(60_000);
+  expect([leaders(), eventsOf(play)]).toEqual([placed, [expect.stringMatching(event)]]);
+});
+
+test("Together tables move as a whole, and the spread by number leaves them where their load wants them", async () => {
+  const play = await ScriptedNodes.onMachines(["a", "b"], { slots: 16, leaders: "Together" }, 4);
+  play.stepMs = HEARTBEAT_MS;
+  for (const name of ["u", "v"])
+    await play.session.putTable(name, {
+      owner: "o",
+      generation: 1,
+      spec: tableSpec({ slots: 2, leaders: "Together" }),
+    });
+  play.percentOf = (slot, table) => (slot === 0 && table !== "t" ? 40 : 0);
+  await play.pass(20_000);
+  expect(play.leads.toSorted((a, b) => a - b)).toEqual([4, 16]);
+  await play.pass(STEP_MS + 60_000);
+  expect(play.leads.toSorted((a, b) => a - b)).toEqual([2, 18]);
+  expect(eventsOf(play)).toEqual([expect.stringMatching(/ hands over table [uv] to /)]);
+});
+
+describe("nothing moves by load", () => {
+  test("at feature level 3, with `rebalance: Manual`, or to nodes that are evicted or unfit", async () => {
+    const held = await start({}, 3);
+    const manual = await start();
+    await putCluster(manual.play, "Manual");
+    const alone = await start();
+    await alone.play.post("/v1/nodes/demo-nodes-1/hand-over");
+    alone.play.node(2).health = { disk: { state: "Full", sizeBytes: 1e10, availableBytes: 1e8 } };
+    for (const { play, areApart } of [held, manual, alone]) {
+      await play.pass(STEP_MS);
+      expect([areApart(), play.state.settings.loadMarks]).toEqual([false, undefined]);
+    }
+  });
+
+  test("for a whole window after a node has restarted, as in a rolling update", async () => {
+    const { play, areApart } = await start();
+    await play.pass(WINDOW_MS - 60_000);
+    await play.restart(2);
+    play.node(2).isStarting = false;
+    await play.pass(WINDOW_MS);
+    expect(play.state.settings.loadMarks).toBeUndefined();
+    await play.pass(STEP_MS - WINDOW_MS);
+    expect(areApart()).toBe(true);
+  });
+});
+
+test("moves to a new node leave the placed leader's replica, and `Manual` removes the marks", async () => {
+  const { play } = await start();
+  await play.pass(STEP_MS);
+  const [mark] = play.state.settings.loadMarks ?? [];
+  const { isPinned } = play.session.mover.viewOf(play.state);
+  expect(mark && [mark.to, mark.from].map((node) => isPinned(mark.table, mark.slot ?? 0, node))).toEqual([true, false]);
+  await play.join();
+  await play.pass(90_000);
+  expect([play.holds, play.session.mover.summary?.isBalanced]).toEqual([[6, 6, 6, 6], true]);
+  expect(play.slots.map(leaderNodeOf)[mark?.slot ?? 0]).toBe(mark?.to);
+  await putCluster(play, "Manual");
+  expect(play.state.settings.loadMarks).toBeUndefined();
+});
