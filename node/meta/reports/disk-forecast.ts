@@ -4,7 +4,7 @@ import { z } from "zod";
 import { countSchema } from "../schemas.ts";
 
 export const DAY_SECONDS = 86_400;
-/** A disk that is full sooner than this is a finding and an alert. It covers a weekend. */
+/** A disk that is full sooner than this is a finding. It covers a weekend. The alert PikaDiskFillingUp has the same time. */
 export const NEAR_FULL_SECONDS = 3 * DAY_SECONDS;
 
 export const diskForecastSchema = z.object({

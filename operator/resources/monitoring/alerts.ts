@@ -3,7 +3,6 @@
  * Each alert has a section of its name in docs/operations/troubleshoot.md. Released names and labels stay. Pure.
  */
 
-import { NEAR_FULL_SECONDS } from "../../../node/meta/reports/disk-forecast.ts";
 import { CLUSTER, maxBy, type Select, sumBy, TABLE } from "./series.ts";
 
 export interface Alert {
@@ -126,7 +125,7 @@ function redundancyAlerts(select: Select): Alert[] {
     },
     {
       name: "PikaDiskFillingUp",
-      expr: `min by (${CLUSTER}) (${select("pika_manager_node_disk_full_in_seconds")} > 0) < ${NEAR_FULL_SECONDS}`,
+      expr: `min by (${CLUSTER}) (${select("pika_manager_node_disk_full_in_seconds")} > 0) < ${3 * 86_400}`,
       for: "5m",
       severity: "warning",
       summary: `At the present rate, a disk of ${THE_CLUSTER} is full in {{ $value | humanizeDuration }}.`,

@@ -41,7 +41,7 @@ export type GrowthBlocker =
   | { readonly reason: "ExpansionRefused"; readonly refusal: string };
 
 /** The size after one step. */
-export function nextSizeBytes(bytes: number, maxBytes: number): number {
+function nextSizeBytes(bytes: number, maxBytes: number): number {
   const unit = bytes >= WHOLE_GIB_FROM ? GIB : MIB;
   const next = Math.ceil((bytes * STEP_FACTOR) / unit) * unit;
   return next * LEAST_FACTOR > maxBytes ? maxBytes : next;

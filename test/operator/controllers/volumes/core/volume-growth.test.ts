@@ -7,7 +7,7 @@ import { reportedPartOf } from "../../../../../operator/controllers/core/health/
 import { GROWTH_REFUSED, LAST_GROWTH } from "../../../../../operator/controllers/volumes/core/growth-marks.ts";
 import { reportGrowth } from "../../../../../operator/controllers/volumes/core/growth-status.ts";
 import { judgeClaims, planClaims } from "../../../../../operator/controllers/volumes/core/plan-claims.ts";
-import { canGrow, nextSizeBytes } from "../../../../../operator/controllers/volumes/core/volume-growth.ts";
+import { canGrow } from "../../../../../operator/controllers/volumes/core/volume-growth.ts";
 import { toBytes } from "../../../../../operator/resources/stateful-sets.ts";
 import { CLUSTER_ID, leads, memberReply, NOW_MS, observe } from "../../../../support/operator/cluster-observations.ts";
 import { budget } from "../../../../support/random-budget.ts";
@@ -71,7 +71,7 @@ test.each([
   ["10Gi", "16Gi", "16Gi"],
   ["10Gi", "12G", "12G"],
 ])("%s with a limit of %s grows to %s", (size, maxSize, next) => {
-  expect(nextSizeBytes(toBytes(size), toBytes(maxSize))).toBe(toBytes(next));
+  expect(sizes(cluster([{ ...FULL, request: size }], { size, maxSize }))).toEqual([next]);
 });
 
 test.each<[what: string, volume: Volume, step: string | undefined, blocker?: string]>([
