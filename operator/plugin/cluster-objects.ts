@@ -34,7 +34,7 @@ export interface WithConditions {
 export interface ClusterObject extends NamedObject {
   readonly spec: {
     readonly suspend?: boolean;
-    readonly update?: { readonly paused?: boolean };
+    readonly update?: { readonly paused?: boolean; readonly maxUnavailable?: number };
     readonly manager?: { readonly replicas?: number };
     readonly auth?: { readonly adminSecretRef?: SecretKeyRef };
     readonly backup?: object;

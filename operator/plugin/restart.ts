@@ -1,6 +1,6 @@
 /**
  * `kubectl pika restart`: asks for a rolling restart as `kubectl rollout restart` does, and shows its progress.
- * The operator restarts the pods, one at a time and when that is safe. So the restart goes on after Ctrl-C.
+ * The operator restarts the pods when that is safe. So the restart goes on after Ctrl-C.
  */
 
 import { OperatingError } from "../../node/base/errors.ts";
@@ -45,8 +45,10 @@ export async function runRestart(link: ClusterLink, options: RestartOptions, dep
   const patch = JSON.stringify({ spec: { template: { metadata: { annotations } } } });
   const names = sets.map(({ metadata }) => metadata.name);
   await kubectl.run(["patch", "statefulsets.apps", ...names, "--field-manager=kubectl-rollout", `--patch=${patch}`]);
+  const { maxUnavailable = 1 } = link.object.spec.update ?? {};
+  const pace = maxUnavailable > 1 ? `up to ${maxUnavailable} nodes at a time` : "one at a time";
   output.line(
-    `the operator restarts the ${formatCount(listPodNames(sets).length, "pod")} of ${names.join(", ")}, one at a time`,
+    `the operator restarts the ${formatCount(listPodNames(sets).length, "pod")} of ${names.join(", ")}, ${pace}`,
   );
   if (!options.waits) return;
   const told = new Set<string>();

@@ -30,6 +30,8 @@ export const PORTS = {
 export const CLUSTER_LABEL = "pika.io/cluster";
 export const COMPONENT_LABEL = "app.kubernetes.io/component";
 export const ZONE_LABEL = "pika.io/zone";
+/** On a node's pod that restarts as part of a batch. The nodes' disruption budget does not select it. */
+export const RESTARTING_LABEL = "pika.io/restarting";
 /** On the Service of a single node: the name of its pod. */
 export const NODE_LABEL = "pika.io/node";
 /** On a restore's Job and pod: the name of its PikaTable. */

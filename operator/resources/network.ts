@@ -3,7 +3,7 @@
  * Headless Services publish pods that are not ready: processes find each other before they serve.
  */
 
-import { type Component, labelsOf, nameOf, PORTS, type Role, selectorOf } from "./child-names.ts";
+import { type Component, labelsOf, nameOf, PORTS, RESTARTING_LABEL, type Role, selectorOf } from "./child-names.ts";
 import { type ClusterBlueprint, childMetadata, etcdIsManaged, type PlannedChild } from "./cluster-blueprint.ts";
 import { DISRUPTION_BUDGETS, NETWORK_POLICIES, SERVICE_ACCOUNTS, SERVICES } from "./kinds.ts";
 
@@ -99,7 +99,9 @@ export function disruptionBudgets(
   replicasOf: (role: Role) => number,
   mayLoseNode: boolean,
 ): PlannedChild[] {
-  const { name } = blueprint;
+  const { name, spec } = blueprint;
+  const hasBatches = (spec.update.maxUnavailable ?? 1) > 1;
+  const outsideBatch = hasBatches && { matchExpressions: [{ key: RESTARTING_LABEL, operator: "DoesNotExist" }] };
   return rolesOf(blueprint)
     .filter((role) => replicasOf(role) > 1)
     .map((role) => ({
@@ -109,7 +111,7 @@ export function disruptionBudgets(
         spec: {
           maxUnavailable: role === "node" && !mayLoseNode ? 0 : 1,
           unhealthyPodEvictionPolicy: "AlwaysAllow",
-          selector: { matchLabels: selectorOf(name, role) },
+          selector: { matchLabels: selectorOf(name, role), ...(role === "node" && outsideBatch) },
         },
       },
     }));

@@ -26,11 +26,13 @@ import { findQuotaHold, hasHeardNodes, type SizedTable } from "../../api/v1alpha
 import { tablePlacementOf } from "../../api/v1alpha1/table/placement.ts";
 import { describeFinding } from "../../diagnosis/finding.ts";
 import { findEngineBlockers } from "../../diagnosis/rules/engines.ts";
+import type { ManagerClient } from "../../manager/api/client.ts";
 import { describeMoves, isAtRest, MOVES_POLL_MS, Standstill } from "../steps/move-wait.ts";
 import { type DeferredField, putOrDefer, withoutDeferredTables } from "./deferred-fields.ts";
 import { isConverting, LocalEngines, needsRestart } from "./engines.ts";
 import { applyHold, type QuotaHolds } from "./held-quotas.ts";
 import type { LocalNode, LocalPlan, LocalTable } from "./plan.ts";
+import { listBatches } from "./restart-batches.ts";
 import { findMembers, type ScalingDeps, shrink, steerDrains } from "./scaling.ts";
 import type { ClusterRecord } from "./state-directory.ts";
 import type { ProcessSpec, Supervisor } from "./supervisor.ts";
@@ -49,6 +51,7 @@ interface Waiting {
 
 /** What is asked of the manager; the API's client fits. */
 export type ManagerPort = ScalingDeps["manager"] & {
+  restartBatch: ManagerClient["restartBatch"];
   moves(): Promise<Pick<MovesReply, "count">>;
   cluster(): Promise<Pick<ClusterReply, "generation"> & Partial<Pick<ClusterReply, "spec">>>;
   putCluster(request: PutClusterRequest): Promise<unknown>;
@@ -305,33 +308,36 @@ export class LocalCluster {
     this.#deps.supervisor.ensure(this.#engines.addFlags(this.#deps.specify(plan)));
   }
 
-  async #restart(plan: LocalPlan, node: LocalNode): Promise<void> {
-    await this.#deps.supervisor.remove(processOf(node));
-    this.#checksClients.set(processOf(node), checksClients(plan));
+  async #restart(plan: LocalPlan, ...nodes: readonly LocalNode[]): Promise<void> {
+    await Promise.all(nodes.map((node) => this.#deps.supervisor.remove(processOf(node))));
+    for (const node of nodes) this.#checksClients.set(processOf(node), checksClients(plan));
     this.#ensure(plan);
   }
 
   /**
-   * Client certificates are required by a flag, so nodes restart for a change: one at a time, each in a cluster that is ready.
+   * Client certificates are required by a flag, so nodes restart for a change: in batches, each in a cluster that is ready.
    * @returns the status after the last restart; undefined if there was none.
    */
   async #changeClientChecks(patience: Patience, plan: LocalPlan): Promise<StatusReply | undefined> {
     let status: StatusReply | undefined;
-    for (const node of [...plan.nodes, ...plan.leaving]) {
-      if (this.#checksClients.get(processOf(node)) === checksClients(plan)) continue;
+    const isDue = (node: LocalNode) => this.#checksClients.get(processOf(node)) !== checksClients(plan);
+    const due = [...plan.nodes, ...plan.leaving].filter(isDue);
+    for await (const batch of listBatches(due, plan.maxUnavailable ?? 1, this.#deps.manager)) {
       patience.signal.throwIfAborted();
-      await this.#restart(plan, node);
+      await this.#restart(plan, ...batch);
       patience.begin();
       // For a moment, the manager still shows the old process as ready.
-      while ((await this.#readinessOf(patience, node)) !== undefined)
-        await patience.wait(`${node.name} restarts for spec.tls.clientCertificates`);
+      for (const node of batch) {
+        while ((await this.#readinessOf(patience, node)) !== undefined)
+          await patience.wait(`${node.name} restarts for spec.tls.clientCertificates`);
+      }
       status = await this.#untilReady(patience, plan);
     }
     return status;
   }
 
   /**
-   * Restarts each node that lacks the plan's engine once: one at a time, each in a cluster that is ready.
+   * Restarts each node that lacks the plan's engine once: in batches, each in a cluster that is ready.
    * @returns the status after the last restart; undefined if there was none.
    */
   async #convertNodes(patience: Patience, plan: LocalPlan): Promise<StatusReply | undefined> {
@@ -340,14 +346,17 @@ export class LocalCluster {
     const members = await this.#untilAccepted(patience, () => findMembers(plan, this.#deps));
     const due = plan.nodes.filter(({ name }) => members.some((one) => one.name === name && needsRestart(one, engine)));
     let status: StatusReply | undefined;
-    for (const [index, node] of due.entries()) {
+    let count = 0;
+    for await (const batch of listBatches(due, plan.maxUnavailable ?? 1, this.#deps.manager)) {
       patience.signal.throwIfAborted();
       patience.noteConversion();
-      this.#engines.set(processOf(node), engine);
-      await this.#restart(plan, node);
+      for (const node of batch) this.#engines.set(processOf(node), engine);
+      await this.#restart(plan, ...batch);
       // For a moment, the manager still shows the old process as ready.
-      for (let text = await this.#readinessOf(patience, node); text; text = await this.#readinessOf(patience, node)) {
-        await patience.wait(`converting to ${engine}, node ${index + 1} of ${due.length} · ${text}`);
+      for (const node of batch) {
+        count++;
+        for (let text = await this.#readinessOf(patience, node); text; text = await this.#readinessOf(patience, node))
+          await patience.wait(`converting to ${engine}, node ${count} of ${due.length} · ${text}`);
       }
       status = await this.#untilReady(patience, plan);
     }

@@ -79,6 +79,8 @@ export interface LocalPlan {
   readonly onScaleIn: "Retain" | "Delete";
   /** Absent: each node keeps its engine. */
   readonly engine?: StorageEngine | undefined;
+  /** The most nodes that restart together for a change. Absent: 1. */
+  readonly maxUnavailable?: number | undefined;
   readonly managerPorts: readonly number[];
   /** From `spec.nodes.config`: the startup options by flag, and the options that nodes apply while they run. */
   readonly startFlags: Readonly<Record<string, string>>;
@@ -190,6 +192,7 @@ function assemble(
     leaving: all.slice(nodes.length),
     onScaleIn: spec.nodes.storage.onScaleIn,
     engine: spec.nodes.storage.engine,
+    maxUnavailable: spec.update.maxUnavailable,
     managerPorts: Array.from({ length: managerCount }, (_, index) => options.portBase + index),
     startFlags: startFlagsOf(spec.nodes.config, options.nodeOptions),
     liveConfig: liveConfigOf(spec.nodes.config, options.nodeOptions),

@@ -30,9 +30,11 @@ import { firstUnfinished, POLL_MS, retriesOf, retry, type Unfinished } from "../
 import { findForbidden, forbiddenOf } from "../forbidden.ts";
 import type { ManagerLooks } from "../manager-looks.ts";
 import type { ManagerConnections } from "../manager-port.ts";
+import { unlabelPods } from "../pods/batch-restarter.ts";
 import { stepNodes } from "../pods/node-stepper.ts";
 import { MissingPods } from "../pods/pod-refusals.ts";
-import { findHold, type RenewCall, renewPod } from "../pods/renewer.ts";
+import type { RenewCall } from "../pods/renew-call.ts";
+import { findHold, renewPod } from "../pods/renewer.ts";
 import type { ClusterMetrics } from "../status/cluster-metrics.ts";
 import { progressOf, reportCluster } from "../status/core/cluster-status.ts";
 import type { MonitoringFacts } from "../status/core/monitoring-status.ts";
@@ -269,6 +271,7 @@ export class ClusterReconciler implements Reconciler {
     if (plan.blueprint && !applied.trouble) await this.#removeUnusedCopy(observation, signal);
     if (plan.removals.length > 0) await removeClaims(plan.removals, { runtime, cluster: live, signal });
     if (plan.unbound) await removeUnbound(plan.unbound, { runtime, cluster: live, signal });
+    await unlabelPods(observation.pods, { runtime, signal });
     const next = plan.update?.next ?? plan.remade;
     const steps = plan.spread?.steps ?? [];
     if (!plan.desired && !next && steps.length === 0) return trouble ?? refused;

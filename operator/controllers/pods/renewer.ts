@@ -1,38 +1,30 @@
 /**
  * Evicts the next pod of a rolling update. It uses the Eviction API, so that the operator and `kubectl drain` share one budget.
  * The managers and the budget are asked before the pod's StatefulSet is opened, and again just before the eviction.
- * If the restart would interrupt slots, the spec decides.
+ * If the restart would interrupt slots, the spec decides. With `update.maxUnavailable`, more nodes follow (batch-restarter.ts).
  */
 
 import { codeOf, messageOf } from "../../../node/base/errors.ts";
 import type { RestartSafetyReply } from "../../../node/meta/api/manager-api.ts";
 import { statusOf } from "../../kube/api-error.ts";
-import type { KubeObject } from "../../kube/core/api-object.ts";
 import { PIKA_CLUSTERS, PODS } from "../../resources/kinds.ts";
 import type { OperatorRuntime } from "../../runtime/operator-runtime.ts";
 import { readNow } from "../cluster/presence.ts";
-import type { ClusterSpec } from "../core/cluster-observation.ts";
 import { POLL_MS, retry, type Unfinished } from "../core/task.ts";
 import { forbiddenOf, isRightMissing } from "../forbidden.ts";
 import { mayPass } from "../manager-looks.ts";
 import type { ManagerPort } from "../manager-port.ts";
+import { restartBatch } from "./batch-restarter.ts";
 import type { RenewStep } from "./core/plan-update.ts";
 import { findRefusal } from "./pod-refusals.ts";
-
-export interface RenewCall {
-  readonly runtime: OperatorRuntime;
-  readonly port: ManagerPort | undefined;
-  readonly cluster: KubeObject;
-  readonly spec: ClusterSpec;
-  readonly signal: AbortSignal;
-}
+import type { RenewCall } from "./renew-call.ts";
 
 /** A refusing webhook or a second budget needs a person, so these are retried slowly. */
 const REFUSED_RETRY_MS = 10_000;
 
 /**
- * Why the pod may not go now, if it may not: managers, budgets, or that Kubernetes would not take its successor. Changes
- * nothing; what cannot be found out holds this pod, and nothing else.
+ * Why the pod may not restart now: the managers, a budget, or Kubernetes would refuse its replacement. Changes nothing.
+ * A check that fails holds only this pod.
  */
 export async function findHold(step: RenewStep, call: RenewCall): Promise<Unfinished | undefined> {
   try {
@@ -64,7 +56,7 @@ export async function renewPod(step: RenewStep, call: RenewCall): Promise<Unfini
   const name = step.pod.metadata.name ?? "";
   const { hold, interrupted } = await judgeRestart(step, call);
   if (hold) return hold;
-  // An old list would have pods renewed back to what was wanted once: a renewal is rare.
+  // A stale cache would restart pods into an old spec. Restarts are rare, so the extra read costs little.
   const now = await readNow(cluster, runtime, signal);
   if (now?.metadata.generation !== cluster.metadata.generation) {
     return retry("Updating", "the PikaCluster was changed meanwhile");
@@ -82,6 +74,7 @@ export async function renewPod(step: RenewStep, call: RenewCall): Promise<Unfini
     action: "Update",
     message: `restarting ${name}${pause}`,
   });
+  if (step.batch && interrupted === 0) await restartBatch(step.pod, step.batch, call);
   return undefined;
 }
 

@@ -2,8 +2,9 @@
 
 import { present } from "../../../node/base/assert.ts";
 import type { RestartBatchReply, RestartBatchRequest } from "../../../node/meta/api/restarts-api.ts";
+import type { NodeId } from "../../../node/meta/ids.ts";
+import { isBarred } from "../../../node/meta/lease-rules.ts";
 import { type ClusterState, findNode, memberIds } from "../core/cluster-state.ts";
-import { Takers } from "../failover/core/hand-overs.ts";
 import type { LeaderSession } from "../leader-session.ts";
 import { type BatchLimit, type BatchView, chooseBatch, type RestartBatch } from "../restarts/core/restart-batch.ts";
 import type { Question } from "./answers.ts";
@@ -53,10 +54,16 @@ export async function answerRestartBatch(
   return answer(reply);
 }
 
+/** A node that has just come back serves once all peers have a link to it, which is also what the operator waits for. */
 function viewOf(session: LeaderSession, state: ClusterState): BatchView {
   const view = session.leadership.viewOf(state);
-  // A node whose leaders are evicted takes no slots, but it still serves.
-  const nodes = new Map([...state.nodes].map(([id, record]) => [id, { ...record, isRelieved: undefined }]));
-  const serving = new Takers({ ...state, nodes }, view).nodes;
-  return { ...view, positionOf: (id) => session.shown.positionOf(id), isServing: (node) => serving.has(node) };
+  const reports = memberIds(state).flatMap((node) => (view.isAlive(node) ? (view.reportOf(node)?.peers ?? []) : []));
+  const unreached = new Set(reports.filter(({ isReachable }) => !isReachable).map(({ node }) => node));
+  const isServing = (node: NodeId) =>
+    view.isAlive(node) &&
+    Number.isFinite(view.reportOf(node)?.readySinceMs) &&
+    !view.isAbsent(node) &&
+    !unreached.has(node) &&
+    !isBarred(state.settings.leases, node);
+  return { ...view, positionOf: (id) => session.shown.positionOf(id), isServing };
 }

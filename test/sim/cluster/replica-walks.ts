@@ -93,6 +93,8 @@ export class ReplicaWalks {
     let skippedCount = 0;
     this.demand(node);
     return () => {
+      // The last event of a clean stop has closed its replicas.
+      if (!node.process.isAlive) return false;
       const { isHeld } = lease;
       const isDue = this.#demanded.delete(node) || changeCount !== this.#seenCount || isHeld !== wasHeld;
       this.#seenCount = changeCount;

@@ -179,7 +179,7 @@ const ROWS = {
     on: "PikaCluster",
     meaning: "Present while a change is being rolled out.",
     reasons: {
-      RollingUpdate: "Pods are restarted one at a time.",
+      RollingUpdate: "Pods are restarted one at a time, or in batches with `update.maxUnavailable`.",
       Paused: "Pods need a restart, and `update.paused` is true.",
       ApplyingOptions: "A node has not applied the live options of `nodes.config` yet.",
     },
@@ -244,7 +244,8 @@ const ROWS = {
       "Whether all nodes use `nodes.storage.engine`. Without that field, it is present only while a node reports a blocker.",
     reasons: {
       Applied: "True. Every node uses that engine, or will from its first write.",
-      ConvertingEngine: "False. The nodes restart and convert one at a time. The message counts those that are done.",
+      ConvertingEngine:
+        "False. The nodes restart and convert in a rolling update. The message counts those that are done.",
       WaitingForFeatureLevel: "False. The conversion to RocksDB begins at feature level 3.",
       WaitingForNodes: "Unknown. Not all nodes have reported their engine.",
     },

@@ -64,7 +64,7 @@ export const READY_REASONS = {
   Terminating: "The object, or a child that must be created again, is still being deleted.",
   TooManyBackups: "The cluster already has 1,024 older PikaBackups.",
   UnsupportedVersion: "`spec.version` is newer than the operator, or too old for the cluster's feature level.",
-  Updating: "A rolling update is restarting pods one at a time.",
+  Updating: "A rolling update is restarting pods.",
   VolumeNotResized: "A volume cannot grow, because its StorageClass or a quota does not allow it.",
   WaitingForArchive: "The archive has not reached the moment of a PikaBackup yet.",
   WaitingForEtcd: "etcd is starting for the first time, or after a suspension.",

@@ -1,9 +1,8 @@
 /**
- * Which pod is renewed next (docs/operator.md, "Rolling updates"): one at a time, etcd before managers before
- * nodes, of a role a broken one first, and a whole one only while its own role and those before it are as they should be.
- * The StatefulSet of the pod whose turn it is gives new pods the newest revision until the new one is there; all others keep
- * the old one.
- * Pure; it remembers nothing: what the turn is, is read from pods and StatefulSets.
+ * Chooses the next pod of a rolling update (docs/operator.md, "Rolling updates"): etcd, then managers, then nodes. Within a role a
+ * broken pod goes first. A healthy pod goes only while its role and the earlier ones are ready.
+ * Only that pod's StatefulSet gives new pods the newest revision, until they exist. So a batch of nodes stays within that set.
+ * Pure. It remembers nothing, and reads the progress from the pods and StatefulSets.
  */
 
 import { INPUT_HASH, type Role } from "../../../resources/child-names.ts";
@@ -14,11 +13,12 @@ import { COMPLETE, retry, type TaskResult, type Unfinished, waitFor } from "../.
 import { diagnosePod, isRefused } from "./diagnose-pods.ts";
 import { claimNameOf, memberNamed } from "./node-places.ts";
 import { awaitsRestart, isReady, podsOf, setsOf } from "./node-sets.ts";
+import { type BatchPlan, planBatch } from "./plan-batch.ts";
 import { describeConverting, findConverting } from "./plan-engine.ts";
 
-/** In the order in which they are renewed. */
+/** In the order of their restarts. */
 const ROLES: readonly Role[] = ["etcd", "manager", "node"];
-/** One that is made or started again gets ready within this time, or is broken. */
+/** A pod that is not ready this long after its start counts as broken. */
 const START_MS = 60_000;
 /** Kubernetes' own, on each pod of a StatefulSet. */
 const REVISION_LABEL = "controller-revision-hash";
@@ -26,19 +26,21 @@ const REVISION_LABEL = "controller-revision-hash";
 export interface RenewStep {
   readonly pod: Pod;
   readonly role: Role;
-  /** It serves nothing and does not get there: nobody need be asked. */
+  /** The pod serves nothing and will not recover, so the managers are not asked. */
   readonly isBroken: boolean;
   /** The cluster has a disruption budget for this role, because the role has several pods. */
   readonly hasBudget?: boolean;
   /** Whose newest template the next pod is made from; absent while that is not known yet. */
   readonly set?: StatefulSet;
+  /** Present if other nodes may restart together with this one. */
+  readonly batch?: BatchPlan;
 }
 
 export interface UpdatePlan {
   readonly result: TaskResult;
   /** StatefulSets whose new pods get the newest revision. */
   readonly openSets: ReadonlySet<string>;
-  /** The pod whose turn it is: may it go, its StatefulSet is opened. */
+  /** The next pod. Its StatefulSet is opened if it may restart. */
   readonly turn?: RenewStep;
   /** The same, once it is to be evicted. */
   readonly next?: RenewStep;
@@ -79,14 +81,21 @@ export function planUpdate(
   if (!pod || !set) return { result: COMPLETE, openSets, outdatedCount };
   if (hold) return { result: hold, openSets, outdatedCount };
   openSets.add(nameOfSet(set));
+  const mayFollow = (other: Pod) =>
+    other !== pod && setNameOf(other) === setNameOf(pod) && isStaying(other) && !findDyingVolume(observation, other);
+  const candidates = turn.role === "node" ? turn.pods.filter(mayFollow).toReversed() : [];
+  const isNew = (other: Pod) => isCurrent(observation, other, { role: turn.role, hash });
+  const batch = planBatch(observation, { first: pod, candidates, isNew });
   const step = {
     pod,
     role: turn.role,
     isBroken: broken !== undefined && !isStarting(broken, observation.nowMs),
     hasBudget: podsOf(observation, turn.role).length > 1,
     ...(hashOfTemplate(set) === hash ? { set } : {}),
+    ...(batch && { batch }),
   };
-  const result = wait(`${pod.metadata.name} is next`);
+  const others = batch ? `, with up to ${Math.min(batch.maxUnavailable - 1, candidates.length)} more` : "";
+  const result = wait(`${pod.metadata.name} is next${others}`);
   return { result, openSets, outdatedCount, turn: step, ...(isOpen(set, hash) ? { next: step } : {}) };
 }
 
@@ -147,7 +156,7 @@ function hashOf({ metadata }: Pod): string | undefined {
   return metadata.annotations?.[INPUT_HASH];
 }
 
-/** One that cannot run, and would be made from a newer template now: whatever that changes may be what it lacks. */
+/** Whether the pod cannot run and has a newer template, which may fix it. */
 function isLeftBehind(observation: ClusterObservation, role: Role, pod: Pod): boolean {
   if (isReady(pod) || diagnosePod(pod) === undefined) return false;
   const status = setOfPod(observation, role, pod)?.status;
@@ -221,8 +230,9 @@ function findUnrest(observation: ClusterObservation, role: Role): string | undef
   const roles = ROLES.slice(0, ROLES.indexOf(role) + 1);
   const gap = roles.flatMap((each) => setsOf(observation, each)).find((set) => hasGap(observation, set));
   if (gap) return `a pod of ${nameOfSet(gap)} is being re-created`;
-  const unready = roles.flatMap((each) => podsOf(observation, each)).find((pod) => !isReady(pod));
-  if (unready) return `${unready.metadata.name} is not ready`;
+  const [unready, ...more] = roles.flatMap((each) => podsOf(observation, each)).filter((pod) => !isReady(pod));
+  if (unready)
+    return `${unready.metadata.name} is not ready${more.length > 0 && observation.spec.update.maxUnavailable ? `, nor are ${more.length} more` : ""}`;
   return role === "node" ? findWeakSlots(observation) : undefined;
 }
 

@@ -46,6 +46,7 @@ class ScriptedCluster {
       moves: async () => ({ count: 0 }),
       drain: () => expect.unreachable(),
       retire: () => expect.unreachable(),
+      restartBatch: () => expect.unreachable(),
       nodes: async () =>
         this.nodes.map(({ engine, requested }, i) =>
           memberReply(`demo-nodes-${i}`, { load: { storage: { engine, requested } } as NodeLoad }),

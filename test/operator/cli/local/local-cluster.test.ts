@@ -64,6 +64,7 @@ function setUp(manager: Partial<ManagerPort>, clock = new VirtualClock(), tables
       moves: async () => ({ count: 0 }),
       drain: () => expect.unreachable(),
       retire: () => expect.unreachable(),
+      restartBatch: () => expect.unreachable(),
       tables: async () => [],
       putTable: async (name, request) => void calls.push(`table ${name} ${request.spec.passwordHashes.join()}`),
       status: async () => statusOf(true),

@@ -2,7 +2,8 @@ import { expect, test } from "vitest";
 import { OperatingError } from "../../../../node/base/errors.ts";
 import { clusterSpec } from "../../../../operator/api/v1alpha1/pika-cluster.ts";
 import type { Unfinished } from "../../../../operator/controllers/core/task.ts";
-import { findHold, type RenewCall, renewPod } from "../../../../operator/controllers/pods/renewer.ts";
+import type { RenewCall } from "../../../../operator/controllers/pods/renew-call.ts";
+import { findHold, renewPod } from "../../../../operator/controllers/pods/renewer.ts";
 import { ApiError } from "../../../../operator/kube/api-error.ts";
 import type { Resource } from "../../../../operator/kube/core/api-object.ts";
 

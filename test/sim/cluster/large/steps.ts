@@ -7,6 +7,7 @@ import type { Machine } from "../machine.ts";
 import { MANAGER_HOSTS } from "../managers.ts";
 import type { Figure } from "../world.ts";
 import { idle } from "./idle.ts";
+import { rollingUpdate } from "./rolling-update.ts";
 import type { Writers } from "./writers.ts";
 
 export interface Stage {
@@ -131,5 +132,6 @@ export const STEPS: Readonly<Record<string, Step>> = {
   zoneKilled: loseZone("killed"),
   zoneSilent: loseZone("silent"),
   restart,
+  rollingUpdate,
   idle,
 };

@@ -117,7 +117,8 @@ function plan({
   })) as unknown as StatefulSet[];
   const plan = planUpdate({ ...bare, pods, sets, ...over }, blueprint, hold);
   const { reason } = plan.result.kind === "Complete" ? { reason: "" } : plan.result;
-  return { reason, open: [...plan.openSets], next: plan.next?.pod.metadata.name, isBroken: plan.next?.isBroken };
+  const batch = plan.next?.batch?.candidates.map(({ metadata }) => metadata.name);
+  return { reason, open: [...plan.openSets], next: plan.next?.pod.metadata.name, isBroken: plan.next?.isBroken, batch };
 }
 
 const NODES = ["demo-nodes-0", "demo-nodes-1", "demo-nodes-2"];
@@ -277,5 +278,24 @@ describe("kubectl rollout restart", () => {
     const restarted = [...changes.restarted, "demo-nodes-2"];
     const stopped = plan({ ...changes, restarted, unready: ["demo-nodes-2"] });
     expect(stopped).toMatchObject({ reason: "Updating", next: undefined });
+  });
+});
+
+describe("update.maxUnavailable", () => {
+  const spec = { update: { maxUnavailable: 3 } };
+  const old = ["demo-nodes-0", "demo-nodes-1"];
+  const open = Object.values(SETS);
+
+  test("offers the other outdated nodes once a new one is ready", () => {
+    expect(plan({ spec, old, open })).toMatchObject({ next: "demo-nodes-1", batch: ["demo-nodes-0"] });
+  });
+
+  test.each<[string, Changes]>([
+    ["without the field", { old }],
+    ["as the first of a new version", { spec, old: [...old, "demo-nodes-2"] }],
+    ["if it is broken", { spec, old, unready: ["demo-nodes-1"] }],
+    ["if it is a manager", { spec, old: ["demo-manager-0", "demo-manager-1"] }],
+  ])("a pod goes alone %s", (_, changes) => {
+    expect(plan({ ...changes, open })).toMatchObject({ next: expect.any(String), batch: undefined });
   });
 });

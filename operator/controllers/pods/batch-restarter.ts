@@ -1,0 +1,110 @@
+/**
+ * Restarts the rest of a batch, after its first pod was evicted (docs/operator.md, "Batches").
+ * That eviction has used up the budget, so no drain holds another node, and none gets one while the first pod is down.
+ * The other pods get a label that takes them out of the budget, and are evicted too: webhooks and other budgets still apply.
+ * Invariant: stopping after any step is safe. The next reconcile removes the labels, and the manager releases its reservation.
+ */
+
+import { codeOf, messageOf, OperatingError } from "../../../node/base/errors.ts";
+import type { RestartBatchReply } from "../../../node/meta/api/restarts-api.ts";
+import { isOtherUid, statusOf } from "../../kube/api-error.ts";
+import { nameOf, RESTARTING_LABEL, selectorOf } from "../../resources/child-names.ts";
+import { DISRUPTION_BUDGETS, PIKA_CLUSTERS, PODS } from "../../resources/kinds.ts";
+import type { Pod } from "../core/cluster-observation.ts";
+import { listNames } from "../core/name-list.ts";
+import { type BatchPlan, findChangedPod } from "./core/plan-batch.ts";
+import type { RenewCall } from "./renew-call.ts";
+
+/** @throws if the API server does not answer, or refuses anything but an eviction. */
+export async function restartBatch(first: Pod, plan: BatchPlan, call: RenewCall): Promise<void> {
+  const alone = (why: string) => record(call, "Normal", `${podName(first)} restarts alone: ${why}`);
+  const reply = await reserve(first, plan, call);
+  if (typeof reply === "string") return alone(reply);
+  const chosen = plan.candidates.filter((pod) => reply.nodes.includes(podName(pod)));
+  if (chosen.length === 0) return alone(`no other node may go: ${reply.limit ?? "the managers know none of them"}`);
+  if (!call.runtime.isLeading) return;
+  await closeBudget(call);
+  await Promise.all(chosen.map((pod) => label(pod, "true", call)));
+  const change = findChangedPod(first, plan, await listNodePods(call));
+  if (change !== undefined) return alone(change);
+  if (!call.runtime.isLeading) return;
+  const evictions = await Promise.all(chosen.map((pod) => evict(pod, call)));
+  const names = chosen.filter((_, index) => evictions[index]).map(podName);
+  if (names.length === 0) return;
+  const figures = `${names.length + 1} of at most ${plan.maxUnavailable} nodes are down, and ${reply.staying + chosen.length - names.length} of ${reply.members} stay`;
+  const rest = reply.limit === undefined ? "" : `; others wait: ${reply.limit}`;
+  record(call, "Normal", `restarting ${listNames(names)} together with ${podName(first)}: ${figures}${rest}`);
+}
+
+/** Puts the pods of an abandoned batch back under the budget, which counts them as down until then. */
+export async function unlabelPods(pods: readonly Pod[], call: Pick<RenewCall, "runtime" | "signal">): Promise<void> {
+  const left = pods.filter(({ metadata }) => metadata.labels?.[RESTARTING_LABEL] && !metadata.deletionTimestamp);
+  await Promise.all(left.map((pod) => label(pod, null, call)));
+}
+
+/** The managers' choice, or why there is none. */
+async function reserve(
+  first: Pod,
+  { candidates, maxUnavailable }: BatchPlan,
+  { port }: RenewCall,
+): Promise<RestartBatchReply | string> {
+  try {
+    const reply = await port?.restartBatch(podName(first), { candidates: candidates.map(podName), maxUnavailable });
+    return reply ?? "no manager can be asked";
+  } catch (error) {
+    if (!(error instanceof OperatingError)) throw error;
+    return codeOf(error) === "NotFound" ? "update.maxUnavailable needs managers of version 0.4.0" : messageOf(error);
+  }
+}
+
+/**
+ * Kubernetes stops expecting a StatefulSet's pods while none of them is under the budget, as when a whole zone restarts.
+ * So the budget is closed now, and not only by the next reconcile. A reconcile opens it again (node-budget.ts).
+ */
+async function closeBudget({ runtime, cluster, signal }: RenewCall): Promise<void> {
+  const { namespace = "", name = "" } = cluster.metadata;
+  const scope = { namespace, name: nameOf(name, "node") };
+  await runtime.client.merge(DISRUPTION_BUDGETS, { scope, body: { spec: { maxUnavailable: 0 } }, signal });
+}
+
+async function label(
+  { metadata: { namespace = "", name = "", uid } }: Pod,
+  value: string | null,
+  { runtime, signal }: Pick<RenewCall, "runtime" | "signal">,
+): Promise<void> {
+  const body = { metadata: { uid, labels: { [RESTARTING_LABEL]: value } } };
+  try {
+    await runtime.client.merge(PODS, { scope: { namespace, name }, body, signal });
+  } catch (error) {
+    if (statusOf(error) !== 404 && statusOf(error) !== 409 && !isOtherUid(error)) throw error;
+  }
+}
+
+/** From the API server, because the cache may be behind. */
+async function listNodePods({ runtime, cluster, signal }: RenewCall): Promise<readonly Pod[]> {
+  const { namespace = "", name = "" } = cluster.metadata;
+  const labelSelector = Object.entries(selectorOf(name, "node"))
+    .map((pair) => pair.join("="))
+    .join(",");
+  return (await runtime.client.listPage(PODS, { namespace, parameters: { labelSelector }, signal })).items;
+}
+
+/** Whether the pod was evicted. One that is refused goes in a later step. */
+async function evict(pod: Pod, call: RenewCall): Promise<boolean> {
+  try {
+    return await call.runtime.client.evict(PODS, pod, { signal: call.signal });
+  } catch (error) {
+    if (statusOf(error) === undefined) throw error;
+    record(call, "Warning", `${podName(pod)} is left out of its batch: ${messageOf(error)}`);
+    return false;
+  }
+}
+
+function record({ runtime, cluster }: RenewCall, type: "Normal" | "Warning", message: string): void {
+  const event = { type, reason: "Renewing", action: "Update", message } as const;
+  runtime.events.record({ resource: PIKA_CLUSTERS, object: cluster, ...event });
+}
+
+function podName({ metadata }: Pod): string {
+  return metadata.name ?? "";
+}

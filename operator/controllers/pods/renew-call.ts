@@ -1,0 +1,14 @@
+/** What restarting a cluster's pods needs. */
+
+import type { KubeObject } from "../../kube/core/api-object.ts";
+import type { OperatorRuntime } from "../../runtime/operator-runtime.ts";
+import type { ClusterSpec } from "../core/cluster-observation.ts";
+import type { ManagerPort } from "../manager-port.ts";
+
+export interface RenewCall {
+  readonly runtime: OperatorRuntime;
+  readonly port: ManagerPort | undefined;
+  readonly cluster: KubeObject;
+  readonly spec: ClusterSpec;
+  readonly signal: AbortSignal;
+}

@@ -1,0 +1,19 @@
+import { expect, test } from "vitest";
+import { OperatingError } from "../../../../node/base/errors.ts";
+import type { RestartBatchReply, RestartBatchRequest } from "../../../../node/meta/api/restarts-api.ts";
+import type { LocalNode } from "../../../../operator/cli/local/plan.ts";
+import { listBatches } from "../../../../operator/cli/local/restart-batches.ts";
+
+const due = [..."abcde"].map((name) => ({ name }) as LocalNode);
+const takeLast = async (_: string, { candidates }: RestartBatchRequest) =>
+  ({ nodes: candidates.slice(-1) }) as RestartBatchReply;
+const refuse = () => Promise.reject(new OperatingError("ManagerSettling", "just elected"));
+
+test.each([
+  ["the first node goes alone, and the others as the manager chooses", 2, takeLast, ["a", "be", "cd"]],
+  ["the manager is not asked for single nodes", 1, () => expect.unreachable(), [..."abcde"]],
+  ["nodes go alone while the manager refuses", 2, refuse, [..."abcde"]],
+])("%s", async (_, maxUnavailable, restartBatch, wanted) => {
+  const batches = await Array.fromAsync(listBatches(due, maxUnavailable, { restartBatch }));
+  expect(batches.map((batch) => batch.map(({ name }) => name).join(""))).toEqual(wanted);
+});

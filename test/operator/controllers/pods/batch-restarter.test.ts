@@ -1,0 +1,76 @@
+import { expect, test } from "vitest";
+import { OperatingError } from "../../../../node/base/errors.ts";
+import type { Pod } from "../../../../operator/controllers/core/cluster-observation.ts";
+import { restartBatch } from "../../../../operator/controllers/pods/batch-restarter.ts";
+import type { RenewCall } from "../../../../operator/controllers/pods/renew-call.ts";
+import { ApiError } from "../../../../operator/kube/api-error.ts";
+
+const status = { conditions: [{ type: "Ready", status: "True" }] };
+const podOf = (name: string, over: object = {}): Pod => ({ metadata: { name, uid: name, ...over }, status });
+const first = podOf("n0");
+const peers = ["n1", "n2", "n3"].map((name) => podOf(name));
+const TERMINATING = { deletionTimestamp: "2030-01-01T00:00:00Z" };
+
+interface Scene {
+  /** The pods after the first eviction. */
+  readonly pods?: readonly Pod[];
+  readonly managerError?: Error;
+  readonly refusedPod?: string;
+}
+
+async function restart({ pods = [podOf("n0", TERMINATING), ...peers], managerError, refusedPod }: Scene) {
+  const calls: string[] = [];
+  const events: string[] = [];
+  const client = {
+    merge: async ({ kind }: { kind: string }) => calls.push(`patch ${kind}`),
+    listPage: async () => ({ items: pods }),
+    evict: async (_: unknown, { metadata: { name } }: Pod) => {
+      if (name === refusedPod) throw new ApiError("a webhook refuses", { status: 429, reason: "" });
+      return calls.push(`evict ${name}`) > 0;
+    },
+  };
+  const call = {
+    runtime: {
+      isLeading: true,
+      client,
+      events: { record: ({ message }: { message: string }) => events.push(message) },
+    },
+    port: {
+      restartBatch: async () => {
+        if (managerError) throw managerError;
+        return { nodes: ["n1", "n2"], staying: 6, members: 9, limit: "a majority must stay (1)" };
+      },
+    },
+    cluster: { metadata: { name: "demo" } },
+  };
+  await restartBatch(first, { candidates: peers, peers, maxUnavailable: 4 }, call as unknown as RenewCall);
+  return { calls, events, evictions: calls.filter((one) => one.startsWith("evict")) };
+}
+
+test("closes the budget, and then evicts the pods that the managers chose", async () => {
+  expect(await restart({})).toMatchObject({
+    calls: ["patch PodDisruptionBudget", "patch Pod", "patch Pod", "evict n1", "evict n2"],
+    events: [
+      "restarting n1, n2 together with n0: 3 of at most 4 nodes are down, and 6 of 9 stay; others wait: a majority must stay (1)",
+    ],
+  });
+});
+
+test.each<[string, Scene]>([
+  [
+    "update.maxUnavailable needs managers of version 0.4.0",
+    { managerError: new OperatingError("NotFound", "no route") },
+  ],
+  ["just elected", { managerError: new OperatingError("ManagerSettling", "just elected") }],
+  ["n3 went down meanwhile", { pods: [podOf("n1"), podOf("n2"), podOf("n3", TERMINATING)] }],
+  ["n3 went down meanwhile", { pods: [podOf("n1"), podOf("n2"), podOf("n3", { uid: "next" })] }],
+  ["it is already back", { pods: [podOf("n0", { uid: "next" }), ...peers] }],
+])("the first pod restarts alone: %s", async (why, scene) => {
+  expect(await restart(scene)).toMatchObject({ evictions: [], events: [`n0 restarts alone: ${why}`] });
+});
+
+test("a refused eviction leaves out only its pod", async () => {
+  const { evictions, events } = await restart({ refusedPod: "n1" });
+  expect(evictions).toEqual(["evict n2"]);
+  expect(events).toEqual([expect.stringContaining("n1 is left out"), expect.stringContaining("7 of 9 stay")]);
+});
