@@ -54,6 +54,7 @@ import { LevelRaiser } from "./level-raiser.ts";
 import { MemberReplacer } from "./member/replacer.ts";
 import type { StepFault, StepResult } from "./moves/core/node-steps.ts";
 import { Mover } from "./moves/mover.ts";
+import { PressureWatch } from "./pressure/pressure-watch.ts";
 import { beginNumbers } from "./recovery/core/numbers.ts";
 import { FoundTopologies } from "./recovery/found-topologies.ts";
 import { Rebuilder } from "./recovery/rebuilder.ts";
@@ -132,6 +133,11 @@ export class LeaderSession {
   readonly consensus: ConsensusKeeper;
   readonly mover: Mover;
   readonly replacer: NodeReplacer;
+  readonly pressure = new PressureWatch({
+    threadOf: (node) => (this.#isAlive(node) ? this.heartbeats.of(node)?.load?.thread : undefined),
+    loadsOf: (table) => this.mover.loadsOf(table),
+    moves: () => this.mover.summary,
+  });
   readonly incidents: Incidents;
   readonly insight: Insight;
   readonly verifyRelay: VerifyRelay;
@@ -499,6 +505,7 @@ export class LeaderSession {
         const view = this.leadership.viewOf(state);
         this.disks.watch(state, { nowMs: view.nowMs, loads: this.#tableLoads.read(state, view) });
         this.insight.watch(state, view);
+        this.pressure.watch(state, view.nowMs);
         this.#restMs = TICK_SHARE * (clock.monotonicMs() - startMs);
         return next;
       });

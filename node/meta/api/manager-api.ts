@@ -56,6 +56,7 @@ import {
   slotLoadSchema,
   tablePlacementSchema,
 } from "./moves-api.ts";
+import { nodePressureSchema } from "./pressure-api.ts";
 import { unevenRangeSchema } from "./ranges-api.ts";
 import { replaceAfterSecondsSchema } from "./replacement-api.ts";
 
@@ -522,6 +523,8 @@ export const statusReplySchema = z.object({
   failoverObstacles: z.array(z.string()).optional(),
   /** Absent at feature level 1, where nothing moves, and while the manager is settling. */
   moves: moveSummarySchema.optional(),
+  /** Absent without `moves`, while replicas move, and from managers before 0.4.0. */
+  pressure: z.array(nodePressureSchema).optional(),
   /** Absent while no node reports a machine. */
   spread: replicaSpreadSchema.optional(),
   /** Absent unless the desired state has `backup`. It has no effect on `isReady`. */

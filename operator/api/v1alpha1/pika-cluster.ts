@@ -50,7 +50,17 @@ const nodes = z
       .min(1)
       .max(256)
       .default(3)
-      .describe("Number of storage nodes. Up to 100 are supported, and more cause a warning."),
+      .describe(
+        "Number of storage nodes, or with maxReplicas the least number. Up to 100 are supported, and more cause a warning.",
+      ),
+    maxReplicas: z
+      .int()
+      .min(1)
+      .max(256)
+      .optional()
+      .describe(
+        "Lets the operator add nodes, up to this number, when disks that cannot grow are filling or threads stay busy. Lowering it removes nodes. A larger replicas wins. Needs version 0.4.0.",
+      ),
     zones: z
       .array(zone)
       .max(16)

@@ -260,6 +260,7 @@ function kubernetesOnly(cluster: PikaCluster): string[] {
   const { spec } = cluster;
   const set: [string, boolean][] = [
     ["spec.image", spec.image !== ""],
+    ["spec.nodes.maxReplicas", spec.nodes.maxReplicas !== undefined],
     ["spec.nodes.podTemplate", spec.nodes.podTemplate !== undefined],
     ["spec.manager.podTemplate", spec.manager.podTemplate !== undefined],
     ["spec.nodes.storage.storageClassName", spec.nodes.storage.storageClassName !== undefined],

@@ -285,6 +285,7 @@ export function answerStatus(question: Question): ApiReply {
     tables: { total: tables.length, ready: readyTables },
     slots: sumSlots(tables.map((table) => table.slots)),
     ...status,
+    pressure: session.pressure.report(state, question.nowMs),
     incidents: session.incidents.recent,
     isReady:
       derived.writeFaults === undefined &&

@@ -83,6 +83,11 @@ export class Mover {
     return this.progress.note(request);
   }
 
+  /** The slots' figures that moves are planned by. */
+  loadsOf(table: TableId): SlotLoads | undefined {
+    return this.#loads.of(table);
+  }
+
   /** The slots' figures as of the last plan, without the average that moves are planned by. */
   latestLoadsOf(table: TableId): SlotLoads | undefined {
     return this.#loads.latestOf(table);

@@ -86,6 +86,7 @@ const PROXY_TEMPLATE = { env: [{ name: "https_proxy", value: `http://127.0.0.1:$
 export const CLUSTER_FIELDS: readonly Field[] = [
   { path: "featureLevel", share: 0.12, edits: 0, draw: oneOf("3") },
   { path: "nodes.replicas", share: 1, edits: 3, draw: oneOf(3, 3, 4) },
+  { path: "nodes.maxReplicas", share: 0.2, since: "0.4.0", draw: oneOf(2, 6) },
   { path: "nodes.zones", share: 0.4, edits: 0, draw: () => ZONES.map((name) => ({ name })) },
   { path: "nodes.storage.size", share: 0.3, draw: oneOf("10Gi", "20Gi") },
   { path: "nodes.storage.maxSize", share: 0.3, since: "0.4.0", draw: oneOf("20Gi", "1Ti") },

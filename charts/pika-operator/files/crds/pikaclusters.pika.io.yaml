@@ -170,10 +170,15 @@ spec:
                   properties:
                     replicas:
                       type: integer
-                      description: Number of storage nodes. Up to 100 are supported, and more cause a warning.
+                      description: Number of storage nodes, or with maxReplicas the least number. Up to 100 are supported, and more cause a warning.
                       minimum: 1
                       maximum: 256
                       default: 3
+                    maxReplicas:
+                      type: integer
+                      description: Lets the operator add nodes, up to this number, when disks that cannot grow are filling or threads stay busy. Lowering it removes nodes. A larger replicas wins. Needs version 0.4.0.
+                      minimum: 1
+                      maximum: 256
                     zones:
                       type: array
                       description: Zones to spread the nodes over, with one StatefulSet each. Without zones there is one StatefulSet. An added zone gets its share of the nodes. The nodes of a removed zone are replaced in the other zones.
@@ -1378,7 +1383,12 @@ spec:
                   properties:
                     desired:
                       type: integer
-                      description: Desired number of nodes.
+                      description: Desired number of nodes, including added ones.
+                      minimum: 0
+                      maximum: 9007199254740991
+                    added:
+                      type: integer
+                      description: Number of desired nodes above spec.nodes.replicas, kept for maxReplicas.
                       minimum: 0
                       maximum: 9007199254740991
                     current:

@@ -19,7 +19,12 @@ const zoneStatus = z.strictObject({
 
 const nodeCounts = z
   .strictObject({
-    desired: z.int().min(0).optional().describe("Desired number of nodes."),
+    desired: z.int().min(0).optional().describe("Desired number of nodes, including added ones."),
+    added: z
+      .int()
+      .min(0)
+      .optional()
+      .describe("Number of desired nodes above spec.nodes.replicas, kept for maxReplicas."),
     current: z.int().min(0).optional().describe("Number of member nodes, ready or not."),
     ready: z.int().min(0).optional().describe("Number of ready nodes."),
     updated: z.int().min(0).optional().describe("Number of nodes that run the desired revision."),

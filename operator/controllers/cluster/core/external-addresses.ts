@@ -21,6 +21,7 @@ import { PORTS } from "../../../resources/child-names.ts";
 import { templateValuesOf } from "../../../resources/node-services.ts";
 import { growSpread, type NodePlace, type NodeSpread } from "../../../resources/node-spread.ts";
 import type { ClusterObservation, Pod, Service } from "../../core/cluster-observation.ts";
+import { wantedNodeCount } from "../../pods/core/node-count.ts";
 import { placeOf, podNameOf } from "../../pods/core/node-places.ts";
 import { podsOf } from "../../pods/core/node-sets.ts";
 import { currentSpread } from "../../pods/core/plan-spread.ts";
@@ -52,7 +53,8 @@ export function findSpecFault(observation: Pick<ClusterObservation, "live" | "sp
   const { live, spec } = observation;
   if (!spec.service.announce) return undefined;
   const zones = spec.nodes.zones.map(({ name }) => name);
-  const spread = growSpread(new Map(), zones, Math.max(spec.nodes.replicas, 2 * Math.max(1, zones.length)));
+  const { replicas, maxReplicas = replicas } = spec.nodes;
+  const spread = growSpread(new Map(), zones, Math.max(replicas, maxReplicas, 2 * Math.max(1, zones.length)));
   const nodes = placesIn(spread).map((place) => valuesOf(observation, place));
   return findStoredAnnounceFault(live.spec) ?? findAnnounceFault(spec.service.announce, nodes);
 }
@@ -175,7 +177,7 @@ export function listCertifiedHosts(observation: ClusterObservation): string[] {
   if (!announce) return [];
   const zones = spec.nodes.zones.map(({ name }) => name);
   const template = findSpecFault(observation) === undefined ? announce.hostTemplate : undefined;
-  const places = template ? placesIn(growSpread(currentSpread(observation), zones, spec.nodes.replicas)) : [];
+  const places = template ? placesIn(growSpread(currentSpread(observation), zones, wantedNodeCount(observation))) : [];
   const expected = places.map((place) => expandTemplate(template ?? "", valuesOf(observation, place)));
   const service = ownService(observation);
   const announced = [...announcedAddresses(observation).values()].map(({ host }) => host);

@@ -42,6 +42,7 @@ import {
 } from "../../core/task.ts";
 import { diagnosePods } from "../../pods/core/diagnose-pods.ts";
 import { mayLoseNode } from "../../pods/core/node-budget.ts";
+import { wantedNodeCount } from "../../pods/core/node-count.ts";
 import { isReady, nodeChoices, podsOf, setChoice, setsOf } from "../../pods/core/node-sets.ts";
 import { chooseEngine, describeConverting, findConverting } from "../../pods/core/plan-engine.ts";
 import { planSpread, type SpreadPlan } from "../../pods/core/plan-spread.ts";
@@ -307,7 +308,7 @@ function planDesired(
   const backup = (manager.status.maxFeatureLevel ?? 1) >= BACKUP_LEVEL ? spec.backup : undefined;
   const external = planExternalAccess(observation, spread);
   const wanted = {
-    nodes: spec.nodes.replicas,
+    nodes: wantedNodeCount(observation),
     adminPasswordHashes,
     nodeConfig: { ...liveConfigOf(spec.nodes.config, settings.nodeOptions), ...tlsConfigOf(observation) },
     ...level,
@@ -421,11 +422,13 @@ function judgeScaleIn({ spread, removals }: Judged): TaskResult {
 }
 
 /** The findings cover these. The counts guard against replies from different moments, and against managers with an older spec. */
-function judgeCounts({ manager, spec }: ClusterObservation): TaskResult {
+function judgeCounts(observation: ClusterObservation): TaskResult {
+  const { manager } = observation;
   if (manager.kind === "Away") return COMPLETE;
   const { nodes, tables, behind } = manager.status;
-  if (nodes.ready < spec.nodes.replicas)
-    return retry("WaitingForNodes", `the managers know of ${nodes.ready} of ${spec.nodes.replicas} ready nodes`);
+  const wantedCount = wantedNodeCount(observation);
+  if (nodes.ready < wantedCount)
+    return retry("WaitingForNodes", `the managers know of ${nodes.ready} of ${wantedCount} ready nodes`);
   if (tables.ready < tables.total)
     return retry("TablesNotReady", `${tables.ready} of ${tables.total} tables are ready`);
   const [late] = [...(behind?.config ?? []), ...(behind?.credentials ?? [])];

@@ -4,6 +4,7 @@
  * waited for. Each fault names the fields whose edit can have caused it. Pure.
  */
 
+import { FAILOVER_LEVEL } from "../../../../node/meta/protocol-version.ts";
 import { EXTERNAL_ACCESS_LEVEL } from "../../../../node/meta/topology/external-access.ts";
 import { ANNOUNCE_FIELD, ANNOUNCE_SINCE } from "../../../api/v1alpha1/cluster/announce.ts";
 import { CLIENT_CERTIFICATES_SINCE, hasCertificateSource } from "../../../api/v1alpha1/cluster/client-tls.ts";
@@ -43,9 +44,15 @@ export function findFieldFault(declared: Declared, settings: OperatorSettings): 
     blame("NotSupported", findClientCertificatesTooNew(declared, settings), ["tls", "version"]) ??
     blame("NotSupported", findEngineTooNew(declared, settings), [ENGINE_FIELD, "version"]) ??
     blame("NotSupported", findAnnounceTooNew(declared, settings), ["service.announce", "version"]) ??
+    blame("NotSupported", findMaxReplicasFault(declared, settings), ["nodes.maxReplicas", "version"]) ??
     blame("UnsupportedVersion", findVersionFault(declared, settings), ["version"]) ??
     blame("InvalidSpec", findWrongOption(declared, settings), ["nodes.config", "version"]) ??
-    blame("InvalidSpec", findSpecFault(declared), ["service.announce", "nodes.zones", "nodes.replicas"]) ??
+    blame("InvalidSpec", findSpecFault(declared), [
+      "service.announce",
+      "nodes.zones",
+      "nodes.replicas",
+      "nodes.maxReplicas",
+    ]) ??
     blame("InvalidSpec", lacksCertificate ? noCertificate : undefined, ["tls"])
   );
 }
@@ -108,6 +115,19 @@ function findAnnounceTooNew(observation: Declared, settings: OperatorSettings): 
   }
   const held = findHeldBelow(EXTERNAL_ACCESS_LEVEL, featureLevel);
   return held && `${ANNOUNCE_FIELD}: ${held}`;
+}
+
+const MAX_REPLICAS_SINCE = "0.4.0";
+
+function findMaxReplicasFault(observation: Declared, settings: OperatorSettings): string | undefined {
+  const { nodes, featureLevel } = observation.spec;
+  if (nodes.maxReplicas === undefined) return undefined;
+  if (!hasSince(observation, settings, MAX_REPLICAS_SINCE)) {
+    const { version } = releaseOf(observation, settings);
+    return `spec.nodes.maxReplicas came with version ${MAX_REPLICAS_SINCE}, and managers of ${version} do not report when nodes are needed: set spec.version, or leave it out`;
+  }
+  const held = findHeldBelow(FAILOVER_LEVEL, featureLevel);
+  return held && `spec.nodes.maxReplicas: ${held}`;
 }
 
 function findWrongOption(observation: Declared, settings: OperatorSettings): string | undefined {

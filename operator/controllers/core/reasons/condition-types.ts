@@ -184,6 +184,27 @@ const ROWS = {
       ApplyingOptions: "A node has not applied the live options of `nodes.config` yet.",
     },
   },
+  ScalingOut: {
+    on: "PikaCluster",
+    meaning: "Present from when the operator adds nodes within `nodes.maxReplicas` until replicas have moved to them.",
+    reasons: {
+      DisksFilling: "Disks that cannot grow are filling.",
+      ThreadsBusy: "The leaders of a table have been more than 70 % busy for 15 minutes.",
+    },
+  },
+  ScaleOutBlocked: {
+    on: "PikaCluster",
+    meaning: "Present while nodes are short of disk space or time, and `nodes.maxReplicas` adds none.",
+    reasons: {
+      MaxReplicasReached: "The next step would exceed `nodes.maxReplicas`.",
+      RebalanceNeeded: "`placement.rebalance` is `Manual`, and the nodes are uneven.",
+      LeadersTogether: "Most of the load is from tables with `leaders: Together`.",
+      OneSlot: "Most of the load is from one slot.",
+      FewNodesBusy: "At least half of the table's leaders are not busy.",
+      NothingToMove: "No replica would move to a new node.",
+      OtherFiles: "Most of the used space is not the node's data.",
+    },
+  },
   ScalingIn: {
     on: "PikaCluster",
     meaning: "Present while nodes are being removed.",

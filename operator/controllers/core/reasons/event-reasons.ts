@@ -16,6 +16,7 @@ export const EVENT_REASONS = {
   MovesEnded: "No replicas are moving any more.",
   MovesStarted: "Replicas started to move.",
   NodeBack: "A node returned. The message says how long the slots that it led were paused.",
+  NodesAdded: "The operator adds nodes within `nodes.maxReplicas`. The message has the figures.",
   OptionsApplied: "All nodes use the current live options.",
   PodRecreated: "The operator deleted a pending pod whose claim is gone, so that its StatefulSet creates both again.",
   PriorityChanged: "The managers accepted a new priority for a table. The message has the old and the new one.",

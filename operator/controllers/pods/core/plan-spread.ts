@@ -17,6 +17,7 @@ import { growSpread, type NodePlace, type NodeSpread, placesToGo, totalOf } from
 import { adoptedClaims } from "../../cluster/core/identity.ts";
 import type { ClusterObservation } from "../../core/cluster-observation.ts";
 import { judgeObstacles } from "../../status/core/balance.ts";
+import { wantedNodeCount } from "./node-count.ts";
 import { claimNameOf, liveMembers, memberNamed, placedMembers, placeOf, podNameOf } from "./node-places.ts";
 import { podsOf } from "./node-sets.ts";
 import { planZoneFill } from "./zone-fill.ts";
@@ -71,13 +72,14 @@ export function planSpread(observation: ClusterObservation): SpreadPlan {
   const current = currentSpread(observation);
   const hasMoves = Number(live.status?.featureLevel ?? 1) >= FAILOVER_LEVEL;
   const replaced = hasMoves ? countUnlisted(current, zones) : 0;
-  const grown = growSpread(current, zones, spec.nodes.replicas + replaced);
+  const wantedCount = wantedNodeCount(observation);
+  const grown = growSpread(current, zones, wantedCount + replaced);
   const { spread, lacking, unfilled } = planZoneFill(observation, grown);
   // Without a manager, a zone whose StatefulSet was deleted cannot be told from one that is added.
   const mayFill = hasMoves && manager.kind === "Leads";
   const joined = placedMembers(observation).filter(({ place }) => zones.includes(place.zone)).length;
   let awaited: string | undefined;
-  if (replaced > 0 && joined < spec.nodes.replicas) awaited = "the nodes that replace its zone";
+  if (replaced > 0 && joined < wantedCount) awaited = "the nodes that replace its zone";
   else if (mayFill && lacking.length > 0) awaited = `the new nodes in ${lacking.join(", ")}`;
   return { ...planSurplus(observation, mayFill ? spread : grown, awaited), unfilled };
 }
@@ -93,13 +95,14 @@ function planSurplus(observation: ClusterObservation, grown: NodeSpread, awaited
   const zones = spec.nodes.zones.map(({ name }) => name);
   const still = { spread: grown, steps: [], leaving: new Map<string, string>() };
   if (spec.suspend) return still;
-  const [first, ...others] = placesToGo(grown, zones, spec.nodes.replicas);
+  const wantedCount = wantedNodeCount(observation);
+  const [first, ...others] = placesToGo(grown, zones, wantedCount);
   const pod = first && podNameOf(observation, first);
   if (manager.kind === "Away") {
     return pod === undefined ? still : { ...still, blocked: { pod, why: "no manager can report its replicas" } };
   }
   // Nodes that are to go are told by the spec that the manager knows, too: it places by that.
-  if (manager.cluster.spec?.nodes !== spec.nodes.replicas) {
+  if (manager.cluster.spec?.nodes !== wantedCount) {
     return pod === undefined ? still : { ...still, progress: `telling the managers to remove ${pod}` };
   }
   const plan = planGoing(observation, grown, first ? [first, ...others] : []);

@@ -1,5 +1,5 @@
 /**
- * Gives a zone that is added to a running cluster its share of the nodes. They are made on top of `spec.nodes.replicas`; once
+ * Gives a zone that is added to a running cluster its share of the nodes. They are made on top of the wanted number; once
  * they have joined, the zones with the most nodes give up as many, as in any scale-in. Pure.
  * A zone is added if it has neither a StatefulSet nor nodes, or if its StatefulSet is marked as unfilled. An empty zone
  * without that mark is left as it is, so a newer operator moves nothing by its coming.
@@ -8,6 +8,7 @@
 import { UNFILLED, ZONE_LABEL } from "../../../resources/child-names.ts";
 import { type NodeSpread, shareOut } from "../../../resources/node-spread.ts";
 import type { ClusterObservation } from "../../core/cluster-observation.ts";
+import { wantedNodeCount } from "./node-count.ts";
 import { liveMembers, memberNamed, podNameOf } from "./node-places.ts";
 import { setsOf } from "./node-sets.ts";
 
@@ -31,7 +32,7 @@ export function planZoneFill(observation: ClusterObservation, grown: NodeSpread)
   const hasJoined = (zone: string, ordinal: number) =>
     memberNamed(observation, podNameOf(observation, { zone, ordinal })) !== undefined;
   const added = zones.filter((zone) => marked.includes(zone) || !(withSet.has(zone) || hasJoined(zone, 0)));
-  const shares = shareOut(grown, { zones, added, total: nodes.replicas });
+  const shares = shareOut(grown, { zones, added, total: wantedNodeCount(observation) });
   const spread = new Map(grown);
   const lacking: string[] = [];
   for (const zone of added) {

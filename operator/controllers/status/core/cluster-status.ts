@@ -27,6 +27,7 @@ import { findConverting } from "../../pods/core/plan-engine.ts";
 import { currentSpread } from "../../pods/core/plan-spread.ts";
 import { isCurrent } from "../../pods/core/plan-update.ts";
 import { reportLastEnd } from "../../pods/core/pod-ends.ts";
+import { planScaleOut } from "../../pods/core/scale-out.ts";
 import { clientsStatusOf, findClientTlsFault, judgeClientCertificate } from "../../tls/core/client-tls.ts";
 import { reportGrowth } from "../../volumes/core/growth-status.ts";
 import { judgeClaims } from "../../volumes/core/plan-claims.ts";
@@ -57,9 +58,10 @@ export interface StatusInput {
 /** Every move changes the epoch and the count of moving slots, so during moves these are written only with another change. */
 export function reportCluster(input: StatusInput): StatusReport<ClusterStatus> {
   const previous = input.observation.live.status;
-  const report = reportConditions(input);
+  const scaleOut = planScaleOut(input.observation, input.plan.spread);
+  const report = joinReports([reportConditions(input), scaleOut]);
   const { notices } = report;
-  const status = describeCluster(input, report);
+  const status = describeCluster(input, report, scaleOut.nodeCount);
   if (status.move === undefined || !previous?.slots?.migrating) return { status, notices };
   const quiet = { ...status, epoch: previous.epoch, slots: { ...status.slots, migrating: previous.slots.migrating } };
   return { status: isWritten(previous, quiet) ? quiet : status, notices };
@@ -89,11 +91,11 @@ function reportConditions(input: StatusInput): Required<Report> {
   ]);
 }
 
-function describeCluster(input: StatusInput, report: Report): ClusterStatus {
+function describeCluster(input: StatusInput, report: Report, nodeCount: number): ClusterStatus {
   const { observation, plan } = input;
   const { live, manager } = observation;
   const name = live.metadata.name ?? "";
-  const nodes = countNodes(observation, plan);
+  const nodes = countNodes(observation, plan, nodeCount);
   const selector = Object.entries(selectorOf(name, "node"))
     .map(([label, value]) => `${label}=${value}`)
     .join(",");
@@ -188,7 +190,11 @@ function tlsPart({ observation, plan }: StatusInput): Pick<ClusterStatus, "tls">
   return Object.keys(tls).length === 0 ? {} : { tls };
 }
 
-function countNodes(observation: ClusterObservation, plan: ClusterPlan): NonNullable<ClusterStatus["nodes"]> {
+function countNodes(
+  observation: ClusterObservation,
+  plan: ClusterPlan,
+  desired: number,
+): NonNullable<ClusterStatus["nodes"]> {
   const { live, spec } = observation;
   const pods = podsOf(observation, "node");
   const spread = plan.spread?.spread ?? currentSpread(observation);
@@ -207,14 +213,15 @@ function countNodes(observation: ClusterObservation, plan: ClusterPlan): NonNull
     .slice(0, MAX_ZONES)
     .map(([zone, nodes]) => ({ name: zone, nodes, ready: ready.filter((pod) => zoneOf(pod) === zone).length }));
   return {
-    desired: spec.nodes.replicas,
+    desired,
+    ...(desired > spec.nodes.replicas && { added: desired - spec.nodes.replicas }),
     current: [...spread.values()].reduce((sum, count) => sum + count, 0),
     ready: ready.length,
     updated:
       hash === undefined
         ? (live.status?.nodes?.updated ?? 0)
         : pods.filter((pod) => isCurrent(observation, pod, { role: "node", hash })).length,
-    summary: `${ready.length}/${spec.nodes.replicas}`,
+    summary: `${ready.length}/${desired}`,
     ...countEngines(observation),
     ...(converting.length === 0 ? {} : { converting }),
     ...(zones.length === 0 ? {} : { zones }),

@@ -16,6 +16,7 @@ import { findNewNotices, type Notice, type ReportedStatus } from "../../core/hea
 import type { ConditionType } from "../../core/reasons/condition-types.ts";
 import type { EventReason } from "../../core/reasons/event-reasons.ts";
 import { type ReportedName, reportedReason } from "../../core/reasons/reported-reason.ts";
+import { SCALE_OUT_BLOCKED, SCALING_OUT } from "../../pods/core/scale-out.ts";
 import { INDEX_BUILDING, ORDERED_KEYS_READY } from "../../table/core/ordered-keys-status.ts";
 import { ACCESS_AT_RISK, FIELDS_REFUSED } from "../../table/core/table-conditions.ts";
 import { MONITORING_APPLIED } from "./monitoring-status.ts";
@@ -34,7 +35,7 @@ interface ToldCluster extends Told {
   readonly slots?: { readonly withLeader?: number | undefined } | undefined;
   readonly move?: object | undefined;
   readonly clusterID?: string | undefined;
-  readonly nodes?: { readonly current?: number | undefined } | undefined;
+  readonly nodes?: Partial<Readonly<Record<"current" | "desired", number | undefined>>> | undefined;
 }
 
 /** The operator's own conditions that have an event when they begin or change their reason. Findings have notices. */
@@ -46,6 +47,7 @@ const BEGINS: Readonly<Partial<Record<ConditionType, News["type"]>>> = {
   [ACCESS_AT_RISK]: "Warning",
   [NAMED_BACKUPS_DISABLED]: "Warning",
   [REBUILD_ALLOWED]: "Warning",
+  [SCALE_OUT_BLOCKED]: "Warning",
 };
 
 interface ToldTable extends Told {
@@ -201,6 +203,8 @@ export function newsOfCluster(
   if (before?.clusterID === undefined && after.clusterID !== undefined) {
     add("Created", `created the cluster ${after.clusterID}`);
   }
+  const step = find(after, SCALING_OUT);
+  if (step && (after.nodes?.desired ?? 0) > (before?.nodes?.desired ?? 0)) add("NodesAdded", step.message);
   const [had, has] = [before?.nodes?.current, after.nodes?.current];
   if (had !== undefined && has !== undefined && had > 0 && had !== has) add("Scaled", `${had} → ${has} nodes`);
   news.push(...newsOfNotices(before, after, notices), ...newsOfBegins(before, after), ...newsOfMoves(before, after));

@@ -19,6 +19,7 @@ import { judgeReadiness, type Readiness } from "../../core/health/readiness.ts";
 import type { ReadyReason } from "../../core/reasons/ready-reasons.ts";
 import { reportedReason } from "../../core/reasons/reported-reason.ts";
 import { fail, POLL_MS, putHarmFirst, retry, type Unfinished, waitFor, waitForLevel } from "../../core/task.ts";
+import { keptNodeCount } from "../../pods/core/node-count.ts";
 import { findUnplaced } from "../../status/core/balance.ts";
 import { isOwn, planCredentialsOnly, planUsers, readTablePasswords, type UsersPlan } from "./plan-users.ts";
 import {
@@ -240,7 +241,8 @@ function findBar(observation: TableObservation): Unfinished | undefined {
 }
 
 function findCapacityFault({ spec, cluster }: TableObservation): Unfinished | undefined {
-  const nodes = specInForce(cluster)?.nodes.replicas;
+  const replicas = specInForce(cluster)?.nodes.replicas;
+  const nodes = cluster && replicas !== undefined ? keptNodeCount(cluster, replicas) : undefined;
   if (nodes !== undefined && (spec.replicas ?? 1) > nodes) {
     const message = `spec.replicas is ${spec.replicas}; the cluster has ${nodes} nodes, one replica each at most`;
     return waitFor("InsufficientCapacity", message);

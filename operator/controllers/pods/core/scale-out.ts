@@ -1,0 +1,193 @@
+/**
+ * When nodes are added within `spec.nodes.maxReplicas` (docs/operations/automatic.md). Pure.
+ * A step is one write of the status, with the new number and the figures. The next reconcile creates the pods.
+ * Invariants: a step needs a fresh report of every node and a balanced cluster; it adds at most one node for each zone; the
+ * number never goes down here.
+ */
+
+import type { NodeReply } from "../../../../node/meta/api/manager-api.ts";
+import { BUSY_MINUTES, BUSY_PERCENT, type ReliefBlocker } from "../../../../node/meta/api/pressure-api.ts";
+import { growSpread, totalOf } from "../../../resources/node-spread.ts";
+import type { ClusterObservation, LeadingManager } from "../../core/cluster-observation.ts";
+import { makeCondition, type Why } from "../../core/conditions.ts";
+import { keepConditions, type Report } from "../../core/health/notices.ts";
+import { listNames } from "../../core/name-list.ts";
+import { findDiskNeed } from "../../volumes/core/disk-need.ts";
+import { canGrow } from "../../volumes/core/volume-growth.ts";
+import { wantedNodeCount } from "./node-count.ts";
+import { isReady, podsOf } from "./node-sets.ts";
+import type { SpreadPlan } from "./plan-spread.ts";
+
+export const SCALING_OUT = "ScalingOut";
+export const SCALE_OUT_BLOCKED = "ScaleOutBlocked";
+const CONDITIONS = [SCALING_OUT, SCALE_OUT_BLOCKED];
+
+/** For so long after a move, its source may not have returned the disk space yet. */
+const RECLAIM_MS = 30 * 60_000;
+/** If a node's data are a smaller share of what is used on its disk, moving some of them gains nothing. */
+const LEAST_DATA_SHARE = 1 / 4;
+/** A forecast counts only from this share of the usable space on, since a short burst must not add nodes for good. */
+const FORECAST_FROM_SHARE = 1 / 2;
+
+export interface ScaleOut extends Report {
+  /** The number of nodes for the status. */
+  readonly nodeCount: number;
+}
+
+/** A node that needs relief. */
+interface Need {
+  readonly node: NodeReply;
+  readonly reason: "DisksFilling" | "ThreadsBusy";
+  readonly figures: string;
+  /** Why more nodes would not help it. */
+  readonly blocker: Why | undefined;
+}
+
+/** @param plan undefined if the spec is not applied. */
+export function planScaleOut(observation: ClusterObservation, plan: SpreadPlan | undefined): ScaleOut {
+  const { live, spec, manager } = observation;
+  const nodeCount = wantedNodeCount(observation);
+  if (spec.nodes.maxReplicas === undefined || spec.suspend) return { nodeCount, conditions: [] };
+  const waiting = { nodeCount, ...keepConditions(live.status, (type) => CONDITIONS.includes(type)) };
+  if (manager.kind === "Away" || !plan) return waiting;
+  // A person has changed the number, so the conditions are outdated.
+  if (nodeCount !== live.status?.nodes?.desired) return { nodeCount, conditions: [] };
+  const { moves, pressure } = manager.status;
+  if (!isSettled(observation, plan) || !moves || !pressure || moves.running + moves.pending > 0) return waiting;
+  const needs = [...listDiskNeeds(observation, manager), ...listThreadNeeds(manager)];
+  const helped = needs.filter(({ blocker }) => blocker === undefined);
+  const block = (why: Why | undefined): ScaleOut => ({
+    nodeCount,
+    conditions: why ? [makeCondition(SCALE_OUT_BLOCKED, true, why)] : [],
+  });
+  if (!moves.isBalanced) {
+    if (spec.placement.rebalance === "Automatic") return waiting;
+    const remedy = "run `kubectl pika rebalance`, since spec.placement.rebalance is Manual";
+    return block(needs[0] && { reason: "RebalanceNeeded", message: `${describeNeeds(needs)}: ${remedy}` });
+  }
+  if (helped.length === 0) return block(needs[0]?.blocker);
+  const zones = spec.nodes.zones.map(({ name }) => name);
+  const fullCount = nodeCount + Math.max(1, zones.length);
+  const nextCount = Math.min(fullCount, spec.nodes.maxReplicas);
+  const grown = growSpread(plan.spread, zones, nextCount);
+  const getsNode = ({ node }: Need) => (grown.get(node.zone) ?? 0) > (plan.spread.get(node.zone) ?? 0);
+  // A table with a replica in every zone moves only within a zone.
+  const isBoundToZones = manager.tables.some(({ replicas, spec }) => replicas >= zones.length || spec.placement?.zones);
+  if (nextCount <= nodeCount || (nextCount < fullCount && isBoundToZones && !helped.every(getsNode))) {
+    const remedy = `raise spec.nodes.maxReplicas to ${fullCount} or more`;
+    const message = `${describeNeeds(helped)}, and the cluster has ${nodeCount} nodes: ${remedy}`;
+    return block({ reason: "MaxReplicasReached", message });
+  }
+  const { reason, figures } = helped[0] as Need;
+  const message = `${nodeCount} → ${nextCount} nodes (at most ${spec.nodes.maxReplicas}), because ${describeNeeds(helped)}: ${figures}`;
+  return { nodeCount: nextCount, conditions: [makeCondition(SCALING_OUT, true, { reason, message })] };
+}
+
+/** Whether the cluster has exactly the nodes that it is to have, and all of them report. */
+function isSettled(observation: ClusterObservation, plan: SpreadPlan): boolean {
+  const { live, manager } = observation;
+  if (manager.kind === "Away" || manager.cluster.clusterId !== live.status?.clusterID) return false;
+  const nodeCount = wantedNodeCount(observation);
+  const members = listMembers(manager);
+  const counts = [
+    manager.cluster.spec?.nodes,
+    totalOf(plan.spread),
+    podsOf(observation, "node").filter(isReady).length,
+    members.length,
+    members.filter(({ state, isAlive, isReady, load }) => state === "active" && isAlive && isReady && load).length,
+  ];
+  // A node measures its room wrongly until it has the spec's watermark.
+  const hasOptions = !manager.status.behind?.config.length;
+  return counts.every((count) => count === nodeCount) && hasOptions && plan.steps.length === 0 && !plan.progress;
+}
+
+function listMembers({ nodes }: LeadingManager): NodeReply[] {
+  return nodes.filter(({ state }) => state !== "retired");
+}
+
+function listDiskNeeds(observation: ClusterObservation, manager: LeadingManager): Need[] {
+  const members = listMembers(manager);
+  const holders = members.filter(({ replicas }) => replicas > 0);
+  const filling = holders.flatMap((node) => {
+    const need = findDiskNeed(node);
+    return need && need.usedBytes >= FORECAST_FROM_SHARE * need.usableBytes ? { node, need } : [];
+  });
+  // The new nodes show how full the others will be once those have compacted.
+  if (filling.length < holders.length && mayHoldMovedData(observation, manager)) return [];
+  return filling.flatMap(({ node, need }) => {
+    if (canGrow(observation, node.name)) return [];
+    const subject = `the disk of ${node.name} is filling and cannot grow`;
+    const remedy = "enlarge the volumes (spec.nodes.storage)";
+    const found = manager.status.pressure?.find((one) => one.node === node.name)?.diskBlocker;
+    const isForeign = (node.load?.diskBytes ?? 0) < LEAST_DATA_SHARE * need.usedBytes;
+    const foreign = { reason: "OtherFiles", message: `${subject}, mostly with other files: remove them, or ${remedy}` };
+    const blocker = isForeign ? foreign : explainBlocker(found ?? findIdle(node, members), { subject, remedy });
+    return { node, reason: "DisksFilling" as const, figures: need.text, blocker };
+  });
+}
+
+function mayHoldMovedData(observation: ClusterObservation, { status }: LeadingManager): boolean {
+  if (!observation.live.status?.nodes?.added) return false;
+  // A manager that was elected after the moves does not know when they ended.
+  const createdMs = podsOf(observation, "node").map(
+    ({ metadata }) => Date.parse(metadata.creationTimestamp ?? "") || 0,
+  );
+  return observation.nowMs - (status.moves?.progressedMs ?? Math.max(...createdMs)) < RECLAIM_MS;
+}
+
+function listThreadNeeds(manager: LeadingManager): Need[] {
+  const members = listMembers(manager);
+  return (manager.status.pressure ?? []).flatMap(({ node: name, busyPercent, threadBlocker }) => {
+    const node = members.find((member) => member.name === name);
+    if (!node || busyPercent === undefined) return [];
+    const words = { subject: `the thread of ${name} stays busy`, remedy: "limit it with quota.maxOpsPerSecond" };
+    return {
+      node,
+      reason: "ThreadsBusy" as const,
+      figures: `${name} is ${busyPercent} % busy, and has been above ${BUSY_PERCENT} % for ${BUSY_MINUTES} minutes`,
+      blocker: explainBlocker(threadBlocker ?? findIdle(node, members), words),
+    };
+  });
+}
+
+type Blocker = ReliefBlocker | { readonly idle: string };
+
+/** In a balanced cluster, an empty node shows that the planner has nothing to give to another one. */
+function findIdle({ zone }: NodeReply, members: readonly NodeReply[]): Blocker | undefined {
+  const idle = members.find((other) => other.zone === zone && other.replicas === 0);
+  return idle && { idle: idle.name };
+}
+
+/** It has no measured figure, so that the status stays the same. */
+function explainBlocker(
+  blocker: Blocker | undefined,
+  { subject, remedy }: { readonly subject: string; readonly remedy: string },
+): Why | undefined {
+  if (blocker === undefined) return undefined;
+  const say = (reason: Why["reason"], why: string, other?: string): Why => ({
+    reason,
+    message: `${subject}, but more nodes would not help, because ${why}: ${other ? `${other}, or ` : ""}${remedy}`,
+  });
+  if ("idle" in blocker) return say("NothingToMove", `${blocker.idle} got no replica`, "check the tables' placement");
+  const table = `table ${blocker.table}`;
+  switch (blocker.kind) {
+    case "Together":
+      return say("LeadersTogether", `${table} has leaders: Together`, "set leaders: Spread");
+    case "OneSlot":
+      return say("OneSlot", `slot ${blocker.slot} of ${table} is most of it`, "spread those keys over more slots");
+    case "Placement":
+      return say("NothingToMove", `${table} names its nodes`, "widen its placement");
+    case "Everywhere":
+      return say("NothingToMove", `a new node would hold all of ${table} too`, "raise spec.nodes.replicas");
+    case "FewBusy":
+      return say("FewNodesBusy", `the other leaders of ${table} have time`, "look at its hottest keys and its clients");
+    default:
+      return say("NothingToMove", `of ${table} (${blocker.kind})`);
+  }
+}
+
+function describeNeeds(needs: readonly Need[]): string {
+  const reason = needs[0]?.reason;
+  const names = listNames(needs.filter((need) => need.reason === reason).map(({ node }) => node.name));
+  return reason === "DisksFilling" ? `disks are filling and cannot grow on ${names}` : `threads stay busy on ${names}`;
+}

@@ -1,0 +1,147 @@
+/**
+ * Whether more nodes would take load off each node's disk and thread. Pure.
+ * A follower stores and executes what its leader does, so every replica counts with its slot's figures.
+ */
+
+import type { NodePressure, ReliefBlocker, ReliefBlockerKind } from "../../../../node/meta/api/pressure-api.ts";
+import type { NodeId, TableId } from "../../../../node/meta/ids.ts";
+import { findThreadPercent, type ThreadReport } from "../../../../node/meta/reports/thread-report.ts";
+import { type ClusterState, type TableRecord, usableNodes } from "../../core/cluster-state.ts";
+import { wantedReplicas } from "../../core/plan.ts";
+import { isAllowed } from "../../core/table-nodes.ts";
+import type { SlotLoads } from "../../moves/core/move-layout.ts";
+
+/** More nodes do not help a node if more than this share of its load would stay. Of two equal slots, one can still leave. */
+const MAX_STAYING_SHARE = 2 / 3;
+/** The replicas of a table that names none, once the cluster has a second node. */
+const DEFAULT_REPLICAS = 2;
+
+export interface PressureView {
+  /** The reports of the threads that count as busy. */
+  readonly busy: ReadonlyMap<NodeId, ThreadReport>;
+  loadsOf(table: TableId): SlotLoads | undefined;
+}
+
+/** One figure over the slots of a table that a node holds. */
+interface Tally {
+  sum: number;
+  largest: number;
+  largestSlot: number;
+}
+
+interface Holding {
+  readonly record: TableRecord;
+  /** Why none of these replicas would go to a new node. */
+  readonly tie: ReliefBlockerKind | undefined;
+  readonly leaders: ReadonlySet<NodeId>;
+  readonly bytes: Tally;
+  readonly ops: Tally;
+}
+
+/** A part of a node's load that cannot be divided. */
+interface Lump extends ReliefBlocker {
+  readonly kind: ReliefBlockerKind;
+  readonly weight: number;
+  /** It stays on this node. Of the other lumps, only the largest must stay. */
+  readonly isTied: boolean;
+}
+
+/** Leaves out the nodes about which there is nothing to say. */
+export function judgePressure(state: ClusterState, view: PressureView): NodePressure[] {
+  const holdings = listHoldings(state, view);
+  return usableNodes(state).flatMap(({ id, name }) => {
+    const held = holdings.get(id) ?? [];
+    const diskBlocker = findDiskBlocker(held);
+    const report = view.busy.get(id);
+    const thread = report && judgeThread(held, report, view);
+    return diskBlocker || thread ? { node: name, ...thread, ...(diskBlocker && { diskBlocker }) } : [];
+  });
+}
+
+function listHoldings(state: ClusterState, view: PressureView): Map<NodeId, Holding[]> {
+  const nodes = usableNodes(state);
+  const holdings = new Map<NodeId, Holding[]>();
+  for (const [id, record] of state.tables) {
+    const tie = findTie(record, nodes.filter((node) => isAllowed(record, node)).length);
+    const loads = view.loadsOf(id);
+    const leaders = new Set<NodeId>();
+    const byNode = new Map<NodeId, Holding>();
+    state.assignments.get(id)?.forEach(({ replicas, leader }, slot) => {
+      for (const [index, { node }] of replicas.entries()) {
+        if (index === leader) leaders.add(node);
+        const held = byNode.get(node) ?? { record, tie, leaders, bytes: emptyTally(), ops: emptyTally() };
+        byNode.set(node, held);
+        count(held.bytes, slot, loads?.bytes[slot]);
+        count(held.ops, slot, loads?.opsPerSecond[slot]);
+      }
+    });
+    for (const [node, held] of byNode) holdings.getOrInsert(node, []).push(held);
+  }
+  return holdings;
+}
+
+function findTie(record: TableRecord, allowedCount: number): ReliefBlockerKind | undefined {
+  if (record.spec.placement?.nodes?.length) return "Placement";
+  return wantedReplicas(record, DEFAULT_REPLICAS) > allowedCount ? "Everywhere" : undefined;
+}
+
+function emptyTally(): Tally {
+  return { sum: 0, largest: 0, largestSlot: 0 };
+}
+
+/** Slots without a figure weigh the same. */
+function count(tally: Tally, slot: number, figure = 0): void {
+  const weight = figure + 1;
+  tally.sum += weight;
+  if (weight <= tally.largest) return;
+  tally.largest = weight;
+  tally.largestSlot = slot;
+}
+
+/** A table whose slots lead together can move as a whole, which helps a disk that holds several. */
+function findDiskBlocker(held: readonly Holding[]): ReliefBlocker | undefined {
+  const lumps = held.map((one) => lumpOf(one, one.bytes, one.bytes.sum));
+  return findBlocker(lumps, sumOf(held.map(({ bytes }) => bytes.sum)));
+}
+
+/** Undefined if no table takes the thread's time. */
+function judgeThread(
+  held: readonly Holding[],
+  report: ThreadReport,
+  { busy }: PressureView,
+): Pick<NodePressure, "busyPercent" | "threadBlocker"> | undefined {
+  const percentOf = ({ record }: Holding) => findThreadPercent(report, record.table.id) ?? 0;
+  const working = held.filter((one) => percentOf(one) > 0).sort((a, b) => percentOf(b) - percentOf(a));
+  if (working.length === 0) return undefined;
+  const lumps = working
+    .map((one) => lumpOf(one, one.ops, percentOf(one)))
+    .map((lump) => (lump.kind === "Together" ? { ...lump, isTied: true } : lump));
+  const main = working.find((_, index) => lumps[index]?.kind === "OneSlot");
+  const isUneven = main && 2 * [...main.leaders].filter((node) => busy.has(node)).length <= main.leaders.size;
+  const threadBlocker =
+    findBlocker(lumps, sumOf(working.map(percentOf))) ??
+    (isUneven ? { kind: "FewBusy", table: main.record.table.name } : undefined);
+  return { busyPercent: report.busyPercent, ...(threadBlocker && { threadBlocker }) };
+}
+
+/** The largest lump of a table that has `weight` on the node. */
+function lumpOf({ record, tie }: Holding, tally: Tally, weight: number): Lump {
+  const { name: table, leaders } = record.table;
+  if (leaders === "Together") return { kind: "Together", table, weight, isTied: tie !== undefined };
+  if (tie !== undefined) return { kind: tie, table, weight, isTied: true };
+  const slot = tally.largestSlot;
+  return { kind: "OneSlot", table, slot, weight: (weight * tally.largest) / tally.sum, isTied: false };
+}
+
+function findBlocker(lumps: readonly Lump[], totalWeight: number): ReliefBlocker | undefined {
+  const sorted = lumps.toSorted((a, b) => b.weight - a.weight);
+  const largestFree = sorted.find(({ isTied }) => !isTied);
+  const staying = sorted.filter((lump) => lump.isTied || lump === largestFree);
+  const [first] = staying;
+  if (!first || sumOf(staying.map(({ weight }) => weight)) <= MAX_STAYING_SHARE * totalWeight) return undefined;
+  return { kind: first.kind, table: first.table, ...(first.slot !== undefined && { slot: first.slot }) };
+}
+
+function sumOf(values: readonly number[]): number {
+  return values.reduce((sum, value) => sum + value, 0);
+}

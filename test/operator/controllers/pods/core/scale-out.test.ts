@@ -1,0 +1,364 @@
+import { describe, expect, test } from "vitest";
+import { Prng } from "../../../../../node/base/prng.ts";
+import type { NodeReply } from "../../../../../node/meta/api/manager-api.ts";
+import type { MoveSummary } from "../../../../../node/meta/api/moves-api.ts";
+import type { NodePressure } from "../../../../../node/meta/api/pressure-api.ts";
+import { planCluster } from "../../../../../operator/controllers/cluster/core/plan-cluster.ts";
+import type {
+  ClusterObservation,
+  ClusterStatus,
+} from "../../../../../operator/controllers/core/cluster-observation.ts";
+import { reportCluster } from "../../../../../operator/controllers/status/core/cluster-status.ts";
+import { newsOfCluster } from "../../../../../operator/controllers/status/core/news.ts";
+import { MEMBERS, ZONE_LABEL } from "../../../../../operator/resources/child-names.ts";
+import { STATEFUL_SETS } from "../../../../../operator/resources/kinds.ts";
+import {
+  CLUSTER_ID,
+  hashPassword,
+  leads,
+  memberReply,
+  moveSummary,
+  NOW_MS,
+  observe,
+  settings as oldSettings,
+  readyPods,
+} from "../../../../support/operator/cluster-observations.ts";
+import { seeds } from "../../../../support/random-budget.ts";
+
+const settings = { ...oldSettings, programVersion: "0.4.0" };
+const fresh = { clusterId: "f".repeat(32), clusterSecret: "", adminSecret: "" };
+const GIB = 2 ** 30;
+
+/** A cluster that the operator's plans and statuses act on. Its pods join, and its drains end, only in `settle`. */
+class Growing {
+  nodes: { replicas: number; maxReplicas?: number | undefined; zones?: object[]; storage?: object };
+  spec: object = {};
+  hasManager = true;
+  usedPercent: (node: string) => number = () => 10;
+  over: (node: string) => Partial<NodeReply> = () => ({});
+  pressure: NodePressure[] | undefined = [];
+  moves: MoveSummary = moveSummary();
+  /** Nodes that have not applied the options. */
+  behind: string[] = [];
+  claims: ClusterObservation["claims"] = [];
+  status: ClusterStatus = { clusterID: CLUSTER_ID };
+  /** The number of nodes that the managers expect. */
+  told: number;
+  readonly events: string[] = [];
+  readonly members = new Map<string, Partial<NodeReply>>();
+  #sets: ClusterObservation["sets"] = [];
+
+  constructor(replicas: number, maxReplicas?: number, zones = "") {
+    this.nodes = { replicas, maxReplicas, zones: [...zones].map((name) => ({ name })) };
+    this.told = replicas;
+    this.settle();
+  }
+
+  /** The pods that the StatefulSets are to have, with their zones. */
+  get pods(): Map<string, string> {
+    const pods = this.#sets.flatMap(({ metadata: { name, labels, annotations } }) =>
+      Array.from(
+        { length: Number(annotations?.[MEMBERS]) },
+        (_, i) => [`${name}-${i}`, labels?.[ZONE_LABEL] ?? ""] as const,
+      ),
+    );
+    return new Map(pods);
+  }
+
+  /** The reason of each condition about added nodes. */
+  get says(): string {
+    const own = this.status.conditions?.filter(({ type }) => ["ScalingOut", "ScaleOutBlocked"].includes(type));
+    return own?.map(({ reason }) => reason).join() ?? "";
+  }
+
+  /** @param writes how many of its three writes the operator makes before it dies. */
+  reconcile(writes = 3): void {
+    const observation = this.#observe();
+    const plan = planCluster({ observation, settings, fresh, hashPassword });
+    const sets = plan.children.filter(
+      ({ resource, object }) => resource === STATEFUL_SETS && object.metadata.name?.includes("-nodes"),
+    );
+    if (writes > 0) this.#sets = sets.map(({ object }) => object) as unknown as ClusterObservation["sets"];
+    if (writes < 2) return;
+    this.told = plan.desired?.spec.nodes ?? this.told;
+    for (const { kind, node } of plan.spread?.steps ?? []) {
+      const drained = { state: "draining", drainedBy: "operator", replicas: 0 } as const;
+      if (kind === "retire") this.members.delete(node.name);
+      else this.members.set(node.name, { zone: node.zone, ...(kind === "drain" && drained) });
+    }
+    if (writes < 3) return;
+    const { status } = reportCluster({ observation, plan, settings, unfinished: undefined });
+    const news = newsOfCluster(this.status, status).filter(({ reason }) => reason === "NodesAdded");
+    this.events.push(...news.map(({ message }) => message));
+    this.status = status;
+  }
+
+  join(): void {
+    for (const [name, zone] of this.pods) if (!this.members.has(name)) this.members.set(name, { zone });
+  }
+
+  /** Reconciles until nothing changes any more, and gives the number of nodes. */
+  settle(): number {
+    for (let unchanged = 0, last = ""; unchanged < 2; ) {
+      this.reconcile();
+      this.join();
+      const now = JSON.stringify([[...this.members], [...this.pods], this.told, this.status.nodes?.desired]);
+      unchanged = now === last ? unchanged + 1 : 0;
+      last = now;
+    }
+    return this.members.size;
+  }
+
+  #observe(): ClusterObservation {
+    const { pods } = this;
+    const members = [...this.members].map(([name, state]) => {
+      const usedBytes = (this.usedPercent(name) * GIB) / 10;
+      const roomBytes = 10 * GIB - usedBytes;
+      const disk = { state: "Ok", sizeBytes: 10 * GIB, availableBytes: roomBytes };
+      const load = {
+        diskBytes: usedBytes,
+        roomBytes,
+        disk,
+        tables: [],
+        opsPerSecond: 0,
+        connectedClients: 0,
+        memoryBytes: 0,
+      };
+      return memberReply(name, {
+        replicas: 4,
+        silentMs: 0,
+        load,
+        isAlive: pods.has(name),
+        ...state,
+        ...this.over(name),
+      });
+    });
+    const { moves, pressure } = this;
+    const manager = leads(this.told, {
+      members,
+      featureLevel: 4,
+      behind: { config: this.behind, credentials: [] },
+      moves,
+      ...(pressure && { pressure }),
+    });
+    const [ready] = readyPods("node", 1);
+    const running = [...pods.keys()].filter((name) => this.members.has(name));
+    const { live, ...rest } = observe(
+      { ...this.spec, nodes: this.nodes },
+      {
+        sets: this.#sets,
+        claims: this.claims,
+        pods: running.map((name) => ({ ...ready, metadata: { ...ready?.metadata, name } })),
+        ...(this.hasManager && { manager }),
+      },
+    );
+    return { ...rest, live: { ...live, status: this.status } };
+  }
+}
+
+/** Three nodes that have become five, and whose disks have room again. */
+function grownCluster(): Growing {
+  const cluster = new Growing(3, 8);
+  cluster.usedPercent = () => (cluster.members.size < 5 ? 75 : 40);
+  expect(cluster.settle()).toBe(5);
+  return fill(cluster, 40);
+}
+
+const forAll = (over: Partial<NodePressure>) => [0, 1, 2].map((i) => ({ node: `demo-nodes-${i}`, ...over }));
+const fill = (cluster: Growing, usedPercent = 75) => Object.assign(cluster, { usedPercent: () => usedPercent });
+const FORECAST = { diskForecast: { bytesPerDay: 9 * GIB, fullInSeconds: 3600, basisSeconds: 60 } };
+
+describe("one reconcile of three nodes", () => {
+  const CASES: [name: string, change: (cluster: Growing) => unknown, desired: number, says: string][] = [
+    ["disks at 69 %", (c) => fill(c, 69), 3, ""],
+    ["disks at 70 %", (c) => fill(c, 70), 4, "DisksFilling"],
+    [
+      "one disk at 75 %",
+      (c) => Object.assign(c, { usedPercent: (node: string) => (node.endsWith("1") ? 75 : 30) }),
+      4,
+      "DisksFilling",
+    ],
+    ["a burst on empty disks", (c) => Object.assign(c, { over: () => FORECAST }), 3, ""],
+    [
+      "half-full disks that fill within a day",
+      (c) => Object.assign(fill(c, 50), { over: () => FORECAST }),
+      4,
+      "DisksFilling",
+    ],
+    ["no maxReplicas", (c) => Object.assign(fill(c).nodes, { maxReplicas: undefined }), 3, ""],
+    ["the limit", (c) => Object.assign(fill(c).nodes, { maxReplicas: 3 }), 3, "MaxReplicasReached"],
+    ["a suspension", (c) => Object.assign(fill(c), { spec: { suspend: true } }), 3, ""],
+    ["no manager", (c) => Object.assign(fill(c), { hasManager: false }), 3, ""],
+    ["a manager that reports no pressure", (c) => Object.assign(fill(c), { pressure: undefined }), 3, ""],
+    ["a node without the options", (c) => fill(c).behind.push("demo-nodes-0"), 3, ""],
+    ["old reports", (c) => Object.assign(fill(c), { over: () => ({ silentMs: 60_000 }) }), 3, ""],
+    ["a node that is down", (c) => fill(c).members.set("demo-nodes-1", { isAlive: false }), 3, ""],
+    ["a node that is being replaced", (c) => fill(c).members.set("demo-nodes-1", { state: "draining" }), 3, ""],
+    ["moves", (c) => Object.assign(fill(c), { moves: moveSummary({ running: 1 }) }), 3, ""],
+    [
+      "moves that wait for a person",
+      (c) => Object.assign(fill(c), { moves: moveSummary({}), spec: { placement: { rebalance: "Manual" } } }),
+      3,
+      "RebalanceNeeded",
+    ],
+    ["an empty node", (c) => fill(c).members.set("demo-nodes-2", { replicas: 0 }), 3, "NothingToMove"],
+    [
+      "a Together table on the disks",
+      (c) => Object.assign(fill(c), { pressure: forAll({ diskBlocker: { kind: "Together", table: "t" } }) }),
+      3,
+      "LeadersTogether",
+    ],
+    [
+      "a blocker of a later version",
+      (c) => Object.assign(fill(c), { pressure: forAll({ diskBlocker: { kind: "New", table: "t" } }) }),
+      3,
+      "NothingToMove",
+    ],
+    [
+      "a blocker on disks that have room",
+      (c) => Object.assign(c, { pressure: forAll({ diskBlocker: { kind: "Together", table: "t" } }) }),
+      3,
+      "",
+    ],
+    ["busy threads", (c) => Object.assign(c, { pressure: forAll({ busyPercent: 85 }) }), 4, "ThreadsBusy"],
+    [
+      "a hot slot",
+      (c) =>
+        Object.assign(c, {
+          pressure: forAll({ busyPercent: 85, threadBlocker: { kind: "OneSlot", table: "t", slot: 3 } }),
+        }),
+      3,
+      "OneSlot",
+    ],
+  ];
+  test.each(CASES)("with %s", (_, change, desired, says) => {
+    const cluster = new Growing(3, 8);
+    change(cluster);
+    cluster.reconcile();
+    expect([cluster.status.nodes?.desired, cluster.says, cluster.events.length]).toEqual([desired, says, desired - 3]);
+  });
+
+  test.each([
+    ["20Gi", 3],
+    ["10Gi", 4],
+  ])("with full volumes of 10Gi and maxSize %s", (maxSize, desired) => {
+    const cluster = fill(new Growing(3, 8));
+    cluster.nodes.storage = { maxSize };
+    const size = { storage: "10Gi" };
+    const claim = { spec: { resources: { requests: size } }, status: { phase: "Bound", capacity: size } };
+    cluster.claims = [...cluster.pods.keys()].map((pod) => ({ ...claim, metadata: { name: `data-${pod}` } }));
+    cluster.reconcile();
+    expect(cluster.status.nodes?.desired).toBe(desired);
+  });
+});
+
+test("a step adds one node to each zone, and the next waits for its pods and its moves", () => {
+  const cluster = fill(new Growing(3, 9, "abc"));
+  for (let i = 0; i < 5; i++) cluster.reconcile();
+  expect([...cluster.pods.values()].sort().join("")).toBe("aabbcc");
+  expect(cluster.events).toEqual([expect.stringMatching(/^3 → 6 nodes \(at most 9\), because disks .*\(75 %\)$/)]);
+  cluster.moves = moveSummary({ pending: 3 });
+  expect([cluster.settle(), cluster.says]).toEqual([6, "DisksFilling"]);
+  cluster.moves = moveSummary();
+  expect([cluster.settle(), cluster.says, cluster.events.length]).toEqual([9, "MaxReplicasReached", 2]);
+});
+
+test("a part of a step is not taken if it leaves a full zone out", () => {
+  const cluster = fill(new Growing(2, 3, "ab"));
+  expect([cluster.settle(), cluster.says]).toEqual([2, "MaxReplicasReached"]);
+  cluster.usedPercent = (node) => (cluster.pods.get(node) === "a" ? 75 : 30);
+  expect(cluster.settle()).toBe(3);
+});
+
+test("disk space that the old nodes have not returned yet adds no further node", () => {
+  const cluster = new Growing(3, 8);
+  cluster.usedPercent = (node) => (node < "demo-nodes-3" ? 75 : 56);
+  cluster.moves = { ...moveSummary(), progressedMs: NOW_MS - 29 * 60_000 };
+  expect(cluster.settle()).toBe(4);
+  cluster.moves = { ...moveSummary(), progressedMs: NOW_MS - 31 * 60_000 };
+  cluster.reconcile();
+  expect(cluster.status.nodes?.desired).toBe(5);
+});
+
+describe("three nodes that have become five", () => {
+  test.each<[object[], number]>([
+    [[{ replicas: 2 }], 5],
+    [[{ replicas: 7 }], 7],
+    [[{ replicas: 10 }], 10],
+    [[{ replicas: 10 }, { replicas: 3 }], 8],
+    [[{ maxReplicas: 4 }], 4],
+    [[{ maxReplicas: 4 }, { maxReplicas: 8 }], 4],
+    [[{ maxReplicas: 1 }], 3],
+    [[{ maxReplicas: undefined }], 5],
+    [[{ maxReplicas: undefined }, { maxReplicas: 8 }], 5],
+    [[{ maxReplicas: undefined }, { replicas: 4 }], 4],
+    [[{ maxReplicas: undefined }, { replicas: 4 }, { replicas: 3 }], 3],
+  ])("after %j are %i", (edits, count) => {
+    const cluster = grownCluster();
+    for (const edit of edits) {
+      Object.assign(cluster.nodes, edit);
+      cluster.settle();
+    }
+    expect([cluster.members.size, cluster.told, cluster.status.nodes?.desired]).toEqual([count, count, count]);
+    expect(cluster.events).toHaveLength(2);
+  });
+
+  test.each<[string, (cluster: Growing) => unknown]>([
+    ["the status is lost", (c) => Object.assign(c, { status: { clusterID: CLUSTER_ID } })],
+    ["older metadata are restored", (c) => Object.assign(c, { told: 3 })],
+  ])("stay five if %s", (_, change) => {
+    const cluster = grownCluster();
+    change(cluster);
+    cluster.hasManager = false;
+    cluster.reconcile();
+    cluster.hasManager = true;
+    cluster.reconcile();
+    expect([...cluster.members.values()].filter(({ state }) => state === "draining")).toEqual([]);
+    expect(cluster.settle()).toBe(5);
+  });
+});
+
+test("the spare nodes of a change of zones do not count as added", () => {
+  const cluster = new Growing(4, 12, "ab");
+  cluster.nodes.zones = [{ name: "a" }, { name: "c" }];
+  expect([cluster.settle(), [...cluster.pods.values()].sort().join("")]).toEqual([4, "aacc"]);
+});
+
+test.each(seeds({ first: 4, count: 6 }))(
+  "seed %i: only edits remove nodes, and only steps and edits add them",
+  (seed) => {
+    const random = new Prng(seed);
+    const zones = ["", "ab", "abc"][random.nextBelow(3)] ?? "";
+    const cluster = new Growing(3, 7, zones);
+    let count = 3;
+    for (let round = 0; round < 60; round++) {
+      const { nodes } = cluster;
+      const kind = random.nextBelow(12);
+      const [oldReplicas, eventCount] = [nodes.replicas, cluster.events.length];
+      if (kind === 0) nodes.replicas = 3 + random.nextBelow(4);
+      else if (kind === 1) nodes.maxReplicas = random.nextBelow(3) === 0 ? undefined : 2 + random.nextBelow(9);
+      else if (kind === 2) cluster.spec = { suspend: random.nextBelow(3) === 0 };
+      else if (kind === 3) cluster.hasManager = random.nextBelow(3) > 0;
+      else if (kind === 4) cluster.moves = moveSummary(random.nextBelow(3) === 0 ? { running: 1 } : undefined);
+      else if (kind < 7) fill(cluster, random.nextBelow(3) === 0 ? 30 : 80);
+      else if (kind < 10) cluster.join();
+      const { replicas, maxReplicas } = nodes;
+      // Managers that have not heard of a lower number yet restore theirs.
+      const known = cluster.hasManager ? Math.max(count, cluster.told) : count;
+      if (maxReplicas !== undefined) count = Math.max(replicas, Math.min(known, maxReplicas));
+      else if (replicas !== oldReplicas) count = replicas;
+      cluster.reconcile(random.nextBelow(3));
+      const isQuiet = cluster.members.size === count && cluster.hasManager && cluster.moves.running === 0;
+      cluster.reconcile();
+      if (cluster.events.length > eventCount) {
+        expect({ isQuiet, steps: cluster.events.length - eventCount }).toEqual({ isQuiet: true, steps: 1 });
+        count = Math.min(maxReplicas ?? 0, count + Math.max(1, zones.length));
+      }
+      expect(cluster.status.nodes?.desired, `round ${round}`).toBe(count);
+    }
+    Object.assign(fill(cluster, 30), { spec: {}, hasManager: true, moves: moveSummary() });
+    if (cluster.nodes.maxReplicas !== undefined)
+      count = Math.max(count, Math.min(cluster.told, cluster.nodes.maxReplicas));
+    expect(cluster.settle()).toBe(count);
+  },
+);
