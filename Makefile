@@ -90,6 +90,10 @@ kube-long: kube-tools build ## test on a whole Kubernetes what takes minutes: ou
 kube-backup: test-tools build ## test on a whole Kubernetes a restore from S3 after FLUSHALL and a deleted namespace, and a rebuilt etcd
 	$(VITEST) run --project cluster-backup
 
+.PHONY: kube-automatic
+kube-automatic: kube-tools build ## test on a whole Kubernetes that volumes grow, a node is added and a lost machine is replaced, without a person
+	$(VITEST) run --project cluster-automatic
+
 .PHONY: prometheus-test
 prometheus-test: test-tools ## run the dashboard's queries and the alerts in a real Prometheus, on a local cluster under load and faults
 	$(VITEST) run --project prometheus

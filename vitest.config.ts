@@ -24,6 +24,9 @@ const CLUSTER_LONG =
 /** Backup to a real S3 server, and restore after a disaster: run by `make kube-backup`. */
 const CLUSTER_BACKUP = "test/cluster/backup.test.ts";
 
+/** Full disks and a lost machine, with no person at hand: run by `make kube-automatic`. */
+const CLUSTER_AUTOMATIC = "test/cluster/automatic.test.ts";
+
 /** A Kubernetes without nodes: these wait for it more than they work, so several files run at once. */
 const CONTROL_PLANE = "test/kube/**/*.test.ts";
 
@@ -83,12 +86,13 @@ export default defineConfig({
       project("stops", { include: [STOPS], testTimeout: 120_000, ...ON_BUILT_PROGRAM }),
       project("cluster", {
         include: [CLUSTER],
-        exclude: [CLUSTER_MORE, CLUSTER_LONG, CLUSTER_BACKUP],
+        exclude: [CLUSTER_MORE, CLUSTER_LONG, CLUSTER_BACKUP, CLUSTER_AUTOMATIC],
         ...ON_WHOLE_KUBERNETES,
       }),
       project("cluster-more", { include: [CLUSTER_MORE], ...ON_WHOLE_KUBERNETES }),
       project("cluster-long", { include: [CLUSTER_LONG], ...ON_WHOLE_KUBERNETES }),
       project("cluster-backup", { include: [CLUSTER_BACKUP], ...ON_WHOLE_KUBERNETES }),
+      project("cluster-automatic", { include: [CLUSTER_AUTOMATIC], ...ON_WHOLE_KUBERNETES }),
       project("prometheus", { include: [PROMETHEUS], testTimeout: 180_000, hookTimeout: 180_000, ...ON_BUILT_PROGRAM }),
       project("image", { include: [IMAGE], hookTimeout: 600_000 }),
     ],

@@ -46,6 +46,7 @@ export const PARTS: Readonly<Record<string, Part>> = {
   "kube-more": () => ["kube-more"],
   "kube-long": () => ["kube-long"],
   "kube-backup": () => ["kube-backup"],
+  "kube-automatic": () => ["kube-automatic"],
   prometheus: () => ["prometheus-test"],
   "apps-asynchronous": () => ["apps"],
   "apps-consistent": () => ["apps", "CONSISTENT=1"],

@@ -69,7 +69,7 @@ export class ClientPod {
   }
 
   /** Resolves when the first write is there. @param run a name that was not used before. */
-  async load(run: string, options: Partial<Pick<LoadOptions, "writers" | "restMs">> = {}): Promise<RunningLoad> {
+  async load(run: string, options: Partial<Omit<LoadOptions, "host" | "port" | "run">> = {}): Promise<RunningLoad> {
     const ended = this.#run<LoadReport>("load", { run, writers: 8, restMs: 0, seconds: 400, ...options });
     // It is asked for later.
     ended.catch(() => undefined);

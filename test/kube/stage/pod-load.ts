@@ -10,6 +10,7 @@
  * A connection that gives no answer for two seconds is given up and made anew.
  */
 
+import { randomBytes } from "node:crypto";
 import { existsSync } from "node:fs";
 import { setTimeout as pass } from "node:timers/promises";
 import { Redis, ReplyError } from "ioredis";
@@ -21,6 +22,8 @@ export interface LoadOptions {
   readonly writers: number;
   /** Each writer rests so long after a write. */
   readonly restMs: number;
+  /** Random characters in each value, to fill disks. Absent: none. */
+  readonly paddingBytes?: number;
   /** It stops by itself after this. */
   readonly seconds: number;
 }
@@ -57,6 +60,10 @@ const RETRY_MS = 20;
 const MGET_KEYS = 500;
 
 const keyOf = (run: string, writer: number, index: number): string => `${run}:${writer}:${index}`;
+
+function padding({ paddingBytes = 0 }: LoadOptions): string {
+  return randomBytes(Math.floor((paddingBytes * 3) / 4)).toString("base64");
+}
 
 function connect({ host, port }: { readonly host: string; readonly port: number }): Redis {
   const redis = new Redis(port, host, {
@@ -112,7 +119,7 @@ async function load(options: LoadOptions): Promise<LoadReport> {
     while (!isOver) {
       const key = keyOf(options.run, writer, count);
       try {
-        await redis.append(key, `${key}#${tries++} `);
+        await redis.append(key, `${key}#${tries++}${padding(options)} `);
         const nowMs = performance.now();
         longestPauseMs = Math.max(longestPauseMs, nowMs - lastAckMs);
         noteWait(key, sinceMs, met);

@@ -1,0 +1,128 @@
+/**
+ * A cluster that looks after itself while clients write: its disks fill, and then it loses a machine for good. Nobody edits it.
+ * `make kube-automatic` runs it.
+ */
+
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { hasCluster } from "../kube/cluster/needs.ts";
+import type { ClientPod, RunningLoad } from "../kube/stage/client-pod.ts";
+import { type OwnStage, Stage, SYSTEM } from "../kube/stage/stage.ts";
+import { StageNamespace } from "../kube/stage/stage-namespace.ts";
+
+const MAX_SIZE = "432Mi";
+const TABLE = { clusterRef: { name: "demo" }, slots: 16, replicas: 2, leaders: "Spread" };
+const REPLICA_COUNT = TABLE.slots * TABLE.replicas;
+const SPEC = {
+  nodes: {
+    replicas: 3,
+    maxReplicas: 4,
+    storage: { storageClassName: "sized", size: "192Mi", maxSize: MAX_SIZE },
+    // The defaults are made for volumes of gigabytes.
+    config: { diskWatermarkBytes: "8Mi", segmentBytes: "2Mi", followerLogBytes: "8Mi", cacheBytes: "16Mi" },
+  },
+  failover: { replaceAfterSeconds: 15 },
+};
+/** At most 3 MB a second. */
+const FILLING = { writers: 4, restMs: 10, paddingBytes: 8192, seconds: 900 };
+const STEADY = { writers: 4, restMs: 50, seconds: 900 };
+
+describe.runIf(hasCluster("growth and replacement without a person"))("without a person", () => {
+  let stage: OwnStage;
+  let place: StageNamespace;
+  let client: ClientPod;
+  let steady: RunningLoad;
+  /** The machine of the operator and the client. */
+  let spared: string | undefined;
+  const startMs = performance.now();
+
+  function say(what: string, found: unknown): void {
+    process.stdout.write(`${Math.round((performance.now() - startMs) / 1000)} s: ${what}: ${JSON.stringify(found)}\n`);
+  }
+
+  async function waitAndSay<T>(what: string, ask: () => Promise<T>): Promise<NonNullable<T>> {
+    const found = await place.wait(what, ask);
+    say(what, found);
+    return found;
+  }
+
+  const event = (reason: string): Promise<readonly string[]> =>
+    waitAndSay(`the event ${reason}`, async () => {
+      const notes = await place.events("demo", reason);
+      return notes.length > 0 ? notes : undefined;
+    });
+
+  const volumesAtLimit = (count: number): Promise<unknown> =>
+    waitAndSay(`${count} volumes of ${MAX_SIZE}`, async () => {
+      const claims = (await place.claims()).filter(({ metadata }) => metadata.name.includes("-nodes-"));
+      const sizes = claims.map(({ status }) => status.capacity?.storage);
+      if (sizes.length === count && sizes.every((size) => size === MAX_SIZE)) return sizes;
+      throw new Error(`they have ${sizes}`);
+    });
+
+  const balanced = async (): Promise<void> =>
+    say("the replicas of the nodes", await place.balanced("demo", { nodes: 4, replicas: REPLICA_COUNT }));
+
+  async function stopAndCheck(load: RunningLoad) {
+    const report = await load.stop();
+    say(`the writers ${report.run}`, report);
+    expect(report.operations).toBeGreaterThan(0);
+    expect(Object.keys(report.errors).filter((kind) => /OOM|disk|space/i.test(kind))).toEqual([]);
+    return report;
+  }
+
+  beforeAll(async () => {
+    stage = await Stage.openInstalled();
+    place = await new StageNamespace(stage, "shop").create();
+    await place.apply(
+      { apiVersion: "pika.io/v1alpha1", kind: "PikaCluster", metadata: { name: "demo" }, spec: SPEC },
+      { apiVersion: "pika.io/v1alpha1", kind: "PikaTable", metadata: { name: "default" }, spec: TABLE },
+    );
+    spared = (await new StageNamespace(stage, SYSTEM).pods("operator"))[0]?.spec.nodeName;
+    [client] = await Promise.all([place.client("demo", spared), place.ready("demo", ["default"])]);
+    steady = await client.load("steady", STEADY);
+    say("the cluster is ready", (await place.status("demo")).nodes);
+  });
+  afterAll(() => stage?.stop());
+
+  test("volumes grow, a node is added, and the replicas of a lost machine are rebuilt", async () => {
+    const filling = await client.load("filling", FILLING);
+    await volumesAtLimit(3);
+    expect((await event("VolumeGrown")).join()).toMatch(/has used .* %/);
+    expect(await event("NodesAdded")).toEqual([expect.stringMatching(/^3 → 4 nodes .* has used .* %/)]);
+    await balanced();
+    await volumesAtLimit(4);
+    // The cluster is at both of its limits now, so only the steady writers go on.
+    const filled = await stopAndCheck(filling);
+
+    const machines = (await place.pods("node")).map(({ spec }) => spec.nodeName ?? "");
+    const isAlone = (name: string) => machines.indexOf(name) === machines.lastIndexOf(name);
+    const lost = machines.find((name) => name !== spared && isAlone(name));
+    if (lost === undefined) throw new Error(`the nodes are on ${machines}, and the operator is on ${spared}`);
+    await stage.cluster.loseNode(lost);
+    await stage.kubectl(["delete", "node", lost]);
+    say("the lost machine", lost);
+    await event("ReplacingNode");
+    await event("VolumeReplaced");
+    await waitAndSay("four ready nodes on the other machines", async () => {
+      const pods = await place.pods("node");
+      const ready = pods.filter(({ spec, status }) => spec.nodeName !== lost && status.containerStatuses?.[0]?.ready);
+      return ready.length === 4 ? ready.map(({ spec }) => spec.nodeName) : undefined;
+    });
+    await balanced();
+    await volumesAtLimit(4);
+    await place.ready("demo", ["default"]);
+
+    for (const report of [filled, await stopAndCheck(steady)]) {
+      const checked = await client.check(report);
+      say(`the keys of ${report.run}`, checked);
+      expect(checked).toMatchObject({ missing: [], missingCount: 0, doubledCount: 0 });
+    }
+    expect(await place.status("demo")).toMatchObject({
+      observedGeneration: 1,
+      nodes: { desired: 4, added: 1, ready: 4 },
+      slots: { withLeader: TABLE.slots, underReplicated: 0 },
+    });
+    expect(await place.kubectl(["get", "pikacluster/demo", "-o", "jsonpath={.metadata.generation}"])).toBe("1");
+    expect(await place.events("demo", "DiskFull")).toEqual([]);
+  });
+});
