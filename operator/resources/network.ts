@@ -40,7 +40,7 @@ export function services(blueprint: ClusterBlueprint): PlannedChild[] {
 
 function clientService(blueprint: ClusterBlueprint): PlannedChild {
   const { name, spec } = blueprint;
-  const { type, annotations, externalTrafficPolicy } = spec.service;
+  const { type, annotations, externalTrafficPolicy, trafficDistribution } = spec.service;
   const metadata = childMetadata(blueprint, name, labelsOf(name));
   const targetPort = blueprint.isServiceExternal ? PORTS.external : PORTS.client;
   return {
@@ -52,6 +52,8 @@ function clientService(blueprint: ClusterBlueprint): PlannedChild {
         selector: selectorOf(name, "node"),
         ports: servicePorts([CLIENT_PORT]).map((port) => ({ ...port, targetPort })),
         ...(externalTrafficPolicy && type !== "ClusterIP" ? { externalTrafficPolicy } : {}),
+        // PreferSameZone is a newer name for the same, and older API servers refuse it.
+        ...(trafficDistribution && { trafficDistribution: "PreferClose" }),
       },
     },
   };

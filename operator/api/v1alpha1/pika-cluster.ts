@@ -219,6 +219,12 @@ const service = z
     type: z.enum(["ClusterIP", "NodePort", "LoadBalancer"]).default("ClusterIP").describe("Type of the Service."),
     annotations: boundedMap(z.string().max(4096), 64).optional().describe("Annotations of the Service."),
     externalTrafficPolicy: z.enum(["Cluster", "Local"]).optional().describe("As in a Kubernetes Service."),
+    trafficDistribution: z
+      .enum(["PreferClose", "PreferSameZone"])
+      .optional()
+      .describe(
+        "Sends a client's connections to nodes in its own zone while one is ready there. Both values mean the same, and work on every supported Kubernetes version.",
+      ),
     announce: announceSpec.optional(),
   })
   .describe("The Services that clients connect to.");

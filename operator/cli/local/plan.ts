@@ -267,6 +267,7 @@ function kubernetesOnly(cluster: PikaCluster): string[] {
     ["spec.nodes.storage.maxSize", spec.nodes.storage.maxSize !== undefined],
     ["spec.etcd.managed", spec.etcd?.managed !== undefined],
     ["spec.service.type", spec.service.type !== "ClusterIP"],
+    ["spec.service.trafficDistribution", spec.service.trafficDistribution !== undefined],
     ["spec.service.announce", spec.service.announce !== undefined],
     ["spec.networkPolicy.clients", spec.networkPolicy.clients !== undefined],
     ["spec.monitoring", spec.monitoring.serviceMonitor || spec.monitoring.prometheusRule || spec.monitoring.dashboard],

@@ -4,6 +4,7 @@ import { stringify } from "yaml";
 import { clusterSpec } from "../../../operator/api/v1alpha1/pika-cluster.ts";
 import { clusterChildren } from "../../../operator/resources/children.ts";
 import type { ClusterBlueprint } from "../../../operator/resources/cluster-blueprint.ts";
+import { services } from "../../../operator/resources/network.ts";
 import type { SetChoice } from "../../../operator/resources/stateful-sets.ts";
 
 function blueprintOf(spec: object, over: Partial<ClusterBlueprint> = {}): ClusterBlueprint {
@@ -153,3 +154,18 @@ describe("the objects of a cluster", () => {
     expect(hashesOf(blueprintOf({}, { hasEtcdCertificate: false }))).toEqual(hashesOf(blueprintOf({})));
   });
 });
+
+test.each([
+  [undefined, []],
+  ["PreferClose", ["PreferClose"]],
+  ["PreferSameZone", ["PreferClose"]],
+])(
+  "trafficDistribution %s gives only the client Service a value that Kubernetes 1.31 knows",
+  (trafficDistribution, shown) => {
+    const specs = services(blueprintOf({ service: { trafficDistribution } })).map(({ object }) =>
+      JSON.stringify(object),
+    );
+    const valuesOf = (text = "") => [...text.matchAll(/"trafficDistribution":"(\w+)"/g)].map(([, value]) => value);
+    expect([valuesOf(specs[0]), valuesOf(specs.slice(1).join())]).toEqual([shown, []]);
+  },
+);

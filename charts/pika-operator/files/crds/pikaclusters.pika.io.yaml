@@ -891,6 +891,12 @@ spec:
                       enum:
                         - Cluster
                         - Local
+                    trafficDistribution:
+                      type: string
+                      description: Sends a client's connections to nodes in its own zone while one is ready there. Both values mean the same, and work on every supported Kubernetes version.
+                      enum:
+                        - PreferClose
+                        - PreferSameZone
                     announce:
                       type: object
                       description: Creates a Service for each node, so that cluster and Sentinel clients outside Kubernetes get addresses that they can reach. A change restarts no pod. Needs version 0.3.0 and feature level 3.
