@@ -7,6 +7,8 @@ VITEST := $(NODE) node_modules/vitest/vitest.mjs
 WORKERS := 2
 # Tests of the operator wait for the API server most of the time.
 WAITING_WORKERS := 3
+# The Helm of the test tools, else the one on the PATH.
+HELM ?= $(shell test -x $(NODE) && $(NODE) test/kube/print-helm.ts || echo helm)
 export PATH := $(CURDIR)/node_modules/.bin:$(PATH)
 
 .PHONY: help
@@ -45,6 +47,10 @@ unit-test: test-tools ## only the unit tests: TEST_SEED=1234 TEST_BUDGET=20
 .PHONY: nightly
 nightly: install ## what CI has no time for, with new seeds: PARTS="swarm sim" RESUME=1 LENGTH=3
 	$(NODE) test/nightly/run.ts
+
+.PHONY: nightly-groups
+nightly-groups: ## print the groups of nightly parts as JSON (needs no packages, but Node 26)
+	@node test/nightly/print-groups.ts
 
 .PHONY: test-tools
 test-tools: redis-tools browser-tools prometheus-tools kube-tools ## install and build, once a machine, what the tests run beside us, where this machine can
@@ -157,11 +163,29 @@ build: install ## bundle the program and the console's page into dist/ for the i
 
 .PHONY: krew
 krew: build ## pack the kubectl plugin and its krew manifest into dist/krew: URL=where you will publish the archives PLATFORMS="linux/amd64 darwin/arm64"
-	$(NODE) test/krew/write-krew.ts "$(URL)" $(PLATFORMS)
+	$(NODE) packaging/run.ts krew --url="$(URL)" $(PLATFORMS)
 
 .PHONY: install-yaml
 install-yaml: install ## render the chart to dist/install.yaml (needs helm, or make test-tools); IMAGE=… names another image
-	$(NODE) test/chart/write-install-manifest.ts $(IMAGE)
+	$(NODE) packaging/run.ts install-yaml --helm="$(HELM)" --image="$(IMAGE)"
+
+.PHONY: release
+release: install ## build all that users install from a tag into out/: REPOSITORY=ghcr.io/owner/name (needs buildah and helm)
+	$(NODE) packaging/run.ts release --helm="$(HELM)" --repository="$(REPOSITORY)" --url="$(URL)" \
+	  --previous-index="$(PREVIOUS_INDEX)" --build-image="$(BUILD_IMAGE)" --base-image="$(BASE_IMAGE)"
+
+.PHONY: release-publish
+release-publish: ## push the image and the chart in out/ to their REPOSITORY (needs skopeo, helm and a login)
+	@HELM="$(HELM)" packaging/publish.sh
+
+.PHONY: release-notes
+release-notes: ## print the newest section of the changelog
+	@awk '/^## /{ sections++; next } sections == 1' CHANGELOG.md
+
+.PHONY: release-check
+release-check: install ## release HEAD in a temporary clone, publish it to a registry on loopback, and use the results (needs root)
+	@test/support/install-tools.sh buildah mmdebstrap skopeo docker-registry qemu-aarch64-static:qemu-user-static
+	$(VITEST) run --project release
 
 .PHONY: docs
 docs: install ## write docs/reference/ and the chart's CRDs (crds/ links to them), alerts and dashboard from the program
@@ -198,4 +222,4 @@ image-check: install build ## build the Dockerfile without a registry (buildah, 
 
 .PHONY: clean
 clean: ## remove what was built
-	rm -rf dist coverage
+	rm -rf dist out coverage

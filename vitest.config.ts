@@ -39,6 +39,9 @@ const STOPS = "test/stops/**/*.test.ts";
 /** The Dockerfile by a real builder: run by `make image-check`, not by `make test`. */
 const IMAGE = "test/image/**/*.test.ts";
 
+/** A whole release, built and published to a registry on loopback: run by `make release-check`. */
+const RELEASE = "test/packaging/whole-release.test.ts";
+
 /** A real Prometheus scrapes a local cluster under load and faults: run by `make prometheus-test`. */
 const PROMETHEUS = "test/prometheus/**/*.test.ts";
 
@@ -75,7 +78,7 @@ export default defineConfig({
     projects: [
       project("unit", {
         include: ["test/**/*.test.ts"],
-        exclude: [E2E, CONTROL_PLANE, CLUSTER, SWEEP, STOPS, IMAGE, PROMETHEUS],
+        exclude: [E2E, CONTROL_PLANE, CLUSTER, SWEEP, STOPS, IMAGE, RELEASE, PROMETHEUS],
         provide: { seed },
         setupFiles: ["test/support/runner/unit-setup.ts"],
         testTimeout: hangLimitMs(),
@@ -95,6 +98,7 @@ export default defineConfig({
       project("cluster-automatic", { include: [CLUSTER_AUTOMATIC], ...ON_WHOLE_KUBERNETES }),
       project("prometheus", { include: [PROMETHEUS], testTimeout: 180_000, hookTimeout: 180_000, ...ON_BUILT_PROGRAM }),
       project("image", { include: [IMAGE], hookTimeout: 600_000 }),
+      project("release", { include: [RELEASE], testTimeout: 600_000, hookTimeout: 3_600_000 }),
     ],
   },
 });

@@ -199,7 +199,8 @@ const MAX_FOLDER_FILES = 30;
 const VAGUE_NAMES = /^(utils?|helpers?|common|misc)$/;
 
 const sources = readSources(["node", "operator", "backup", "console", "bin"]);
-const tests = readSources(["test"]);
+/** The code that is not part of the program. */
+const tests = readSources(["test", "packaging"]);
 /** What may use test support: the tests, and the configuration that runs them. */
 const testUsers = [...tests, ...readSources(["vitest.config.ts"])];
 /** What vitest calls in a file of `globalSetup`. */
@@ -467,7 +468,9 @@ describe("documents", () => {
         join(dirname(path), match[1] ?? ""),
       );
       const quoted = [
-        ...text.matchAll(/`((?:backup|bin|charts|console|crds|docs|examples|node|operator|test)\/[\w./-]*)`/g),
+        ...text.matchAll(
+          /`((?:backup|bin|charts|console|crds|docs|examples|node|operator|packaging|test)\/[\w./-]*)`/g,
+        ),
       ];
       return [...linked, ...quoted.map((match) => match[1] ?? "")]
         .map((named) => named.replace(/\/$/, ""))

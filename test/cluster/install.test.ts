@@ -7,8 +7,8 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { CHART } from "../chart/helm.ts";
-import { installManifest } from "../chart/install-manifest.ts";
+import { installManifest } from "../../packaging/chart.ts";
+import { CHART, helm as localHelm } from "../chart/helm.ts";
 import type { Cluster } from "../kube/cluster/cluster.ts";
 import { hasCluster, hasKubernetes } from "../kube/cluster/needs.ts";
 import type { Pod } from "../kube/cluster/network-policies.ts";
@@ -80,7 +80,7 @@ describe.runIf(hasAny)("on a whole Kubernetes", () => {
   test("kubectl apply of install.yaml, or helm beside other operators, starts the operator", async () => {
     if (!hasOwn) return await stage.installFor(["replicas=2"]);
     // The images that this Kubernetes has: only the operator's is asked for by IMAGE=….
-    const manifest = installManifest(IMAGES.program).replace(/(--etcd-image=)\S+/, `$1${IMAGES.etcd}`);
+    const manifest = installManifest(localHelm, IMAGES.program).replace(/(--etcd-image=)\S+/, `$1${IMAGES.etcd}`);
     await stage.kubectl(["apply", "--server-side", "-f", "-"], manifest);
     await stage.kubectl(["-n", SYSTEM, "rollout", "status", "deployment/pika-operator", "--timeout=200s"]);
   });

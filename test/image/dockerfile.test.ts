@@ -1,16 +1,17 @@
 /** The Dockerfile, built by buildah, gives the image that the test cluster runs: `make image-check`. */
 
-import { execFileSync, spawn } from "node:child_process";
-import { once } from "node:events";
-import { chownSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from "node:fs";
+import { execFileSync } from "node:child_process";
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, relative } from "node:path";
-import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
-import { hasImageBuilder, ImageBuilder } from "../kube/images/builder.ts";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { HOST_ARCHITECTURE } from "../../packaging/binaries.ts";
+import { ROOT } from "../../packaging/checkout.ts";
+import { ImageBuilder } from "../../packaging/image-builder.ts";
 import { fillRoot } from "../kube/images/images.ts";
 import { PROGRAM_LAYOUT, USER } from "../kube/images/layout.ts";
-import { openEnd } from "../support/backup/import-bench.ts";
-import { freePort } from "../support/free-port.ts";
+import { expectNodeOnRocksDb } from "./image-node.ts";
+import { buildLocalBases, hasImageBuilder } from "./local-bases.ts";
 
 const NAME = "localhost/pika:check";
 const { version } = JSON.parse(readFileSync(join(import.meta.dirname, "../../package.json"), "utf8")) as {
@@ -31,8 +32,9 @@ describe.runIf(hasImageBuilder())("the Dockerfile", () => {
   let root = "";
 
   beforeAll(() => {
-    builder.build(NAME);
-    root = builder.mount(NAME);
+    const { build, base } = buildLocalBases(builder, HOST_ARCHITECTURE);
+    builder.build(ROOT, [`--build-arg=BUILD_IMAGE=${build}`, `--build-arg=BASE_IMAGE=${base}`, "-t", NAME]);
+    root = builder.buildah("mount", builder.buildah("from", "--pull-never", NAME).trim()).trim();
     mkdirSync(join(ours, "etc"));
     fillRoot("program", ours);
   });
@@ -42,7 +44,10 @@ describe.runIf(hasImageBuilder())("the Dockerfile", () => {
   });
 
   test("gives an image that starts the program as nobody", () => {
-    const { User, Env, Entrypoint, WorkingDir } = builder.config(NAME);
+    const { OCIv1 } = JSON.parse(builder.buildah("inspect", "--type", "image", NAME)) as {
+      readonly OCIv1: { readonly config: Readonly<Record<string, unknown>> };
+    };
+    const { User, Env, Entrypoint, WorkingDir } = OCIv1.config;
     expect({ User, Env, Entrypoint, WorkingDir }).toEqual({
       User: `${USER}:${USER}`,
       Env: PROGRAM_LAYOUT.environment,
@@ -81,24 +86,5 @@ describe.runIf(hasImageBuilder())("the Dockerfile", () => {
     expect(native.trim()).toBe("function");
   });
 
-  test("gives a new node RocksDB, and does not fall back to LevelDB", async () => {
-    const [program = "", ...args] = PROGRAM_LAYOUT.entrypoint;
-    mkdirSync(join(root, "data"), { recursive: true });
-    chownSync(join(root, "data"), USER, USER);
-    const port = await freePort();
-    const flags = ["--data-dir=/data", "--host=127.0.0.1", `--port=${port}`, "--peer-port=0", "--http-port=0"];
-    const node = spawn("chroot", [`--userspec=${USER}:${USER}`, root, program, ...args, "node", ...flags], {
-      env: { PATH: process.env.PATH },
-      stdio: ["ignore", "inherit", "inherit"],
-    });
-    const ended = once(node, "exit");
-    onTestFinished(async () => {
-      node.kill("SIGKILL");
-      await ended;
-    });
-    const { ask } = await openEnd(port);
-    expect(await ask("SET", "key", "value")).toBe("OK");
-    expect(await ask("SAVE")).toBe("OK");
-    expect(await ask("INFO", "persistence")).toContain("storage_engine:rocksdb");
-  });
+  test("gives a new node RocksDB, and does not fall back to LevelDB", () => expectNodeOnRocksDb(root));
 });

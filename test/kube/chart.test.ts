@@ -11,8 +11,8 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from "vitest";
 import { KubeconfigCredentials } from "../../operator/kube/kubeconfig-credentials.ts";
+import { installManifest } from "../../packaging/chart.ts";
 import { CHART, hasHelm, helm, readObjects, valueFlags } from "../chart/helm.ts";
-import { installManifest } from "../chart/install-manifest.ts";
 import { hasCommit, ProgramCopy } from "../releases/program-copy.ts";
 import { waitFor } from "../support/wait-for.ts";
 import { ControlPlane } from "./control-plane/control-plane.ts";
@@ -283,7 +283,7 @@ describe.runIf(hasHelm() && hasOwnControlPlane("the chart by Helm"))("helm", { t
 
   test("install.yaml is applied by kubectl, again without a change, and handed over to the chart", async () => {
     await deleteDefinitions();
-    const manifest = installManifest("");
+    const manifest = installManifest(helm, "");
     const first = kubectlApply(manifest);
     expect(first).toHaveLength(readObjects(manifest).length);
     // The namespace is there.

@@ -51,6 +51,7 @@ export const PARTS: Readonly<Record<string, Part>> = {
   "apps-asynchronous": () => ["apps"],
   "apps-consistent": () => ["apps", "CONSISTENT=1"],
   image: () => ["image-check"],
+  release: () => ["release-check"],
 };
 
 /** The parts that these names and groups select. Without any, all parts. @throws Error for a name that selects none. */

@@ -42,7 +42,7 @@ test("the image starts the same program with the same environment as nobody", ()
 test("the image has Node and the program where the test cluster's has them", () => {
   expect(only("COPY")).toBe("--from=build /image/ /");
   const script = buildStage.map(({ text }) => text).join("\n");
-  expect(script).toContain(`cp node_modules/node/bin/node /image${PROGRAM_LAYOUT.node}`);
+  expect(script).toContain(`cp node_modules/node-bin-linux-$cpu/bin/node /image${PROGRAM_LAYOUT.node}`);
   expect(script).toContain(`cp -R dist/. /image${PROGRAM_LAYOUT.program}/`);
   expect(script).toContain(`cp -R node_modules /image${PROGRAM_LAYOUT.program}/`);
   const { path, text } = PROGRAM_LAYOUT.launcher;
@@ -52,8 +52,8 @@ test("the image has Node and the program where the test cluster's has them", () 
 
 test("the base image and the build image can be chosen", () => {
   const args = buildStage.filter(({ name }) => name === "ARG").map(({ text }) => text.split("=")[0]);
-  expect(args).toEqual(["BUILD_IMAGE", "BASE_IMAGE"]);
-  expect(lastStage[0]?.text).toBe(`\${BASE_IMAGE}`);
+  expect(args).toEqual(["BUILD_IMAGE", "BASE_IMAGE", "BUILDPLATFORM", "TARGETARCH"]);
+  expect(buildStage).toContainEqual({ name: "FROM", text: `\${BASE_IMAGE} AS ${lastStage[0]?.text}` });
 });
 
 test("what is copied into the build exists and is let through by .dockerignore", () => {
@@ -62,7 +62,7 @@ test("what is copied into the build exists and is let through by .dockerignore",
     .filter((line) => line.startsWith("!"))
     .map((line) => line.slice(1));
   const copied = buildStage
-    .filter(({ name }) => name === "COPY")
+    .filter(({ name, text }) => name === "COPY" && !text.startsWith("--from="))
     .flatMap(({ text }) => text.split(" ").slice(0, -1))
     .sort();
   expect(new Set(copied.map((path) => path.split("/")[0]))).toEqual(new Set(allowed));

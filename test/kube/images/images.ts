@@ -23,6 +23,8 @@ import { IMAGES, PROGRAM_LAYOUT, USER } from "./layout.ts";
 const ROOT = join(import.meta.dirname, "../../..");
 /** What the C library opens by itself to look names up. */
 const NAME_SERVICES = ["libnss_dns.so.2", "libnss_files.so.2", "libresolv.so.2"];
+/** Some packages bring binaries for every platform. The image keeps only its own. */
+const FOREIGN_PREBUILD = new RegExp(`/prebuilds/(?!linux-${process.arch}(/|$))`);
 
 interface Image {
   readonly name: string;
@@ -53,8 +55,9 @@ const images: Readonly<Record<keyof typeof IMAGES, Image>> = {
       const app = join(root, PROGRAM_LAYOUT.program);
       if (!existsSync(join(ROOT, "dist/bin/pika-start.js"))) throw new Error("there is no dist/: run make build");
       cpSync(join(ROOT, "dist"), app, { recursive: true });
+      const filter = (path: string) => !FOREIGN_PREBUILD.test(path);
       for (const folder of productionPackages()) {
-        cpSync(join(ROOT, folder), join(app, folder), { recursive: true, dereference: true });
+        cpSync(join(ROOT, folder), join(app, folder), { recursive: true, dereference: true, filter });
       }
     },
   },

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { krewManifest } from "./krew-manifest.ts";
+import { krewManifest } from "../../packaging/krew-manifest.ts";
 
 test("each platform has its own archive and checksum, below the given URL", () => {
   const archives = [

@@ -1,8 +1,8 @@
 /** What `make install-yaml` writes. */
 
 import { describe, expect, test } from "vitest";
-import { hasHelm, type Rendered, readObjects } from "./helm.ts";
-import { installManifest } from "./install-manifest.ts";
+import { installManifest } from "../../packaging/chart.ts";
+import { hasHelm, helm, type Rendered, readObjects } from "../chart/helm.ts";
 
 interface Deployment extends Rendered {
   readonly spec: {
@@ -17,7 +17,7 @@ function imageOf(manifest: string): string | undefined {
 
 describe.runIf(hasHelm())("install.yaml", () => {
   test("has a namespace before all that is in it, and no test", () => {
-    const objects = readObjects(installManifest(""));
+    const objects = readObjects(installManifest(helm, ""));
     expect(objects[0]?.kind).toBe("Namespace");
     const namespaces = objects.map(({ metadata }) => metadata.namespace).filter((name) => name !== undefined);
     expect(new Set(namespaces)).toEqual(new Set([objects[0]?.metadata.name]));
@@ -28,7 +28,7 @@ describe.runIf(hasHelm())("install.yaml", () => {
   test.each(["registry.example:5000/pika:1.2.3", `registry.example/a/pika@sha256:${"1".repeat(64)}`, "pika:x"])(
     "runs the image %s that is asked for",
     (image) => {
-      expect(imageOf(installManifest(image))).toBe(image);
+      expect(imageOf(installManifest(helm, image))).toBe(image);
     },
   );
 });

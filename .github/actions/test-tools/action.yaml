@@ -1,0 +1,16 @@
+name: Test tools
+description: Installs what `make test-tools` needs beside Node, npm and root. It runs after the checkout, in a Debian container.
+runs:
+  using: composite
+  steps:
+    # The checkout belongs to the runner's user, and the container runs as root.
+    - run: git config --global --add safe.directory '*'
+      shell: bash
+    - uses: actions/setup-go@v6
+      with:
+        go-version-file: test/kube/binaries/go.mod
+        cache: false
+    - uses: mamba-org/setup-micromamba@v2
+      with:
+        micromamba-binary-path: /usr/local/bin/micromamba
+        init-shell: none

@@ -1,0 +1,55 @@
+# Runs `make nightly`, with a machine for each group of parts (test/nightly/parts.ts).
+name: Nightly
+on:
+  schedule:
+    - cron: "17 2 * * *"
+  workflow_dispatch:
+permissions:
+  contents: read
+jobs:
+  groups:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 10
+    container: node:26-bookworm
+    outputs:
+      groups: ${{ steps.list.outputs.groups }}
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - id: list
+        run: |
+          groups=$(make --silent nightly-groups)
+          echo "groups=$groups" >> "$GITHUB_OUTPUT"
+
+  nightly:
+    needs: groups
+    strategy:
+      fail-fast: false
+      matrix:
+        group: ${{ fromJSON(needs.groups.outputs.groups) }}
+    runs-on: ubuntu-24.04
+    timeout-minutes: 240
+    container:
+      image: node:26-bookworm
+      options: --privileged --init --volume /tmp
+    env:
+      PARTS: ${{ matrix.group }}
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0
+          persist-credentials: false
+      - uses: ./.github/actions/test-tools
+      - if: matrix.group == 'apps'
+        run: apt-get update -q && apt-get install -qy --no-install-recommends default-jdk-headless maven python3-venv
+      - if: matrix.group == 'apps'
+        uses: dtolnay/rust-toolchain@stable
+      - run: make test-tools
+      - run: make nightly PARTS="$PARTS"
+      - if: failure()
+        uses: actions/upload-artifact@v4
+        with:
+          name: logs-${{ matrix.group }}
+          path: .cache/nightly
+          include-hidden-files: true
