@@ -4,6 +4,7 @@
  * An audit guards that list: it fails the run if something that the invariants read has changed in any other event.
  */
 
+import { LogWriter } from "../../../node/binlog/writer.ts";
 import { FollowerStream } from "../../../node/replication/streams/follower-stream.ts";
 import { SlotReplica } from "../../../node/shard/replica/slot-replica.ts";
 import { Shards } from "../../../node/shard/shards.ts";
@@ -35,10 +36,15 @@ function hook<T extends object>(prototype: T, names: readonly (keyof T)[]): void
 function hookChanges(): void {
   if (isHooked) return;
   isHooked = true;
-  hook(Shards.prototype, ["endTurn", "add", "remove"]);
+  hook(Shards.prototype, ["add", "remove"]);
   hook(SlotShard.prototype, ["setRole", "becomeReady", "setFenced", "rewind"]);
   hook(SlotReplica.prototype, ["becomeLeader", "becomeFollower", "promise", "becomeConsistent", "becomeAsynchronous"]);
   hook(FollowerStream.prototype, ["onSnapshotBegin"]);
+  const { endTurn } = LogWriter.prototype;
+  LogWriter.prototype.endTurn = function (this: LogWriter) {
+    if (this.hasUnwritten) noteReplicaChange();
+    return endTurn.call(this);
+  };
   const { commit } = SlotReplica.prototype;
   SlotReplica.prototype.commit = function (this: SlotReplica, index: number) {
     if (index > this.commitIndex) noteReplicaChange();
@@ -71,7 +77,7 @@ export class ReplicaWalks {
   readonly #demanded = new Set<NodeProcess>();
   #seenCount = 0;
 
-  /** @param auditEvery one in so many events without a walk is audited. Undefined: every event has a walk. */
+  /** @param auditEvery one in so many events is audited. Undefined: every event has a walk. */
   constructor(world: SimulatedWorld, auditEvery: number | undefined) {
     this.#world = world;
     this.#auditEvery = auditEvery;
@@ -89,8 +95,9 @@ export class ReplicaWalks {
     if (auditEvery === undefined) return () => true;
     const { lease } = node.machine.data.host;
     let wasHeld = false;
-    let summary = 0;
-    let skippedCount = 0;
+    /** Set before an event that is audited. */
+    let summary: number | undefined;
+    let eventCount = 0;
     this.demand(node);
     return () => {
       // The last event of a clean stop has closed its replicas.
@@ -99,9 +106,9 @@ export class ReplicaWalks {
       const isDue = this.#demanded.delete(node) || changeCount !== this.#seenCount || isHeld !== wasHeld;
       this.#seenCount = changeCount;
       wasHeld = isHeld;
-      if (isDue) summary = summarize(node);
-      else if (++skippedCount % auditEvery === 0 && summarize(node) !== summary)
+      if (!isDue && summary !== undefined && summarize(node) !== summary)
         this.#world.fail(`unwatched change: a replica of ${node.machine.host} changed in a way that is not hooked`);
+      summary = ++eventCount % auditEvery === 0 ? summarize(node) : undefined;
       return isDue;
     };
   }
