@@ -252,7 +252,8 @@ export class Dispatcher {
    * cache would keep a value whose invalidation has come already. With BCAST, another connection may fill that cache.
    */
   #mayBeStale(session: Client["session"], call: CommandCall): boolean {
-    return !session.transaction.isWatching && session.lane.origin === undefined && !this.#observers.isBroadcast(call);
+    const isTracked = session.lane.origin !== undefined && !this.#observers.trackers.of(session)?.skipsCommand;
+    return !session.transaction.isWatching && !isTracked && !this.#observers.isBroadcast(call);
   }
 
   #runSplit(client: Client, command: DataCommand, argv: Argv): Verdict {

@@ -78,6 +78,11 @@ export class Tracker implements TrackingState {
     return this.target?.id ?? 0;
   }
 
+  /** Whether OPTIN or OPTOUT excludes the present command from tracking, so that the client will not cache its reply. */
+  get skipsCommand(): boolean {
+    return this.isCachingSaid ? this.isOptOut : this.isOptIn;
+  }
+
   setOptions({ isOptIn, isOptOut, isNoLoop }: TrackingOptions): void {
     this.isOptIn = isOptIn;
     this.isOptOut = isOptOut;

@@ -131,7 +131,7 @@ export class Trackers {
   }
 
   #noteReads(tracker: Tracker, { command }: CommandPlan, argv: Argv): void {
-    if (tracker.isCachingSaid ? tracker.isOptOut : tracker.isOptIn) return;
+    if (tracker.skipsCommand) return;
     if (command.traits.includes("script")) {
       tracker.awaitsScript = true;
       tracker.mayCache = true;

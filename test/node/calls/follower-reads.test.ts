@@ -170,6 +170,17 @@ it("a connection that tracks reads from the leader", async () => {
   expect(await answererOf(client)).toBe(0);
 });
 
+it.each([
+  ["optin", "yes", [1, 0, 1]],
+  ["optout", "no", [0, 1, 0]],
+])("with %s, only the reads that are tracked go to the leader", async (mode, word, answerers) => {
+  const client = await connect(1, true);
+  await client.call("client", "tracking", "on", mode);
+  const first = await answererOf(client);
+  await client.call("client", "caching", word);
+  expect([first, await answererOf(client), await answererOf(client)]).toEqual(answerers);
+});
+
 it("a connection reads the write that WAIT has confirmed", async () => {
   const client = await connect(1, true);
   expect(await answererOf(client)).toBe(1);
