@@ -14,8 +14,9 @@ export interface Application {
   /**
    * Absent: it uses the table `default`. Otherwise it logs in to the table `app`, which is Standalone and reports Redis 7.4.
    * With `sentinel` it finds the master through the nodes, and connects to that directly.
+   * With `zone` it is a cluster client of a cluster of its own, and follows the protocol of zones.ts.
    */
-  readonly finds?: "standalone" | "sentinel";
+  readonly finds?: "standalone" | "sentinel" | "zone";
   /** It logs in to a Sentinel only after a NOAUTH, so its cluster has no table `default`. */
   readonly needsNoAuth?: boolean;
 }
@@ -41,6 +42,8 @@ export const APPLICATIONS: readonly Application[] = [
   { name: "redis-py-cache", language: "python", main: "redis_py_cache.py", finds: "standalone" },
   { name: "jedis-cache", language: "java", main: "JedisCacheApp", finds: "standalone" },
   { name: "huey", language: "python", main: "huey_app.py", finds: "standalone" },
+  { name: "glide-zones", language: "javascript", main: "glide-zones.js", finds: "zone" },
+  { name: "rueidis-zones", language: "go", main: "bin/rueidis-zones", finds: "zone" },
   { name: "ioredis-sentinel", language: "javascript", main: "ioredis-sentinel.js", finds: "sentinel" },
   { name: "redis-py-sentinel", language: "python", main: "redis_py_sentinel.py", finds: "sentinel" },
   { name: "go-redis-sentinel", language: "go", main: "bin/sentinel", finds: "sentinel" },

@@ -5,6 +5,7 @@
  * `--verbose` also prints the output of those that pass. An application's connections go to the nodes in turn. Each application
  * begins at another node, and `--first 1` and `--first 2` shift that node. `--consistent` makes the table consistent.
  * The applications of the Standalone table run in clusters of their own, because that table has a leader of its own to kill.
+ * So does each client that reads in its zone (zones.ts).
  */
 
 import { parseArgs } from "node:util";
@@ -15,6 +16,7 @@ import { APPLICATIONS, type Application } from "./applications.ts";
 import { Balancer } from "./balancer.ts";
 import { folderOf, install, launcherOf } from "./languages.ts";
 import { APP_LOGIN, OneRedis, type Servers, type Setup, ThreeNodes } from "./servers.ts";
+import { ZoneRun } from "./zones.ts";
 
 interface Run {
   readonly name: string;
@@ -57,8 +59,8 @@ function choose(): readonly Application[] {
   if (unknown !== undefined) throw new Error(`no application ${unknown}; there are ${known.join(", ")}`);
   if (!/^[012]$/.test(options.first)) throw new Error("--first takes 0, 1 or 2");
   const chosen = APPLICATIONS.filter(({ name }) => names.length === 0 || names.includes(name));
-  const unfit = chosen.filter(({ finds }) => options.redis && finds === "sentinel");
-  for (const { name } of unfit) say(`NOT RUN ${name}: a single redis-server has no Sentinel`);
+  const unfit = chosen.filter(({ finds }) => options.redis && (finds === "sentinel" || finds === "zone"));
+  for (const { name } of unfit) say(`NOT RUN ${name}: a single redis-server has neither Sentinel nor zones`);
   return chosen.filter((application) => !unfit.includes(application));
 }
 
@@ -164,9 +166,27 @@ async function removeAll(servers: Servers): Promise<void> {
   await servers.remove();
 }
 
+async function runInZones(application: Application): Promise<void> {
+  const run = await ZoneRun.create();
+  const abort = () => void run.remove().finally(() => process.exit(1));
+  for (const signal of SIGNALS) process.once(signal, abort);
+  try {
+    const stages = await run.run(application, options.consistent);
+    say(`ok ${application.name}: the reads that each node executed for each zone's client${indent(stages.join("\n"))}`);
+    passedCount++;
+  } catch (error) {
+    fail(application.name, error);
+  } finally {
+    await run.remove();
+    for (const signal of SIGNALS) process.off(signal, abort);
+  }
+}
+
 const installed = installAll(choose());
 if (!options.install) {
-  for (const applications of Map.groupBy(installed, (one) => JSON.stringify(setupOf(one))).values()) {
+  const { zoned = [], others = [] } = Object.groupBy(installed, ({ finds }) => (finds === "zone" ? "zoned" : "others"));
+  for (const application of zoned) await runInZones(application);
+  for (const applications of Map.groupBy(others, (one) => JSON.stringify(setupOf(one))).values()) {
     const setup = setupOf(applications[0] as Application);
     const servers = options.redis ? new OneRedis(setup) : await ThreeNodes.create(setup);
     const abort = () => void removeAll(servers).finally(() => process.exit(1));

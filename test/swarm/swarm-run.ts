@@ -11,6 +11,7 @@ import { CHECKS, findStaleCaches } from "./checks/checks.ts";
 import type { Episode } from "./checks/episode.ts";
 import { compareReplicas, markMoment } from "./checks/final-checks.ts";
 import { checkLastWrites } from "./checks/last-writes.ts";
+import { checkNodeZones } from "./checks/node-zones.ts";
 import { listHitByEdit, listStepErrors, promiseInStep, type StepFacts } from "./checks/step-promise.ts";
 import { Stuck, Verdict } from "./checks/verdict.ts";
 import { Load } from "./clients/load.ts";
@@ -75,6 +76,7 @@ export class SwarmRun {
         if (restore?.beforeStep === index) finishRestore = await markMoment(ground, restore, new Map(this.#contents));
       }
       await compareReplicas(ground);
+      await checkNodeZones(ground);
       await finishRestore?.();
       if (restore) await checkLastWrites(ground, this.#load, restore);
     } catch (error) {

@@ -1,0 +1,21 @@
+/** Every node tells its clients the zone that `nodes.zones` gives it, and none without that field. */
+
+import { logIn } from "../clients/connection-kinds.ts";
+import { clientPortOf } from "../cluster/ports.ts";
+import { allTableSettings, clusterSettings, ZONES } from "../plan/setup.ts";
+import type { Ground } from "./final-checks.ts";
+
+export async function checkNodeZones({ cluster, verdict }: Ground): Promise<void> {
+  const [table] = allTableSettings(cluster.setup);
+  if (table === undefined || cluster.version.localeCompare("0.4.0", "en", { numeric: true }) < 0) return;
+  const { nodeCount, hasZones } = clusterSettings(cluster.setup);
+  for (let node = 0; node < nodeCount; node++) {
+    const wanted = hasZones ? ZONES[node % ZONES.length] : undefined;
+    await verdict.expect("zone", async () => {
+      const connection = await logIn(clientPortOf(node), { table, database: 0, kinds: [] });
+      const info = await connection.call("INFO", "server").finally(() => connection.close());
+      const zone = /^availability_zone:(.*)/m.exec(String(info))?.[1];
+      return zone === wanted ? [] : [`node-${node} reports the zone ${zone}, and not ${wanted}`];
+    });
+  }
+}
