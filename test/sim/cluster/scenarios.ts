@@ -11,6 +11,7 @@ import { hasSucceeded } from "./clients.ts";
 import { type Cluster, DETECTION_MS, type Shape } from "./cluster.ts";
 import { FAULTS } from "./faults.ts";
 import type { Machine } from "./machine.ts";
+import { replacedNode } from "./node-replacement.ts";
 import { shapeOfStop, stopOfEverything } from "./stop-of-everything.ts";
 import { Transactions } from "./transactions.ts";
 import { fullDisk, wrongClock } from "./unfit-leaders.ts";
@@ -392,6 +393,7 @@ export const OTHER_STORIES = [
   powerCutBesideDeath,
   restartAfterHandOver,
   stopOfEverything,
+  replacedNode,
   ...TRANSACTION_STORIES,
 ];
 
@@ -402,6 +404,8 @@ const NEEDED_SHAPES = new Map<unknown, (nodes: number, seed: number) => Partial<
   [managersAwayForHours, () => ({ clocks: 1 })],
   [wrongClock, (nodes) => ({ nodes: Math.max(3, nodes) })],
   [fullDisk, (nodes) => ({ nodes: Math.max(3, nodes), replicas: 3 })],
+  // With three nodes there is no spare one.
+  [replacedNode, (_, seed) => ({ nodes: 3 + (seed % 3), replicas: 3 })],
   [cutThenDeath, () => ({ replicas: 2, minInSyncReplicas: 0 })],
   [powerCutBesideDeath, (nodes) => ({ nodes: Math.max(3, nodes), replicas: 3, minInSyncReplicas: 1 })],
 ]);

@@ -21,6 +21,7 @@ import { present } from "../../../node/base/assert.ts";
 import { SystemClock } from "../../../node/base/clock.ts";
 import { isProxyVariable } from "../../../node/base/network/proxy-choice.ts";
 import { isRunning } from "../../../node/base/process/process-mark.ts";
+import { REPLACEMENT_OWNER } from "../../../node/meta/api/replacement-api.ts";
 import { type ClusterRecord, StateDirectory } from "../../../operator/cli/local/state-directory.ts";
 import { connectManagers } from "../../../operator/connect-managers.ts";
 import type { ManagerClient } from "../../../operator/manager/api/client.ts";
@@ -191,6 +192,9 @@ export class SwarmCluster {
       ...members
         .filter(({ unreachablePeers }) => unreachablePeers.length > 0)
         .map(({ name }) => `${name} misses a peer`),
+      ...members
+        .filter(({ drainedBy }) => drainedBy === REPLACEMENT_OWNER)
+        .map(({ name }) => `${name} is not used again`),
       ...tables
         .filter(({ presentConsistency, isTogether }) => presentConsistency !== undefined || isTogether === false)
         .map(({ name, notes }) => `${name} is changing: ${notes}`),

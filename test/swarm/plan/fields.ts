@@ -105,6 +105,7 @@ export const CLUSTER_FIELDS: readonly Field[] = [
   { path: "failover.detectionSeconds", share: 0.3, draw: oneOf(2, 3) },
   // A majority must stay, so these small clusters must still convert one node at a time, and keep its promises.
   { path: "update.maxUnavailable", share: 0.5, since: "0.4.0", draw: oneOf(1, 2, 10) },
+  { path: "failover.replaceAfterSeconds", share: 0.4, since: "0.4.0", draw: oneOf(10, 10, 600) },
   { path: "placement.rebalance", share: 0.2, draw: oneOf("Automatic", "Manual") },
   {
     path: "backup",

@@ -133,6 +133,7 @@ export function allTableSettings(setup: Setup): TableSettings[] {
 /** Whether the product must accept the setup, and can place all its replicas. */
 export function isValid(setup: Setup): boolean {
   if (!pikaCluster.safeParse(resource("PikaCluster", CLUSTER, setup.cluster)).success) return false;
+  if (clusterSettings(setup).isLevelHeld && valueAt(setup.cluster, "failover.replaceAfterSeconds")) return false;
   return Object.keys(setup.tables).every((table) => isValidTable(setup, table));
 }
 

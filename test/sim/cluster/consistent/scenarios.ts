@@ -1,6 +1,7 @@
 /** The stories of consistent tables, as a ladder: no faults, one kind of fault, stories with an aim, and all faults at once. */
 
 import { present } from "../../../../node/base/assert.ts";
+import { replacedNode } from "../node-replacement.ts";
 import { fullDisk, wrongClock } from "../unfit-leaders.ts";
 import type { SimulatedWorld } from "../world.ts";
 import { acceptedLoss } from "./accepted-loss.ts";
@@ -121,6 +122,7 @@ const STORIES: Readonly<Record<string, Story>> = {
   outdatedVoters,
   unawareVoters,
   movesAmidFaults,
+  replacedNode,
   modesAmidFaults: changingModes([...NODE_FAULTS, ...LINK_FAULTS, ...MANAGER_FAULTS]),
   joiningWithoutLeader,
   modesAmidDeaths,
