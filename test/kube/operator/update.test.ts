@@ -169,6 +169,41 @@ describe.runIf(hasControlPlane())("the operator renews", () => {
     expect(after).toMatchObject({ "shop-etcd-0": before["shop-etcd-0"], "shop-manager-0": before["shop-manager-0"] });
   }, 200_000);
 
+  test("a zone at once with maxUnavailable, after one pod alone, while no drain gets another pod", async () => {
+    place.kubelet.isPatient = true;
+    await begin({ replicas: 6, zones: [{ name: "a" }, { name: "b" }, { name: "c" }] }, { slots: 16, replicas: 3 });
+    const names = (await podsOf("node")).map(({ metadata }) => metadata.name).toSorted();
+    const [a0 = "", a1 = "", b0 = "", b1 = "", c0 = "", c1 = ""] = names;
+    const before = await uidsOf();
+    // As an operator leaves it that dies in the middle of a batch. The budget counts this pod as down.
+    const labels = { "pika.io/restarting": "true" };
+    await place.api.patch(place.path("v1", "pods", a0), { metadata: { labels } });
+    for (const name of names) place.kubelet.hold(name);
+    await edit({ update: { maxUnavailable: 5 }, nodes: { config: { cacheBytes: "65Mi" } } });
+    const done: string[] = [];
+    const listDown = async (): Promise<string[]> => {
+      const now = await uidsOf();
+      return names.filter((name) => now[name] !== undefined && now[name] !== before[name] && !done.includes(name));
+    };
+    for (const wanted of [[c1], [b0, b1], [a0, a1], [c0]]) {
+      await waitFor(async () => (await listDown()).length >= wanted.length, { timeoutMs: 30_000, what: `${wanted}` });
+      await looked();
+      expect((await listDown()).toSorted()).toEqual(wanted);
+      const name = names.find((one) => !wanted.includes(one));
+      const eviction = { apiVersion: "policy/v1", kind: "Eviction", metadata: { name, namespace: place.namespace } };
+      await expect(place.api.post(place.path("v1", "pods", `${name}/eviction`), eviction)).rejects.toThrow(/budget/);
+      done.push(...wanted);
+      for (const one of wanted) place.kubelet.release(one);
+    }
+    expect((await place.ready("pikaclusters", "shop")).status).toMatchObject({ nodes: { updated: 6 } });
+    const budget = await place.api.get(place.path("policy/v1", "poddisruptionbudgets", "shop-nodes"));
+    expect(budget).toMatchObject({ spec: { maxUnavailable: 1 } });
+    const events = await place.list<KubeObject & { readonly message: string }>("v1", "events");
+    expect(events.map(({ message }) => message)).toContain(
+      `restarting ${b0} together with ${b1}: 2 of at most 5 nodes are down, and 4 of 6 stay`,
+    );
+  }, 200_000);
+
   test("one pod at a time over the StatefulSets of all zones", async () => {
     await begin({ replicas: 3, zones: [{ name: "a" }, { name: "b" }] }, { replicas: 2 });
     const names = (await podsOf("node")).map(({ metadata }) => metadata.name);

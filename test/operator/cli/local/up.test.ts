@@ -55,6 +55,7 @@ async function start(manifest = MANIFEST, answers: Partial<ManagerPort> = {}) {
     moves: async () => ({ count: 0 }),
     drain: () => expect.unreachable(),
     retire: () => expect.unreachable(),
+    restartBatch: () => expect.unreachable(),
     tables: async () => [],
     putTable: async () => undefined,
     status: async () => ({ isReady: true, notes: [], nodes: {}, slots: {}, tables: { total: 0 } }) as never,
