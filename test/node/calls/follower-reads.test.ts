@@ -114,7 +114,7 @@ it("a read does not overtake its connection's write, and sees no key that has ex
 it("a follower forwards while its leader is silent, and while it is far behind", async () => {
   const [writer, client] = [await connect(0), await connect(1, true)];
   const { peering, plane } = nodes.node(1);
-  const silence = vi.spyOn(peering.replication.grants, "heardMs").mockReturnValue(nowMs - FRESH_MS - 1);
+  const silence = vi.spyOn(peering.replication.grants, "watch").mockReturnValue(nowMs - FRESH_MS - 1);
   expect(await answererOf(client)).toBe(0);
   expect(await client.info("replication")).toContain("master_link_status:down");
   silence.mockImplementation(() => nowMs);

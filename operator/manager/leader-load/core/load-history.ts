@@ -9,7 +9,7 @@ import { meanOf } from "./load-step.ts";
 /** Nodes measure over this period. */
 export const READING_MS = 5000;
 const READINGS_PER_SAMPLE = 6;
-export const SAMPLE_COUNT = 10;
+const SAMPLE_COUNT = 10;
 export const WINDOW_MS = READING_MS * READINGS_PER_SAMPLE * SAMPLE_COUNT;
 /** A new leader's first reports cover a time in which it did not lead. */
 const SKIPPED_READINGS = 2;

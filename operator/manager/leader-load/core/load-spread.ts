@@ -27,7 +27,7 @@ import {
 import { BUSY_PERCENT, chooseLoadStep, type LoadedUnit } from "./load-step.ts";
 
 /** The threads' averages need about this time to show a step. */
-export const STEP_PAUSE_MS = 60_000;
+const STEP_PAUSE_MS = 60_000;
 /** The spread by number may hand over a unit with less load to any node. */
 const IDLE_PERCENT = 0.2;
 /** It may also fill a node up to this load. */

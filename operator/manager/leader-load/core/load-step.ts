@@ -15,7 +15,7 @@ const GAIN_POINTS = 10;
 const GAIN_SHARE = 0.15;
 /** A hand-over that adds less to the gain is not worth its pause. */
 const MIN_UNIT_PERCENT = 1;
-export const MAX_STEP_UNITS = 8;
+const MAX_STEP_UNITS = 8;
 
 export interface LoadedUnit {
   readonly node: NodeId;
