@@ -80,7 +80,10 @@ describe.runIf(hasCluster("growth and replacement without a person"))("without a
     spared = (await new StageNamespace(stage, SYSTEM).pods("operator"))[0]?.spec.nodeName;
     [client] = await Promise.all([place.client("demo", spared), place.ready("demo", ["default"])]);
     steady = await client.load("steady", STEADY);
-    say("the cluster is ready", (await place.status("demo")).nodes);
+    say(
+      "the cluster is ready",
+      (await place.pods("node")).map(({ spec }) => spec.nodeName),
+    );
   });
   afterAll(() => stage?.stop());
 

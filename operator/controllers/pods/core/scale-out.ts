@@ -120,7 +120,10 @@ function listDiskNeeds(observation: ClusterObservation, manager: LeadingManager)
     const remedy = "enlarge the volumes (spec.nodes.storage)";
     const found = manager.status.pressure?.find((one) => one.node === node.name)?.diskBlocker;
     const isForeign = (node.load?.diskBytes ?? 0) < LEAST_DATA_SHARE * need.usedBytes;
-    const foreign = { reason: "OtherFiles", message: `${subject}, mostly with other files: remove them, or ${remedy}` };
+    const foreign: Why = {
+      reason: "OtherFiles",
+      message: `${subject}, mostly with other files: remove them, or ${remedy}`,
+    };
     const blocker = isForeign ? foreign : explainBlocker(found ?? findIdle(node, members), { subject, remedy });
     return { node, reason: "DisksFilling" as const, figures: need.text, blocker };
   });

@@ -165,7 +165,8 @@ function grownCluster(): Growing {
 }
 
 const forAll = (over: Partial<NodePressure>) => [0, 1, 2].map((i) => ({ node: `demo-nodes-${i}`, ...over }));
-const fill = (cluster: Growing, usedPercent = 75) => Object.assign(cluster, { usedPercent: () => usedPercent });
+const fill = (cluster: Growing, usedPercent = 75): Growing =>
+  Object.assign(cluster, { usedPercent: () => usedPercent });
 const FORECAST = { diskForecast: { bytesPerDay: 9 * GIB, fullInSeconds: 3600, basisSeconds: 60 } };
 
 describe("one reconcile of three nodes", () => {
