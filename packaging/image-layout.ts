@@ -70,8 +70,8 @@ async function listBinaries(layer: string): Promise<(readonly [path: string, pla
   const entries = extract();
   entries.on("entry", ({ name }, content, next) => {
     let header = Buffer.alloc(0);
-    content.on("data", (chunk: Buffer) => {
-      if (header.length < HEADER_BYTES) header = Buffer.concat([header, chunk.subarray(0, HEADER_BYTES)]);
+    content.on("data", (chunk: unknown) => {
+      if (header.length < HEADER_BYTES) header = Buffer.concat([header, (chunk as Buffer).subarray(0, HEADER_BYTES)]);
     });
     content.on("end", () => {
       const platform = platformOfBinary(header);
