@@ -6,8 +6,9 @@ export function slotOfKey(key: string, slotCount: number): number {
   return slotOf(Buffer.from(key), 0, key.length, hashLayout(slotCount));
 }
 
-/** One short key for each slot, by slot. */
+/** One short key for each slot, by slot. Empty for a count that only a Range table can have, since no hash reaches all its slots. */
 export function findSlotKeys(slotCount: number): string[] {
+  if (!Number.isInteger(Math.log2(slotCount))) return [];
   const keys = new Map<number, string>();
   for (const letter of "abcdefghijklmnopqrstuvwxyz") keys.set(slotOfKey(letter, slotCount), letter);
   for (let number = 0; keys.size < slotCount; number++) {
