@@ -41,6 +41,7 @@ export const PARTS: Readonly<Record<string, Part>> = {
   "chaos-consistent": timed("chaos", 5, "CONSISTENT=1"),
   "chaos-ordered": timed("chaos-ordered", 2),
   "large-processes": () => ["many-nodes"],
+  "kill-sweep": () => ["kill-sweep"],
   "stop-orders": () => ["stop-orders"],
   "kube-install": () => ["kube-test"],
   "kube-more": () => ["kube-more"],
