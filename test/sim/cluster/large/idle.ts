@@ -34,7 +34,7 @@ async function countMessages({ world, managers }: Cluster): Promise<Map<string, 
   const { add, addUrgent } = LinkWriter.prototype;
   const { onRequest } = managers;
   const counted = (send: typeof add): typeof add =>
-    function (this: LinkWriter, row, id, message) {
+    function (this: LinkWriter, ...[row, id, message]) {
       count(NAMES.get(row.type) ?? String(row.type));
       send.call(this, row as never, id, message);
     };
