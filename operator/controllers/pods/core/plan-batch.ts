@@ -1,6 +1,8 @@
 /** Which pods the managers may choose from for a batch of restarts, and whether a chosen batch may still go. Pure. */
 
 import type { ClusterObservation, Pod } from "../../core/cluster-observation.ts";
+import { wantedNodeCount } from "./node-count.ts";
+import { memberNamed } from "./node-places.ts";
 import { isReady, podsOf } from "./node-sets.ts";
 
 export interface BatchPlan {
@@ -23,7 +25,15 @@ export function planBatch(
   const { maxUnavailable = 1 } = observation.spec.update;
   const pods = podsOf(observation, "node");
   if (maxUnavailable === 1 || candidates.length === 0 || !pods.every(isReady) || !pods.some(isNew)) return undefined;
+  if (mayScaleInStop(observation, pods)) return undefined;
   return { candidates, peers: pods.filter((pod) => pod !== first), maxUnavailable };
+}
+
+/** Whether a scale-in may be stopping nodes now. The managers would still count them among those that stay. */
+function mayScaleInStop(observation: ClusterObservation, pods: readonly Pod[]): boolean {
+  if (pods.length <= wantedNodeCount(observation)) return false;
+  const members = pods.map(({ metadata }) => memberNamed(observation, metadata.name ?? ""));
+  return members.some((node) => node?.state === "draining" && node.replicas === 0);
 }
 
 /**

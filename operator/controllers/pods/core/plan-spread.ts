@@ -19,7 +19,7 @@ import type { ClusterObservation } from "../../core/cluster-observation.ts";
 import { judgeObstacles } from "../../status/core/balance.ts";
 import { wantedNodeCount } from "./node-count.ts";
 import { claimNameOf, liveMembers, memberNamed, placedMembers, placeOf, podNameOf } from "./node-places.ts";
-import { podsOf } from "./node-sets.ts";
+import { isReady, podsOf } from "./node-sets.ts";
 import { planZoneFill } from "./zone-fill.ts";
 
 /** What the manager is asked for. */
@@ -120,7 +120,8 @@ function planGoing(observation: ClusterObservation, grown: NodeSpread, places: r
   let blocked: SpreadPlan["blocked"];
   let progress: string | undefined;
   let leaves: string | undefined;
-  let stopsLeft = countAllowedStops(observation, grown);
+  const restarting = countRestarting(observation, grown);
+  let stopsLeft = countAllowedStops(observation, grown) - restarting;
   for (const place of places) {
     const pod = podNameOf(observation, place);
     going.add(pod);
@@ -136,7 +137,8 @@ function planGoing(observation: ClusterObservation, grown: NodeSpread, places: r
     // The order of going is that of ordinals: behind one that stays nobody goes.
     if (blocked || progress !== undefined) continue;
     if (node?.isAlive && stopsLeft <= 0) {
-      progress = `${pod} holds nothing, and stops when the nodes removed before it are retired`;
+      const awaited = restarting > 0 ? "more of the other nodes are ready" : "the nodes removed before it are retired";
+      progress = `${pod} holds nothing, and stops when ${awaited}`;
       continue;
     }
     const claim = claimNameOf(pod);
@@ -175,6 +177,17 @@ function countAllowedStops(observation: ClusterObservation, spread: NodeSpread):
   const stopped = members.filter(({ place }) => place.ordinal >= (spread.get(place.zone) ?? 0));
   const otherCount = members.length - 1;
   return Math.max(1, otherCount - countNeededPromises(otherCount)) - stopped.length;
+}
+
+/** The members that may be down for a batch of restarts. A batch uses the same margin above a majority as a scale-in. */
+function countRestarting(observation: ClusterObservation, spread: NodeSpread): number {
+  if ((observation.spec.update.maxUnavailable ?? 1) === 1) return 0;
+  const pods = podsOf(observation, "node").filter(isReady);
+  const ready = new Set(pods.map(({ metadata }) => metadata.name));
+  const down = placedMembers(observation).filter(
+    ({ node, place }) => place.ordinal < (spread.get(place.zone) ?? 0) && !ready.has(node.name),
+  );
+  return down.length > 1 ? down.length : 0;
 }
 
 /** Members whose StatefulSet has no place for them any more, and those that were to go and are not. */

@@ -35,7 +35,7 @@ interface Scene {
   readonly members: readonly NodeReply[];
   /** Of the StatefulSet; as many as there are members where absent. */
   readonly size?: number;
-  readonly spec?: { readonly suspend?: boolean; readonly storage?: object };
+  readonly spec?: { readonly suspend?: boolean; readonly storage?: object; readonly update?: object };
   readonly over?: object;
 }
 
@@ -157,6 +157,18 @@ describe("fewer nodes, step by step", () => {
       expect(plan).toMatchObject({ nodes, progress: expect.any(String) });
     },
   );
+
+  test.each([
+    // update.maxUnavailable, the pods that are down, and the StatefulSet's next size.
+    [3, 3, 9],
+    [3, 2, 8],
+    [3, 1, 6],
+    [1, 2, 6],
+  ])("with batches of %i and %i of nine nodes down, %i stay", (maxUnavailable, down, nodes) => {
+    const members = Array.from({ length: 9 }, (_, i) => member(i, i < 6 ? { replicas: 4 } : DRAINING));
+    const over = { manager: leads(6, { members, featureLevel: 2 }), pods: readyPods("node", 9).slice(down) };
+    expect(planOf(scene({ replicas: 6, members, spec: { update: { maxUnavailable } }, over })).nodes).toBe(nodes);
+  });
 
   test("a node that is dead already waits for nobody's retirement", () => {
     const members = five({ ...DRAINING, isAlive: false });

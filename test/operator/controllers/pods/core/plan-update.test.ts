@@ -285,6 +285,8 @@ describe("update.maxUnavailable", () => {
   const spec = { update: { maxUnavailable: 3 } };
   const old = ["demo-nodes-0", "demo-nodes-1"];
   const open = Object.values(SETS);
+  const members = NODES.map((name, i) => memberReply(name, i < 2 ? { replicas: 4 } : { state: "draining" }));
+  const scalingIn = { spec: { ...spec, nodes: { replicas: 2 } }, over: { manager: leads(3, { members }) } };
 
   test("offers the other outdated nodes once a new one is ready", () => {
     expect(plan({ spec, old, open })).toMatchObject({ next: "demo-nodes-1", batch: ["demo-nodes-0"] });
@@ -294,6 +296,7 @@ describe("update.maxUnavailable", () => {
     ["without the field", { old }],
     ["as the first of a new version", { spec, old: [...old, "demo-nodes-2"] }],
     ["if it is broken", { spec, old, unready: ["demo-nodes-1"] }],
+    ["while a scale-in stops an empty node", { ...scalingIn, old }],
     ["if it is a manager", { spec, old: ["demo-manager-0", "demo-manager-1"] }],
   ])("a pod goes alone %s", (_, changes) => {
     expect(plan({ ...changes, open })).toMatchObject({ next: expect.any(String), batch: undefined });
