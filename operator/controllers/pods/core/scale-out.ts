@@ -129,13 +129,16 @@ function listDiskNeeds(observation: ClusterObservation, manager: LeadingManager)
   });
 }
 
+/** Any moves count, also those after a replacement or after a person has added nodes. */
 function mayHoldMovedData(observation: ClusterObservation, { status }: LeadingManager): boolean {
+  const movedMs = status.moves?.progressedMs;
+  if (movedMs !== undefined) return observation.nowMs - movedMs < RECLAIM_MS;
   if (!observation.live.status?.nodes?.added) return false;
   // A manager that was elected after the moves does not know when they ended.
   const createdMs = podsOf(observation, "node").map(
     ({ metadata }) => Date.parse(metadata.creationTimestamp ?? "") || 0,
   );
-  return observation.nowMs - (status.moves?.progressedMs ?? Math.max(...createdMs)) < RECLAIM_MS;
+  return observation.nowMs - Math.max(...createdMs) < RECLAIM_MS;
 }
 
 function listThreadNeeds(manager: LeadingManager): Need[] {

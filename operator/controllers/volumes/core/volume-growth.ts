@@ -8,7 +8,7 @@ import { assert } from "../../../../node/base/assert.ts";
 import { formatBytes } from "../../../../node/base/text/format-bytes.ts";
 import { formatSize } from "../../../../node/base/text/sizes.ts";
 import type { NodeReply } from "../../../../node/meta/api/manager-api.ts";
-import { COMPONENT_LABEL } from "../../../resources/child-names.ts";
+import { CLUSTER_ID, COMPONENT_LABEL } from "../../../resources/child-names.ts";
 import { toBytes } from "../../../resources/stateful-sets.ts";
 import type { Claim, ClusterObservation } from "../../core/cluster-observation.ts";
 import { claimNameOf, memberNamed } from "../../pods/core/node-places.ts";
@@ -54,6 +54,8 @@ function nextSizeBytes(bytes: number, maxBytes: number): number {
 export function canGrow(observation: ClusterObservation, nodeName: string): boolean {
   const claim = observation.claims.find(({ metadata }) => metadata.name === claimNameOf(nodeName));
   if (observation.spec.nodes.storage.maxSize === undefined || claim === undefined) return false;
+  // The operator does not change a claim that lacks the cluster's id, such as one that a person has restored.
+  if (claim.metadata.annotations?.[CLUSTER_ID] !== observation.live.status?.clusterID) return false;
   return findGrowthBlocker(observation, claim) === undefined;
 }
 

@@ -240,14 +240,17 @@ describe("one reconcile of three nodes", () => {
   });
 
   test.each([
-    ["20Gi", 3],
-    ["10Gi", 4],
-  ])("with full volumes of 10Gi and maxSize %s", (maxSize, desired) => {
+    ["20Gi", CLUSTER_ID, 3],
+    ["10Gi", CLUSTER_ID, 4],
+    ["20Gi", "", 4],
+  ])("with full volumes of 10Gi, maxSize %s and the cluster id %j", (maxSize, id, desired) => {
     const cluster = fill(new Growing(3, 8));
     cluster.nodes.storage = { maxSize };
     const size = { storage: "10Gi" };
     const claim = { spec: { resources: { requests: size } }, status: { phase: "Bound", capacity: size } };
-    cluster.claims = [...cluster.pods.keys()].map((pod) => ({ ...claim, metadata: { name: `data-${pod}` } }));
+    const annotations: Record<string, string> = id ? { "pika.io/cluster-id": id } : {};
+    const metadataOf = (pod: string) => ({ name: `data-${pod}`, annotations });
+    cluster.claims = [...cluster.pods.keys()].map((pod) => ({ ...claim, metadata: metadataOf(pod) }));
     cluster.reconcile();
     expect(cluster.status.nodes?.desired).toBe(desired);
   });
@@ -279,6 +282,13 @@ test("disk space that the old nodes have not returned yet adds no further node",
   cluster.moves = { ...moveSummary(), progressedMs: NOW_MS - 31 * 60_000 };
   cluster.reconcile();
   expect(cluster.status.nodes?.desired).toBe(5);
+});
+
+test("a replaced node that has just got its share back adds no node", () => {
+  const cluster = new Growing(4, 8);
+  cluster.usedPercent = (node) => (node === "demo-nodes-1" ? 56 : 75);
+  cluster.moves = { ...moveSummary(), progressedMs: NOW_MS - 60_000 };
+  expect(cluster.settle()).toBe(4);
 });
 
 describe("three nodes that have become five", () => {
