@@ -14,8 +14,7 @@ const NAMES = new Map<number, string>(Object.entries(MESSAGES).map(([name, { typ
 
 /** It stops the load for good, so it must be the last step. */
 export async function idle({ cluster, writers, report }: Stage): Promise<void> {
-  await writers.takePauseMs(CONVERGE_MS);
-  writers.stop();
+  await writers.finish(CONVERGE_MS);
   cluster.sendCommandsEvery(NEVER_MS);
   await cluster.world.pass(SETTLE_MS);
   const counts = await countMessages(cluster);

@@ -70,8 +70,7 @@ export function setLargeStage(
       if (name === "steady") await costs?.measureReads();
       endStep(name);
     }
-    await writers.takePauseMs(CONVERGE_MS);
-    writers.stop();
+    await writers.finish(CONVERGE_MS);
     say(`${await cluster.finish()} acknowledged writes were lost, all within what the table promises`);
   };
   return { cluster, name: "large", play };

@@ -19,12 +19,15 @@ export class Writers {
   readonly #waiting = new Set<Waiting>();
   readonly #timer: Timer;
   #longestMs = 0;
+  #isFinishing = false;
 
   /** Starts a write to a random slot every 20 ms. */
   constructor(cluster: Cluster) {
     const { world, shape } = cluster;
     this.#cluster = cluster;
-    this.#timer = every(world.clock, RETRY_MS, () => this.write([world.random.nextBelow(shape.slots)]));
+    this.#timer = every(world.clock, RETRY_MS, () =>
+      this.write(this.#isFinishing ? [] : [world.random.nextBelow(shape.slots)]),
+    );
   }
 
   write(slots: Iterable<number>): void {
@@ -57,7 +60,10 @@ export class Writers {
     return pauseMs;
   }
 
-  stop(): void {
+  /** Begins no more writes, and waits until all others are acknowledged. It may be called again. */
+  async finish(limitMs: number): Promise<void> {
+    this.#isFinishing = true;
+    await this.takePauseMs(limitMs);
     this.#timer.cancel();
   }
 }
