@@ -8,7 +8,8 @@ async function createArchive() {
   await archive.passHour();
   await archive.passHour();
   const { key, timeMs } = await archive.passHour();
-  const confirm = () => confirmMoment(archive.store, { folder: archive.folder, timeMs, logKey: key }).catch(codeOf);
+  const confirm = () =>
+    confirmMoment(archive.store, { folder: archive.folder, timeMs, logKey: key }).then(() => undefined, codeOf);
   return { archive, timeMs, confirm };
 }
 
