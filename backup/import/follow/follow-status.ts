@@ -7,13 +7,15 @@ import { formatKeys, formatNumber, Progress } from "../../writer/progress.ts";
 import type { KeyName } from "./core/key-name.ts";
 import { describeName, QUIET_MS } from "./cutover.ts";
 import type { Follower } from "./follower.ts";
+import type { Keyspaces } from "./keyspaces.ts";
 import type { ChangeFeed, FinalSteps } from "./ports.ts";
 
 interface StatusDeps {
   readonly clock: Clock;
   readonly output: Printer;
   readonly follower: Follower;
-  readonly feed: Pick<ChangeFeed, "problem" | "finalPassReason">;
+  readonly feed: Pick<ChangeFeed, "problem" | "finalPassReason" | "silentWriteReason">;
+  readonly keyspaces: Pick<Keyspaces, "losses">;
   readonly steps: Pick<FinalSteps, "expectedMs">;
   /** The number of keys in the source, as last seen. */
   readonly countKeys: () => number;
@@ -32,6 +34,8 @@ export class FollowStatus {
   readonly #deps: StatusDeps;
   readonly #progress: Progress;
   readonly #named = new Set<string>();
+  /** Without the number of evicted keys, which grows. */
+  readonly #saidLosses = new Set<string>();
   #seen = { keyCount: 0, busyMs: 0 };
   #recent = { keyCount: 0, busyMs: 0 };
   #syncedPassCount = 0;
@@ -62,6 +66,7 @@ export class FollowStatus {
     for (const [name, reason] of reasons) {
       if (!follower.backlog.isWaiting(name) && !this.#nameOnce("cannot copy", name, reason)) break;
     }
+    this.#sayLosses();
     if (feed.problem !== undefined) return `waiting for the source: ${feed.problem}`;
     if (follower.needsPass) return this.#progress.describe();
     const backlogMs = (waitingCount - delayed.length) * msPerKey;
@@ -82,6 +87,20 @@ export class FollowStatus {
     if (delayed.length > 0) parts.push(`${formatNumber(delayed.length)} of them large`);
     if (reasons.size + unnamedCount > 0) parts.push(`${formatKeys(reasons.size + unnamedCount)} failed`);
     return `following: ${parts.join(", ")}, expected pause ${(pauseMs / 1000).toFixed(1)} s`;
+  }
+
+  /** The user must not learn of them first from `finish`, when the writers have stopped. */
+  #sayLosses(): void {
+    const { follower, feed, keyspaces, output } = this.#deps;
+    const lines = [...keyspaces.losses, ...follower.gaps, ...follower.losses].map((loss) => `not copied: ${loss}`);
+    if (feed.silentWriteReason)
+      lines.push(`finish may not see whether the writes have stopped: ${feed.silentWriteReason}`);
+    for (const line of lines) {
+      const kind = line.replace(/evicted .*keys?/, "");
+      if (this.#saidLosses.has(kind) || this.#saidLosses.size >= MAX_NAMED_KEYS) continue;
+      this.#saidLosses.add(kind);
+      output.line(line);
+    }
   }
 
   #measureMsPerKey(): number {

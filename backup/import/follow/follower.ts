@@ -57,6 +57,8 @@ export class Follower implements FeedListener {
   expectedPassMs = 0;
   /** Damaged parts that the passes since the last reset could not list. */
   gaps: readonly string[] = [];
+  /** What the final steps are already known to leave out. */
+  losses: readonly string[] = [];
   /** The changed keys that are done, and the time in which some were in flight. */
   readonly work = { keyCount: 0, busyMs: 0 };
   /** While it is set, large keys are not delayed. */
@@ -218,7 +220,9 @@ export class Follower implements FeedListener {
         // At `finish` the final steps run anyway, and must not wait for this.
         if (this.isHurried) return;
         await this.discoverDatabases();
-        this.apply(await patience.insist(() => steps.maintain()));
+        const outcome = await patience.insist(() => steps.maintain());
+        this.losses = outcome.losses;
+        this.apply(outcome);
       });
     }
   }

@@ -78,7 +78,7 @@ export interface FinalSteps extends CopyObserver {
   readonly expectedMs: number;
   /**
    * Called about once a second while following, also during a full pass. It returns the keys that a failover of the target may
-   * have lost, and does what it can to keep `run` short.
+   * have lost and the losses that are known already, and does what it can to keep `run` short.
    */
   maintain(): Promise<FinalOutcome>;
   /**

@@ -49,6 +49,8 @@ export interface OwnedFinalSteps extends FinalSteps {
 const NAME_BYTES = 32 * 1024 * 1024;
 /** The round trips that every `run` takes, and the comparison of recent keys. */
 const FIXED_MS = 300;
+/** Libraries are copied this often while following, so that a refusal is known before the pause. */
+const FUNCTIONS_MS = 60_000;
 const LACKS_OLD_KEYS = "the target has fewer keys than the source since a change of its leaders";
 
 export function createFinalSteps(options: FinalStepsOptions, deps: { readonly clock: Clock }): OwnedFinalSteps {
@@ -68,6 +70,8 @@ class ServerFinalSteps implements OwnedFinalSteps {
   readonly #clock: Clock;
   /** Kept once found, because a failover or a restart of the target resets its count. */
   #evictions: readonly string[] = [];
+  #functionLosses: readonly string[] = [];
+  #functionsDueMs = 0;
   #isEnded = false;
   #stoppedBy: unknown;
 
@@ -126,11 +130,17 @@ class ServerFinalSteps implements OwnedFinalSteps {
     this.#openDatabases();
     await settleAll([this.#check(false), this.#findEvictions()]);
     // The target must be watched even while the source is down.
-    await this.#streams.survey().catch((error: unknown) => {
+    await settleAll([this.#streams.survey(), this.#syncFunctionsIfDue()]).catch((error: unknown) => {
       if (codeOf(error) !== "Interrupted") throw error;
     });
     const { differing, resetReason } = this.#watch.takeDoubts();
-    return { differing, resetReason, losses: [] };
+    return { differing, resetReason, losses: [...this.#functionLosses, ...this.#evictions] };
+  }
+
+  async #syncFunctionsIfDue(): Promise<void> {
+    if (this.#clock.monotonicMs() < this.#functionsDueMs) return;
+    this.#functionLosses = (await this.#functions?.sync()) ?? [];
+    this.#functionsDueMs = this.#clock.monotonicMs() + FUNCTIONS_MS;
   }
 
   async run(): Promise<FinalOutcome> {

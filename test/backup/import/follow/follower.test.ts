@@ -112,6 +112,7 @@ test("a large key that changes all the time is delayed, named, and copied at fin
   const { clock, follower, lines } = ends;
   const output = { line: (text: string) => void lines.push(text), status: () => {} };
   const status = new FollowStatus({
+    keyspaces: { losses: [] },
     clock,
     output,
     follower,
