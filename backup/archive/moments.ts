@@ -6,6 +6,7 @@
 
 import { OperatingError } from "../../node/base/errors.ts";
 import { backupNameSchema } from "../../node/meta/api/backup-api.ts";
+import { judgePlan } from "../../node/meta/safety/step-plan.ts";
 import type { ObjectStore, StoreCall } from "../store/object-store.ts";
 import { type CatalogTable, type NewestLog, nameSome, readCatalog, readNewestLog, unknownTable } from "./catalog.ts";
 import { brokenMoment, type MomentPlace } from "./chains.ts";
@@ -34,6 +35,8 @@ const COVERING_READS = 4;
 export interface MomentQuery {
   readonly table: string;
   readonly clusterId?: string | undefined;
+  /** The cluster that restores, if the user has chosen none. Its table of this name is not replaced by another cluster's. */
+  readonly ownClusterId?: string | undefined;
   /** At most one of these two. Neither means the latest moment. */
   readonly timeMs?: number | undefined;
   readonly backup?: string | undefined;
@@ -213,6 +216,23 @@ async function findPlace(store: ObjectStore, search: Search, call: StoreCall | u
   return { chosen, place: await (askedMs === undefined ? placeAtLatest : placeAtTime)(store, wanted, call) };
 }
 
+/** A new cluster has no table in the archive, so it may take another one's. */
+function refuseForeign(
+  moment: Moment,
+  { tables, query }: { readonly tables: readonly CatalogTable[]; readonly query: MomentQuery },
+): Moment {
+  const { name, clusterId } = moment.table;
+  const own = tables.find(({ table }) => table.clusterId === query.ownClusterId)?.table;
+  const mistake = judgePlan({
+    step: "recreate",
+    effect: `fill table ${name} from the archive`,
+    victim: { name, clusterId: own?.clusterId },
+    source: { name: `table ${name} at that moment`, clusterId },
+  });
+  if (mistake === undefined) return moment;
+  throw new OperatingError("AmbiguousTable", `${mistake.evidence}. ${mistake.remedy}`);
+}
+
 /**
  * @throws OperatingError TableNotInArchive, BackupNotFound, AmbiguousTable, TimeOutsideWindow, NothingRestorable, ClockWrong,
  * ArchiveDamaged, ArchiveTooNew, or an error of the store.
@@ -221,7 +241,8 @@ export async function findMoment(store: ObjectStore, query: MomentQuery, call?: 
   const catalog = await readCatalog(store, { ...call, clusterId: query.clusterId });
   const tables = catalog.tables.filter(({ table }) => table.name === query.table);
   if (tables.length === 0) throw unknownTable(store, catalog, query.table);
-  if (query.backup !== undefined) return findNamed(store, { name: query.backup, tables }, call);
+  const check = (moment: Moment): Moment => refuseForeign(moment, { tables, query });
+  if (query.backup !== undefined) return check(await findNamed(store, { name: query.backup, tables }, call));
   const candidates = await Array.fromAsync(
     readAhead(tables, SMALL_READS, async (one): Promise<Candidate> => {
       const newest = await readNewestLog(store, one.folder, call);
@@ -240,7 +261,7 @@ export async function findMoment(store: ObjectStore, query: MomentQuery, call?: 
     ),
     ...catalog.damage.map(({ message }) => message),
   ];
-  return { ...place, table, notes };
+  return check({ ...place, table, notes });
 }
 
 /** The moment that `findMoment` gave earlier. */

@@ -37,7 +37,7 @@ export class RestoreSource {
   /** Finds the moment and prints it. @param fixed the moment of a restore that is resumed. */
   async open(fixed: FixedMoment | undefined, target: RoutedServer | undefined): Promise<OpenSource> {
     const { clock, output } = this.#deps;
-    const { table, backup, clusterId, patience } = this.#request;
+    const { table, backup, clusterId, ownClusterId, patience } = this.#request;
     const isRelative = fixed === undefined && this.time !== undefined && "agoMs" in this.time;
     const warning = target && checkTargetClock(target.nowMs() - clock.wallMs(), { isRelative });
     if (warning !== undefined) output.line(warning);
@@ -45,7 +45,9 @@ export class RestoreSource {
     this.#archive = archive;
     const choice = { table, timeMs: this.#timeMs, backup: backup || undefined, clusterId: clusterId || undefined };
     output.status("finding the moment and its objects");
-    const plan = await archive.plan({ ...choice, clock: this.#request.clock }, fixed).finally(() => output.status(""));
+    const plan = await archive
+      .plan({ ...choice, ownClusterId, clock: this.#request.clock }, fixed)
+      .finally(() => output.status(""));
     const { moment } = plan;
     const slots = formatCount(plan.slots.length, "slot");
     for (const note of moment.notes) output.line(note);

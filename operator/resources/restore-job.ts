@@ -9,7 +9,7 @@ import { canonicalJson } from "../kube/core/intent.ts";
 import { nanosOf } from "../kube/core/quantity.ts";
 import { type ArchiveAccess, withArchive } from "./archive-access.ts";
 import { INPUT_HASH, labelsOf, nameOf, PORTS, secretNames, TABLE_LABEL } from "./child-names.ts";
-import { type ChildIntent, childMetadata } from "./cluster-blueprint.ts";
+import { type ChildIntent, childMetadata, runsAtLeast } from "./cluster-blueprint.ts";
 import { handlesDisruptions, withQuickReplacement } from "./disruptions.ts";
 import { asArguments, type PodParts, type PodPlace, restrictedPod, secretVolume } from "./pods.ts";
 import { findEphemeral, SCRATCH_FOLDER, scratchVolume, tableTemplateOf, withScratchRequest } from "./table-pods.ts";
@@ -26,10 +26,13 @@ export interface RestoreBlueprint extends ArchiveAccess {
   readonly objectName: string;
   readonly tableName: string;
   readonly restore: RestoreSpec;
+  /** That of the table's cluster, once it is known. */
+  readonly clusterId?: string | undefined;
   readonly password: { readonly name: string; readonly key: string } | undefined;
   readonly tls: TargetTls | undefined;
 }
 
+const OWN_CLUSTER_SINCE = "0.5.0";
 const PASSWORD_FOLDER = "/etc/pika/target-password";
 const CA_FOLDER = "/etc/pika/target-ca";
 const CERTIFICATE_FOLDER = "/etc/pika/target-certificate";
@@ -66,11 +69,17 @@ function partsOf(place: PodPlace, blueprint: RestoreBlueprint): PodParts {
   const isCurrent = handlesDisruptions(place);
   const limit = isCurrent && !restore.scratch ? findEphemeral(template, "limits") : undefined;
   const limitNanos = limit === undefined ? undefined : nanosOf(limit);
+  const { version } = place;
+  const isInPlace = (restore.url ?? restore.clusterID) === undefined && (restore.table ?? tableName) === tableName;
   const flags = {
     table: restore.table ?? tableName,
     ...flagsOfRestore(restore),
     backup: restore.backup,
     "cluster-id": restore.clusterID,
+    "own-cluster-id":
+      isInPlace && version !== undefined && runsAtLeast({ version }, OWN_CLUSTER_SINCE)
+        ? blueprint.clusterId
+        : undefined,
     "scratch-dir": SCRATCH_FOLDER,
     // The kubelet enforces the limit by an eviction, so the file system does not show it.
     "scratch-size": limitNanos === undefined ? undefined : `${limitNanos / 10n ** 9n}`,

@@ -3,6 +3,7 @@
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { parseSize } from "../../../node/base/text/sizes.ts";
 import { INTERNAL_DATABASE } from "../../../node/meta/tables/databases.ts";
+import { EXPIRY_MODES, type ExpiryMode } from "../../../node/meta/tables/expiry-modes.ts";
 import { collect } from "../cluster-flags.ts";
 import type { Variables } from "../local/supervisor.ts";
 import { parseTimeOption } from "../time-option.ts";
@@ -20,13 +21,15 @@ import {
 export interface RestoreRequest extends ArchiveLocation {
   readonly table: string;
   readonly clusterId: string;
+  /** The target's cluster, if the user has chosen no other. */
+  readonly ownClusterId?: string | undefined;
   /** As `parseTime` reads it. At most one of `time` and `backup` is set. Neither: the latest moment. */
   readonly time: string;
   readonly backup: string;
   /** Whose time `time` is. Absent: the table's and the store's must agree. */
   readonly clock?: "table" | "store" | undefined;
   /** Absent: keep. */
-  readonly expiries?: "keep" | "shift" | "drop" | undefined;
+  readonly expiries?: ExpiryMode | undefined;
   /** Glob patterns. With any of them, or with `database`, only those keys are restored, and the target stays open. */
   readonly match?: readonly string[] | undefined;
   readonly database?: number | undefined;
@@ -90,7 +93,7 @@ export function addRestore(program: Command, deps: RestoreVerbDeps): void {
         "--expiries <mode>",
         "keep expiries as they are, shift them by the time since the moment, or drop them",
       )
-        .choices(["keep", "shift", "drop"])
+        .choices(EXPIRY_MODES)
         .default("keep"),
     )
     .option("--dry-run", "print which moment would be restored, and write nothing", false)
@@ -127,6 +130,7 @@ export function addRestore(program: Command, deps: RestoreVerbDeps): void {
         ...(await findArchive(flags.acceptMissing ? { url: "", ...flags } : flags, deps)),
         table: flags.table,
         clusterId: flags.clusterId ?? "",
+        ownClusterId: flags.ownClusterId,
         time: flags.time ?? "",
         backup: flags.backup ?? "",
         clock: flags.clock,
@@ -164,7 +168,11 @@ function addMomentOptions(command: Command): Command {
         "after a wrong clock: whether --time is the time of the table's log or of the store",
       ).choices(["table", "store"]),
     )
-    .option("--backup <name>", "named backup to restore", parseBackupName);
+    .option("--backup <name>", "named backup to restore", parseBackupName)
+    .option(
+      "--own-cluster-id <id>",
+      "the target's cluster; if the archive has its table of that name, a moment of another cluster is refused",
+    );
 }
 
 function addKeyOptions(command: Command): void {

@@ -118,6 +118,7 @@ class RestoreKeeper {
     const table = {
       objectName: live.metadata.name ?? "",
       tableName: tableNameOf(live),
+      clusterId: cluster?.status?.clusterID,
       password: spec.passwordSecretRef,
       // With spec.backup, the pod has all variables of its template already.
       proxyVariables: usesProxy && !ofCluster.backup ? findProxyVariables(ofCluster) : [],

@@ -85,6 +85,13 @@ test("chooses between clusters only if one alone has the moment", async () => {
     expect(await find({ ...query, clusterId: OTHER_CLUSTER })).toMatchObject({ folder: other.archive.folder });
   }
   expect(await find({ timeMs })).toMatchObject({ folder: other.archive.folder });
+  await other.archive.nameBackup("staging");
+  for (const query of [{ timeMs }, { backup: "staging" }]) {
+    const ofOwner = (ownClusterId: string) => find({ ...query, ownClusterId });
+    await expect(ofOwner(archive.table.clusterId)).rejects.toThrow(/cluster d{32}, and this is cluster c{32}/);
+    for (const id of [OTHER_CLUSTER, "e".repeat(32)])
+      expect(await ofOwner(id)).toMatchObject({ folder: other.archive.folder });
+  }
 });
 
 test("does not call an older moment the latest when the newest log object is damaged", async () => {

@@ -42,6 +42,26 @@ function jobOf(spec: object, restore: RestoreSpec, more: Partial<RestoreBlueprin
   return restoreJob(place, { ...table, restore, location, credentialsHash: "hash", ...more });
 }
 
+test("a restore in place names its own cluster from 0.5.0 on, unless the manifest has chosen one", () => {
+  const id = "c".repeat(32);
+  const namesOwn = (restore: RestoreSpec, version = "0.5.0") => {
+    const table = { objectName: "copy", tableName: "orders", password: undefined, tls: undefined, clusterId: id };
+    const job = restoreJob(
+      { ...placeOf({ backup: S3 }), version },
+      { ...table, restore, location: S3, credentialsHash: "" },
+    );
+    return argsOf(job).includes(`--own-cluster-id ${id}`);
+  };
+  expect(namesOwn({ backup: "nightly" })).toBe(true);
+  const others = [
+    namesOwn({}, "0.4.0"),
+    namesOwn({ url: S3.url }),
+    namesOwn({ clusterID: id }),
+    namesOwn({ table: "other" }),
+  ];
+  expect(others).toEqual([false, false, false, false]);
+});
+
 test("a restore gets its time in the form that every version reads, and --expiries only if they change", () => {
   const argsWith = (restore: RestoreSpec) => argsOf(jobOf({ backup: S3 }, restore));
   expect(argsWith({ time: "2026-12-27 10:30 +0100", expiries: "Shift" })).toContain(
