@@ -1,10 +1,11 @@
 /** One pass of a whole restore: sorts the log, and writes the slots that the journal lacks. */
 
+import type { ExpiryMode } from "../../node/meta/tables/expiry-modes.ts";
 import type { SnapshotEntry } from "../../node/shard/replica/replica-log.ts";
 import { type ImportDeps, Patience } from "../../operator/redis/patience.ts";
 import type { RoutedServer } from "../../operator/redis/routed-server.ts";
 import type { ArchiveReader, RestorePlan } from "./archive-reader.ts";
-import { type ExpiryMode, estimateLeftMs } from "./core/expiries.ts";
+import { estimateLeftMs } from "./core/expiries.ts";
 import type { Journal } from "./journal.ts";
 import { addMissing } from "./missing-keys.ts";
 import type { RestoreStatus } from "./restore-status.ts";

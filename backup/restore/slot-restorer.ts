@@ -20,11 +20,12 @@ import {
 import type { Store, StoreIterator } from "../../node/engine/store/store.ts";
 import type { TableId } from "../../node/meta/ids.ts";
 import { INTERNAL_DATABASE } from "../../node/meta/tables/databases.ts";
+import type { ExpiryMode } from "../../node/meta/tables/expiry-modes.ts";
 import type { SnapshotEntry } from "../../node/shard/replica/replica-log.ts";
 import type { ArchivedTable, BaseCopy } from "../archive/objects.ts";
 import type { WholeValue } from "../writer/key-writer.ts";
 import { isBatchFull } from "../writer/piece-writer.ts";
-import { type ExpiryMode, retimingOf } from "./core/expiries.ts";
+import { retimingOf } from "./core/expiries.ts";
 import { Overwrites } from "./core/overwrites.ts";
 import type { TouchedKeys } from "./core/touched-keys.ts";
 import type { Tally } from "./journal.ts";

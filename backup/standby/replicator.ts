@@ -25,6 +25,7 @@ import { decideClaim, UNCLAIMED } from "./core/claims.ts";
 import { addWayOut, describeProblem } from "./core/problems.ts";
 import {
   canDoWithoutArchive,
+  chooseRetiming,
   decideSeal,
   describePromotion,
   findInterimGoal,
@@ -37,6 +38,7 @@ import {
 import { isFilled, type TableView } from "./core/survey.ts";
 import { CutWriter } from "./loop/cut-writer.ts";
 import { GuardedArchive } from "./loop/guarded-archive.ts";
+import { MomentChecker } from "./loop/moment-checker.ts";
 import { ProblemTracker } from "./loop/problem-tracker.ts";
 import { Reporter } from "./loop/reporter.ts";
 import { Setback } from "./loop/setback.ts";
@@ -73,6 +75,7 @@ export class Replicator {
   readonly #run: string;
   readonly #deps: ReplicatorDeps;
   readonly #archive: GuardedArchive;
+  readonly #checker: MomentChecker;
   readonly #reporter: Reporter;
   readonly #problems: ProblemTracker;
   readonly #stop = new AbortController();
@@ -100,6 +103,7 @@ export class Replicator {
     this.#run = run;
     this.#deps = deps;
     this.#archive = new GuardedArchive(deps);
+    this.#checker = new MomentChecker(deps.clock, this.#archive);
     this.#problems = new ProblemTracker(deps);
     this.#reporter = new Reporter({ ...deps, readReport: () => this.report, onReply: (reply) => this.#accept(reply) });
   }
@@ -117,6 +121,7 @@ export class Replicator {
       copy: this.#copy && { ...this.#copy },
       problem: this.#findProblem(),
       isSourceReadOnly: this.#archive.isSourceReadOnly || undefined,
+      checked: this.#checker.answer,
       promoted: this.#promoted?.promoted,
       promotionTag: this.#promoted?.promotionTag,
     };
@@ -151,6 +156,7 @@ export class Replicator {
       this.#stop.abort();
       return;
     }
+    this.#checker.ask(reply.check);
     if (!isSameSpec) {
       this.#specChangedMs = clock.monotonicMs();
       if (JSON.stringify(before && goalOf(before.spec)) !== JSON.stringify(goalOf(reply.spec)))
@@ -212,7 +218,11 @@ export class Replicator {
 
     this.#isReading = true;
     await this.#findSource(signal);
-    const plan = await this.#archive.plan(view, goalOf(round.spec), signal);
+    await this.#checker.check(view, signal);
+    // A moment that is being checked must not be passed meanwhile.
+    const asked = round.spec.promote === undefined ? this.#checker.moment : undefined;
+    const goal = asked ? findInterimGoal({ ...round.spec, promote: asked }, view.timeMs) : goalOf(round.spec);
+    const plan = await this.#archive.plan(view, goal, signal);
     if (plan.kind === "cut") return this.#follow(round, view, plan);
     if (plan.kind !== "waiting") this.#noteProgress();
     if (plan.kind !== "reached") {
@@ -319,9 +329,13 @@ export class Replicator {
     const decision = decideSealOf(table, view, { spec, loss });
     if ("problem" in decision) throw new Setback(decision.problem);
     const hasWaited = this.#deps.clock.monotonicMs() - this.#goalChangedMs >= PATIENCE_MS;
-    await table.seal(view, decision.seal, { acceptsLag: hasWaited && spec.promote?.acceptsLoss === true, signal });
+    const waiting = { acceptsLag: hasWaited && spec.promote?.acceptsLoss === true, signal };
+    await table.seal(view, decision.seal, waiting);
+    const mode = chooseRetiming(spec.promote ?? {}, this.#deps.clock.wallMs() - decision.seal.timeMs);
+    const counts = mode && (await table.retime(view, mode, waiting));
     if (table !== this.#table || table.hasLostTrack) return 0;
-    const promoted = describePromotion(decision.seal, loss?.cause);
+    const expired = counts && counts.keyCount + counts.fieldCount > 0 && { expired: counts };
+    const promoted = { ...describePromotion(decision.seal, loss?.cause), ...expired };
     this.#promoted = { promoted, promotionTag: tagOfSeal(decision.seal) };
     this.#deps.logger.info({ ...promoted }, "all slots are sealed, and the manager can open the table");
     this.#problems.noteSuccess();

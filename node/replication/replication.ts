@@ -213,6 +213,7 @@ export class Replication {
         standbyDone: refuseStandbyReply,
         standbyStatus: refuseStandbyReply,
         standbyConfirmed: refuseStandbyReply,
+        standbyRetimed: refuseStandbyReply,
         standbyRefused: refuseStandbyReply,
       },
       listeners: [follower, grants, this.#asker, this.#applies, this.#histories, consensus, this.cleanStop.dialled],

@@ -59,6 +59,8 @@ import {
   standbyCopyChunkCodec,
   standbyCopyEndCodec,
   standbyRefusedCodec,
+  standbyRetimeCodec,
+  standbyRetimedCodec,
   standbySealCodec,
   standbySlotCodec,
   standbyStageCodec,
@@ -155,6 +157,8 @@ export const MESSAGES = {
   standbyStatus: { type: 0x8c, sentBy: "acceptor", codec: standbyStatusCodec },
   standbyConfirmed: { type: 0x8d, sentBy: "acceptor", codec: standbyConfirmedCodec },
   standbyRefused: { type: 0x8e, sentBy: "acceptor", codec: standbyRefusedCodec },
+  standbyRetime: { type: 0x8f, sentBy: "dialer", codec: standbyRetimeCodec },
+  standbyRetimed: { type: 0x90, sentBy: "acceptor", codec: standbyRetimedCodec },
 } as const;
 
 type Table = typeof MESSAGES;

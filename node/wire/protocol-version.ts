@@ -28,6 +28,7 @@ const HISTORY = [
     change:
       "HeartbeatReply has the sender's clock; Stopping, FinalPositions, FinalPositionsKept; HistoryAsk, HistoryAnswer; ArchiveHold, ArchiveEnding, ArchiveRelease; the messages of replicators",
   },
+  { version: 9, change: "StandbyRetime, StandbyRetimed" },
 ] as const;
 
 /** From this version on forwarded commands name their lanes. */
@@ -67,6 +68,9 @@ export const IDLE_LINKS_VERSION: number = HISTORY[7].version;
 
 /** From this version on a node serves the replicators of standby tables. */
 export const STANDBY_VERSION: number = HISTORY[7].version;
+
+/** From this version on a standby's leader counts, shifts and drops expiries. */
+export const RETIMING_VERSION: number = HISTORY[8].version;
 
 /** The oldest version that this program still speaks. */
 export const OLDEST_PROTOCOL_VERSION: number = HISTORY[2].version;

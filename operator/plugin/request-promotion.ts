@@ -2,6 +2,7 @@
 
 import { OperatingError } from "../../node/base/errors.ts";
 import type { Promotion } from "../../node/meta/api/standby-api.ts";
+import { capitalize } from "../diagnosis/wording.ts";
 import type { ClusterLink } from "./cluster-link.ts";
 import { tableNameOf } from "./cluster-objects.ts";
 
@@ -11,7 +12,7 @@ export async function requestPromotion(
     readonly kubectl: Pick<ClusterLink["kubectl"], "run">;
   },
   table: string,
-  { backup, timeMs, acceptsLoss }: Promotion,
+  { backup, timeMs, expiries, acceptsLoss }: Promotion,
 ): Promise<void> {
   const objects = await link.listMembers("pikatables");
   const object = objects.find((one) => tableNameOf(one) === table && one.spec.replicaOf !== undefined);
@@ -21,10 +22,11 @@ export async function requestPromotion(
   }
   const { name, uid } = object.metadata;
   const time = timeMs === undefined ? undefined : new Date(timeMs).toISOString();
+  const promote = { backup, time, expiries: expiries && capitalize(expiries), acceptLoss: acceptsLoss };
   // A JSON patch, because a merge would keep the fields of the earlier promotion.
   const patch = [
     { op: "test", path: "/metadata/uid", value: uid },
-    { op: "add", path: "/spec/replicaOf/promote", value: { backup, time, acceptLoss: acceptsLoss } },
+    { op: "add", path: "/spec/replicaOf/promote", value: promote },
   ];
   await link.kubectl.run(["patch", "pikatables.pika.io", name, "--type=json", `--patch=${JSON.stringify(patch)}`]);
 }

@@ -175,6 +175,7 @@ const standby = fc.oneof(
   callOf("standbyApply", fc.record({ ...claimed, cutNumber: u64 })),
   callOf("standbyDiscard", fc.record(claimed)),
   callOf("standbySeal", fc.record({ ...claimed, cut })),
+  callOf("standbyRetime", fc.record({ ...claimed, mode: fc.constantFrom("keep", "shift", "drop") })),
   callOf("standbyConfirm", fc.record({ ...claimed, timeoutMs: u32 })),
   callOf("standbyCopyBegin", fc.record({ ...claimed, state: copyState })),
   callOf("standbyCopyChunk", fc.record({ copy: smallId, number: u32, entries: copiedEntries })),

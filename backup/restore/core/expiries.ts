@@ -3,9 +3,8 @@
  * had expired at the restored moment stays gone.
  */
 
-import { formatKeys, formatNumber } from "../../writer/progress.ts";
-
-export type ExpiryMode = "keep" | "shift" | "drop";
+import { type ExpiryMode, formatExpired } from "../../../node/meta/tables/expiry-modes.ts";
+import { formatNumber } from "../../writer/progress.ts";
 
 export interface Retiming {
   /** What expires at or before this time is left out. */
@@ -56,12 +55,7 @@ export function describeExpired(counts: {
   readonly expiredCount: number;
   readonly expiredFieldCount?: number | undefined;
 }): string | undefined {
-  const { expiredCount, expiredFieldCount: fieldCount = 0 } = counts;
-  const parts = [
-    ...(expiredCount > 0 ? [formatKeys(expiredCount)] : []),
-    ...(fieldCount > 0 ? [`${formatNumber(fieldCount)} hash field${fieldCount === 1 ? "" : "s"}`] : []),
-  ];
-  if (parts.length === 0) return undefined;
+  const counted = formatExpired({ keyCount: counts.expiredCount, fieldCount: counts.expiredFieldCount ?? 0 });
   const remedy = "to get them back, restore again with --expiries shift or drop (spec.restore.expiries: Shift or Drop)";
-  return `left out ${parts.join(" and ")} whose expiry has passed since that moment; ${remedy}`;
+  return counted && `left out ${counted} whose expiry has passed since that moment; ${remedy}`;
 }

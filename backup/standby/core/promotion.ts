@@ -7,6 +7,7 @@
 import { present } from "../../../node/base/assert.ts";
 import { tagOfPromotion } from "../../../node/meta/api/promotion-tag.ts";
 import type { Promotion, StandbyProblem, StandbyReport, StandbySpec } from "../../../node/meta/api/standby-api.ts";
+import type { ExpiryMode } from "../../../node/meta/tables/expiry-modes.ts";
 import type { CutMark } from "../../../node/meta/tables/standby.ts";
 import type { Goal } from "../ports.ts";
 import { describeAcceptedLoss, describeLeftOut, describeProblem, describeUnreadRest } from "./problems.ts";
@@ -21,6 +22,9 @@ const TAG_UNIT = 2 ** 36;
 
 /** A backup appears in the archive some time after the writes that follow it. */
 const BACKUP_GRACE_MS = 60_000;
+
+/** A backup that is younger belongs to a planned switch, whose pause a count of expired keys would prolong. */
+const SWITCH_MS = 60_000;
 
 /** The hash in a mark that stands for no cut. */
 export const NO_DIGEST = Buffer.alloc(16);
@@ -64,6 +68,12 @@ export function canDoWithoutArchive({ promote }: StandbySpec): boolean {
 /** The latest time of a cut that is certain not to pass the promotion's goal. Only the archive knows a backup's time. */
 export function findPromotionLimitMs({ promote }: StandbySpec): number {
   return promote?.backup === undefined ? (promote?.timeMs ?? Number.POSITIVE_INFINITY) : 0;
+}
+
+/** What to do with the expiries after the seal, or undefined for nothing. @param ageMs of the seal's moment. */
+export function chooseRetiming({ backup, timeMs, expiries }: Promotion, ageMs: number): ExpiryMode | undefined {
+  const goesBack = timeMs !== undefined || (backup !== undefined && ageMs >= SWITCH_MS);
+  return expiries ?? (goesBack ? "keep" : undefined);
 }
 
 export function decideSeal(view: TableView, { loss, promotion, lastNumber }: SealOptions): SealDecision {

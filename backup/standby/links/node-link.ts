@@ -5,6 +5,7 @@ import { OperatingError } from "../../../node/base/errors.ts";
 import type { StandbySlotStatus } from "../../../node/meta/tables/standby.ts";
 import type { Channel } from "../../../node/replication/channel.ts";
 import { Gate } from "../../../node/replication/gate.ts";
+import type { RetimingStatus } from "../../../node/shard/standby/standby-slot.ts";
 import type { MessageName, MessageOf } from "../../../node/wire/messages.ts";
 import { MAX_STANDBY_BYTES, MAX_STANDBY_CALLS, type StandbyConfirmed } from "../../../node/wire/replication/standby.ts";
 import { RequestLink } from "../../archiver/request-link.ts";
@@ -14,6 +15,7 @@ interface Results {
   readonly done: { readonly id: number };
   readonly status: StandbySlotStatus;
   readonly confirmed: StandbyConfirmed;
+  readonly retimed: RetimingStatus;
 }
 
 export type Reply = { [Kind in keyof Results]: { readonly kind: Kind; readonly value: Results[Kind] } }[keyof Results];

@@ -12,7 +12,7 @@ import type { Topology } from "../../../node/meta/topology/topology.ts";
 import type { Channel } from "../../../node/replication/channel.ts";
 import type { StandbySlot } from "../../../node/shard/standby/standby-slot.ts";
 import type { HandlersOf } from "../../../node/wire/messages.ts";
-import { STANDBY_VERSION } from "../../../node/wire/protocol-version.ts";
+import { RETIMING_VERSION, STANDBY_VERSION } from "../../../node/wire/protocol-version.ts";
 import type { StandbyAddress } from "../../../node/wire/replication/standby.ts";
 import { defaultHandlers, linkMissing, type Replies, SILENCE_MS } from "../../archiver/request-link.ts";
 import type { StandbySlots } from "../ports.ts";
@@ -42,6 +42,7 @@ export class StandbyLinks implements StandbySlots {
     standbyDone: (channel, id) => this.#replies(channel, id)?.push({ kind: "done", value: { id } }),
     standbyStatus: (channel, id, value) => this.#replies(channel, id)?.push({ kind: "status", value }),
     standbyConfirmed: (channel, id, value) => this.#replies(channel, id)?.push({ kind: "confirmed", value }),
+    standbyRetimed: (channel, id, value) => this.#replies(channel, id)?.push({ kind: "retimed", value }),
     standbyRefused: (channel, id, { code, text }) => this.#replies(channel, id)?.fail(new OperatingError(code, text)),
   };
 
@@ -85,6 +86,12 @@ export class StandbyLinks implements StandbySlots {
       },
       seal: async (claim, cut) => {
         await link().call("standbySeal", { ...at, claim, cut }, DONE);
+      },
+      retime: async (mode) => {
+        const leader = link();
+        if ((leader.channel.version ?? RETIMING_VERSION) < RETIMING_VERSION)
+          throw new OperatingError("EntryTooNew", `a node before 0.5.0 cannot ${mode} expiries`);
+        return await leader.call("standbyRetime", { ...at, mode }, { reply: "retimed" });
       },
       confirm: async (waitMs) => {
         const timeoutMs = Math.max(0, Math.ceil(waitMs));

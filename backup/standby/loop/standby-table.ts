@@ -5,7 +5,8 @@
 
 import { present } from "../../../node/base/assert.ts";
 import type { Clock } from "../../../node/base/clock.ts";
-import { OperatingError } from "../../../node/base/errors.ts";
+import { codeOf, OperatingError } from "../../../node/base/errors.ts";
+import type { ExpiredCounts, ExpiryMode } from "../../../node/meta/tables/expiry-modes.ts";
 import type { CutMark, SourcePosition, StandbySlotStatus } from "../../../node/meta/tables/standby.ts";
 import type { StandbySlot } from "../../../node/shard/standby/standby-slot.ts";
 import { describeProblem, describeRefusal } from "../core/problems.ts";
@@ -174,6 +175,36 @@ export class StandbyTable {
     const unsealed = this.#allSlots.filter((slot) => statuses[slot]?.sealed === undefined);
     await runLimited(unsealed, CONCURRENT_CALLS, (slot) => this.call(slot, (leader) => leader.seal(this.claim, mark)));
     if ((await this.#confirmView(view, acceptsLag)).some(({ sealed }) => sealed === undefined)) throw lostPart();
+  }
+
+  /**
+   * Counts, shifts or drops the expiries of the sealed slots. When it resolves, the followers have that as they have the seal.
+   * Undefined if the nodes are too old to count.
+   */
+  async retime(
+    view: TableView,
+    mode: ExpiryMode,
+    { acceptsLag, signal }: { readonly acceptsLag: boolean; readonly signal: AbortSignal },
+  ): Promise<ExpiredCounts | undefined> {
+    const advance = (slot: number) => this.call(slot, (leader) => leader.retime(mode));
+    try {
+      await runLimited(this.#allSlots, CONCURRENT_CALLS, async (slot) => {
+        while (!(await advance(slot)).wasDone) signal.throwIfAborted();
+      });
+    } catch (error) {
+      if (mode === "keep" && error instanceof Setback && codeOf(error.cause) === "EntryTooNew") return undefined;
+      throw error;
+    }
+    await this.#confirmView(view, acceptsLag);
+    const sum = { keyCount: 0, fieldCount: 0 };
+    // The leader that has confirmed may not be the one that did the work.
+    await runLimited(this.#allSlots, CONCURRENT_CALLS, async (slot) => {
+      const { wasDone, keyCount, fieldCount } = await advance(slot);
+      if (!wasDone) throw lostPart();
+      sum.keyCount += keyCount;
+      sum.fieldCount += fieldCount;
+    });
+    return sum;
   }
 
   /** Checks the next share of the slots. Returns true when it first finds that one has changed by itself. */

@@ -1,4 +1,4 @@
-/** A short hash of the moment that a promotion asks for. A seal has it, so the manager can tell which request was carried out. */
+/** A short hash of the moment and the expiries that a promotion asks for. A seal has it, so the manager can tell which request was carried out. */
 
 import { crc32 } from "../../base/bytes/crc32.ts";
 import type { Promotion } from "./standby-api.ts";
@@ -6,7 +6,7 @@ import type { Promotion } from "./standby-api.ts";
 const MAX_PROMOTION_TAG = 0xffff;
 
 /** From 1 to MAX_PROMOTION_TAG. `acceptsLoss` does not count. */
-export function tagOfPromotion({ backup = "", timeMs }: Promotion): number {
-  const text = Buffer.from(`${backup} ${timeMs ?? ""}`);
+export function tagOfPromotion({ backup = "", timeMs, expiries }: Promotion): number {
+  const text = Buffer.from(`${backup} ${timeMs ?? ""}${expiries ?? ""}`);
   return 1 + ((crc32(text, 0, text.length) >>> 0) % MAX_PROMOTION_TAG);
 }

@@ -12,9 +12,12 @@ export const STANDBY_REPORT_INTERVAL_MS = 500;
 export const MAX_DELAY_SECONDS = 30 * 86_400;
 
 /** At most one of `backup` and `timeMs`. With neither, all that the archive has is applied. */
-const promotionSchema = z.object({
-  backup: backupNameSchema.optional(),
-  timeMs: countSchema.optional(),
+export const promotionMomentSchema = z.object({ backup: backupNameSchema.optional(), timeMs: countSchema.optional() });
+export type PromotionMoment = z.infer<typeof promotionMomentSchema>;
+
+const promotionSchema = promotionMomentSchema.extend({
+  /** Absent: keep. It is stored from feature level 5 on. */
+  expiries: z.enum(["shift", "drop"]).optional(),
   /** Opens the table although it cannot advance, a follower lags, or its slots cannot be brought to one moment. */
   acceptsLoss: z.literal(true).optional(),
 });
@@ -57,11 +60,19 @@ export type StandbySource = z.infer<typeof standbySourceSchema>;
 const standbyProblemSchema = z.object({ reason: z.string().max(64), message: z.string().max(MAX_PROBLEM_LENGTH) });
 export type StandbyProblem = z.infer<typeof standbyProblemSchema>;
 
+/** Whether a standby can be promoted to a moment. Without a problem, an answer says that it can. */
+export const momentCheckSchema = z.object({ isAnswered: z.boolean(), problem: standbyProblemSchema.optional() });
+export type MomentCheck = z.infer<typeof momentCheckSchema>;
+
+const expiredSchema = z.object({ keyCount: countSchema, fieldCount: countSchema });
+
 const promotedSchema = z.object({
   /** The source's moment at which the table was opened. */
   reachedMs: countSchema,
   /** What the promotion could not apply, such as the rest of an archive that did not answer. */
   shortfall: standbyProblemSchema.optional(),
+  /** What is gone because its expiry has passed since that moment, if that was counted and is not nothing. From feature level 5 on. */
+  expired: expiredSchema.optional(),
 });
 
 export const standbyReportSchema = z.object({
@@ -90,6 +101,8 @@ export const standbyReportSchema = z.object({
   promoted: promotedSchema.optional(),
   /** With `promoted`: `tagOfPromotion` of the request for which the slots were sealed. Seals of 0.4.0 have none. */
   promotionTag: countSchema.optional(),
+  /** The answer to the reply's `check`. */
+  checked: z.object({ moment: promotionMomentSchema, problem: standbyProblemSchema.optional() }).optional(),
   /** The source's newest description says `readOnly`. */
   isSourceReadOnly: z.literal(true).optional(),
 });
@@ -104,6 +117,8 @@ export const standbyReplySchema = z.object({
   source: standbySourceSchema.partial().optional(),
   /** The highest claim that was reported in the last few seconds, or 0. A replicator with a lower one stands back. */
   activeClaim: countSchema.optional(),
+  /** Somebody asks whether the table can be promoted to this moment. */
+  check: promotionMomentSchema.optional(),
   /** The replicator has nothing more to do. */
   isPromoted: z.boolean(),
 });
@@ -122,6 +137,7 @@ export const standbyStatusSchema = z.object({
   copy: standbyReportSchema.shape.copy,
   problem: standbyProblemSchema.optional(),
   shortfall: standbyProblemSchema.optional(),
+  expired: expiredSchema.optional(),
   /** The source has `leaders: Together`. Absent once the table is promoted. */
   isSourceTogether: z.literal(true).optional(),
   /** The source had `orderedKeys` when the standby was created. It stays after the promotion. */

@@ -15,7 +15,7 @@ import type { StandbySlotStatus } from "../../meta/tables/standby.ts";
 import type { Topology } from "../../meta/topology/topology.ts";
 import { sizeOfEntries } from "../../shard/copies/copy-ranges.ts";
 import type { ReplicaLog } from "../../shard/replica/replica-log.ts";
-import type { StandbyRefusal } from "../../shard/standby/standby-slot.ts";
+import type { RetimingStatus, StandbyRefusal } from "../../shard/standby/standby-slot.ts";
 import { protocolError } from "../../wire/protocol-error.ts";
 import {
   MAX_STANDBY_BYTES,
@@ -29,6 +29,7 @@ import {
   type StandbyCopyBegin,
   type StandbyCopyChunk,
   type StandbyCopyEnd,
+  type StandbyRetime,
   type StandbySeal,
   type StandbyStage,
 } from "../../wire/replication/standby.ts";
@@ -60,7 +61,7 @@ interface Caller {
   sizeBytes: number;
 }
 
-type Result = StandbySlotStatus | StandbyConfirmed | void;
+type Result = StandbySlotStatus | StandbyConfirmed | RetimingStatus | void;
 
 export class StandbyCalls {
   readonly #deps: StandbyCallsDeps;
@@ -80,6 +81,7 @@ export class StandbyCalls {
     standbyApply: this.#handle((ask: StandbyApply) => this.#find(ask).standby.apply(ask.claim, ask.cutNumber)),
     standbyDiscard: this.#handle((ask: StandbyClaim) => this.#find(ask).standby.discard(ask.claim)),
     standbySeal: this.#handle((ask: StandbySeal) => this.#find(ask).standby.seal(ask.claim, ask.cut)),
+    standbyRetime: this.#handle((ask: StandbyRetime) => this.#find(ask).standby.retime(ask.mode)),
     standbyConfirm: this.#handle((ask: StandbyConfirm) => this.#confirm(ask)),
     standbyCopyBegin: this.#handle((ask: StandbyCopyBegin, caller, id) => this.#beginCopy(ask, caller, id)),
     standbyCopyChunk: this.#handle(
@@ -184,6 +186,7 @@ export class StandbyCalls {
 function reply(channel: Channel, id: number, result: Result): void {
   if (result === undefined) channel.send("standbyDone", id, {});
   else if ("behindCount" in result) channel.send("standbyConfirmed", id, result);
+  else if ("wasDone" in result) channel.send("standbyRetimed", id, result);
   else channel.send("standbyStatus", id, result);
 }
 

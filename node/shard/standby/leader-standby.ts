@@ -9,16 +9,24 @@
 
 import { present } from "../../base/assert.ts";
 import { codeOf } from "../../base/errors.ts";
+import { type ExpiryMode, RETIMING_LEVEL } from "../../meta/tables/expiry-modes.ts";
 import type { CutMark, SourcePosition, StandbySlotStatus } from "../../meta/tables/standby.ts";
 import type { SnapshotState } from "../replica/replica-log.ts";
 import { OwnEntries, type OwnEntriesDeps, type StandbyReplica } from "./own-entries.ts";
 import { PartCheck } from "./part-check.ts";
 import { refusal } from "./refusal.ts";
+import { retime } from "./retiming.ts";
 import { rewriteEntry } from "./source-entries.ts";
 import type { StagedCopy } from "./staged-copy.ts";
-import type { TableIdentity } from "./standby-keys.ts";
+import { retimingKey, type TableIdentity } from "./standby-keys.ts";
 import { isSamePosition, type StagedEntries } from "./standby-record.ts";
-import { type CopyStager, MAX_PIECE_BYTES, type StagedPiece, type StandbySlot } from "./standby-slot.ts";
+import {
+  type CopyStager,
+  MAX_PIECE_BYTES,
+  type RetimingStatus,
+  type StagedPiece,
+  type StandbySlot,
+} from "./standby-slot.ts";
 import { StoredStandby } from "./stored-standby.ts";
 
 /** Calls that may run or wait on one slot: as many as one replicator may have in flight. */
@@ -126,9 +134,19 @@ export class LeaderStandby implements Omit<StandbySlot, "confirm"> {
     return this.#run(async (stored) => {
       if (stored.record.sealed !== undefined) return;
       this.#checkHolder(stored, claim);
-      // A sealed slot makes no more entries, so its pieces must go first.
+      // A sealed slot stages nothing more, so its pieces must go first.
       await this.#forgetPart(stored);
       await stored.update({ sealed: cut });
+    });
+  }
+
+  retime(mode: ExpiryMode): Promise<RetimingStatus> {
+    return this.#run(async ({ own, record: { sealed } }) => {
+      const { node } = this.#deps;
+      if (sealed === undefined) throw this.#outOfStep("is not sealed");
+      if (node.deps.level() < RETIMING_LEVEL)
+        throw refusal("EntryTooNew", `a promotion needs feature level ${RETIMING_LEVEL} to ${mode} expiries`);
+      return await retime(own, { key: retimingKey(this.#identity), mode, momentMs: sealed.timeMs }, node);
     });
   }
 

@@ -29,7 +29,7 @@ import { MISS } from "../../engine/transaction.ts";
 import { INTERNAL_DATABASE } from "../../meta/tables/databases.ts";
 import type { ShardNode } from "../shard-node.ts";
 import type { Shards } from "../shards.ts";
-import { MAX_MISSES } from "../slot-data.ts";
+import { MAX_MISSES, type SlotData } from "../slot-data.ts";
 import type { SlotShard } from "../slot-shard.ts";
 import { refusal } from "./refusal.ts";
 import type { InternalString } from "./standby-keys.ts";
@@ -46,6 +46,12 @@ export interface StandbyReplica {
 export interface OwnEntriesDeps {
   readonly node: ShardNode;
   readonly shards: Shards;
+}
+
+interface OwnWrite {
+  readonly set: readonly InternalString[];
+  readonly remove?: readonly Buffer[];
+  readonly commands?: readonly Argv[];
 }
 
 const record = new LiveRecord();
@@ -75,27 +81,48 @@ export class OwnEntries {
   }
 
   /** Up to READ_BYTES of a string of the internal database, from `offset` on. Undefined if the key is absent. */
-  async read(key: Buffer, offset = 0): Promise<Buffer | undefined> {
+  read(key: Buffer, offset = 0): Promise<Buffer | undefined> {
+    return this.inspect(({ tx }) => {
+      tx.database = INTERNAL_DATABASE;
+      if (!record.find(tx, key, 0, key.length)) return undefined;
+      const bytes = Buffer.allocUnsafe(Math.min(READ_BYTES, stringSize(record) - offset));
+      copyFromString(tx, { record, offset }, bytes);
+      return bytes;
+    });
+  }
+
+  /** Runs `read` in a transaction at the slot's time, and again after each miss. It must change nothing. */
+  async inspect<Result>(read: (data: SlotData) => Result): Promise<Result> {
     for (let missCount = 0; ; missCount++) {
       this.check();
-      const bytes = this.#tryRead(key, offset, missCount < MAX_MISSES);
-      if (bytes !== MISS) return bytes;
-      await this.#shard.data.loaded();
+      const { data, state } = this.#shard;
+      data.begin({ nowMs: state.nowMs, seed: 0, level: 1, mayMiss: missCount < MAX_MISSES });
+      try {
+        const result = read(data);
+        data.rollback();
+        return result;
+      } catch (thrown) {
+        if (thrown !== MISS) {
+          data.rollback();
+          throw thrown;
+        }
+        data.rollbackMiss();
+      }
+      await data.loaded();
     }
   }
 
-  /** Changes keys of the internal database in one entry. */
-  write({ set, remove = [] }: { readonly set: readonly InternalString[]; readonly remove?: Buffer[] }): Promise<void> {
-    const commands = set.map(({ key, value }) => Argv.of("SET", key, value));
-    if (remove.length > 0) commands.push(Argv.of("DEL", ...remove));
+  /** Changes keys of the internal database in one entry, after `commands`, each of which names its database. */
+  write({ set, remove = [], commands: first = [] }: OwnWrite): Promise<void> {
+    const own = set.map(({ key, value }) => Argv.of("SET", key, value));
+    if (remove.length > 0) own.push(Argv.of("DEL", ...remove));
+    for (const argv of own) argv.database = INTERNAL_DATABASE;
+    const commands = [...first, ...own];
     const buf = Buffer.allocUnsafe(commands.reduce((sum, argv) => sum + commandSizeBytes(argv), ENTRY_HEADER_BYTES));
     const view = viewOf(buf);
     const stamp = { nowMs: this.#shard.state.nowMs, level: this.#deps.node.deps.level(), count: commands.length };
     let at = writeHeader(view, 0, Object.assign(new EntryHeader(), stamp));
-    for (const argv of commands) {
-      argv.database = INTERNAL_DATABASE;
-      at = writeCommand({ buf, view }, at, argv);
-    }
+    for (const argv of commands) at = writeCommand({ buf, view }, at, argv);
     return this.append([buf]);
   }
 
@@ -157,28 +184,6 @@ export class OwnEntries {
   async #pause(isForced = false): Promise<void> {
     if (isForced || this.pace.isOver()) await this.pace.nextSlice();
     this.check();
-  }
-
-  #tryRead(key: Buffer, offset: number, mayMiss: boolean): Buffer | undefined | typeof MISS {
-    const { data, state } = this.#shard;
-    data.begin({ nowMs: state.nowMs, seed: 0, level: 1, mayMiss });
-    let bytes: Buffer | undefined;
-    try {
-      data.tx.database = INTERNAL_DATABASE;
-      if (record.find(data.tx, key, 0, key.length)) {
-        bytes = Buffer.allocUnsafe(Math.min(READ_BYTES, stringSize(record) - offset));
-        copyFromString(data.tx, { record, offset }, bytes);
-      }
-    } catch (thrown) {
-      if (thrown === MISS) {
-        data.rollbackMiss();
-        return MISS;
-      }
-      data.rollback();
-      throw thrown;
-    }
-    data.rollback();
-    return bytes;
   }
 
   #checkStandby(): void {

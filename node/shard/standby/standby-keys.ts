@@ -2,7 +2,7 @@
  * The keys that a standby's slot has in its internal database (docs/formats/standby.md). All are strings without an expiry.
  * They name the table that wrote them, because a promoted table passes its own on to the standbys that copy it.
  *
- * Grammar: "standby:" · cluster id, 16 bytes · table id u32 · ("r" | "s" | "p" · piece number u32).
+ * Grammar: "standby:" · cluster id, 16 bytes · table id u32 · ("r" | "s" | "t" | "p" · piece number u32).
  */
 
 import { CLUSTER_ID_BYTES, SOURCE_TRAILER_BYTES } from "../../binlog/source-trailer.ts";
@@ -13,6 +13,7 @@ import { INTERNAL_DATABASE } from "../../meta/tables/databases.ts";
 const PREFIX = Buffer.from("standby:");
 const KIND_RECORD = 0x72;
 const KIND_POSITION = 0x73;
+const KIND_RETIMING = 0x74;
 const KIND_PIECE = 0x70;
 const STRING_HEAD = Buffer.from([RECORD_STRING]);
 
@@ -34,6 +35,10 @@ export function recordKey(identity: TableIdentity): Buffer {
 
 export function positionKey(identity: TableIdentity): Buffer {
   return keyOf(identity, KIND_POSITION, 0);
+}
+
+export function retimingKey(identity: TableIdentity): Buffer {
+  return keyOf(identity, KIND_RETIMING, 0);
 }
 
 export function pieceKey(identity: TableIdentity, number: number): Buffer {

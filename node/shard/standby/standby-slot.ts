@@ -5,13 +5,14 @@
  * Invariants
  * 1. Source entries are executed in their order, once each, with the source's time, seed and level.
  * 2. `applied` changes together with the data, on every replica and at every index of the slot's log.
- * 3. Nothing else moves the slot's time or changes its clients' data.
+ * 3. Nothing else moves the slot's time or changes its clients' data, except `retime` after the seal.
  * 4. Nothing that is staged is visible to clients.
  * 5. A call that fails or is repeated does no harm. After a failure, the caller asks for the status.
  */
 
 import type { SlotRecord } from "../../engine/format/slot-record.ts";
 import type { StoreEntry } from "../../engine/store/store.ts";
+import type { ExpiredCounts, ExpiryMode } from "../../meta/tables/expiry-modes.ts";
 import type { CutMark, SourcePosition, StandbySlotStatus } from "../../meta/tables/standby.ts";
 
 /** The most bytes of one `StagedPiece`. */
@@ -63,6 +64,11 @@ export interface CopyStager {
   abort(): Promise<void>;
 }
 
+export interface RetimingStatus extends ExpiredCounts {
+  /** The call had nothing left to do. */
+  readonly wasDone: boolean;
+}
+
 /** Every promise resolves when the leader's log has the change. `confirm` waits for the followers. */
 export interface StandbySlot {
   /** The status at the end of the leader's log. */
@@ -78,6 +84,8 @@ export interface StandbySlot {
   discard(claim: number): Promise<void>;
   /** Forgets what is staged, and seals the slot. It does nothing if that has been done. */
   seal(claim: number, cut: CutMark): Promise<void>;
+  /** Counts, shifts or drops some more expiries of a sealed slot. Below feature level 5 it refuses with `EntryTooNew`. */
+  retime(mode: ExpiryMode): Promise<RetimingStatus>;
   /**
    * Waits until the followers have the leader's log as it is now, for at most `timeoutMs`.
    * Returns how many still lack it, of those that are not learners and whose nodes are linked to the leader's.

@@ -5,9 +5,11 @@
  * `00 00 00 01  00 03  00 00 00 00 00 00 00 02  00 00 00 00 00 00 00 09`.
  */
 
+import { EXPIRY_MODES } from "../../meta/tables/expiry-modes.ts";
 import type { StandbySlotStatus } from "../../meta/tables/standby.ts";
 import { PART_BYTES } from "../frame.ts";
 import {
+  BOOLEAN,
   BYTES,
   fixedBytes,
   joined,
@@ -54,6 +56,11 @@ export type StandbyApply = ValueOf<typeof standbyApplyCodec>;
 
 export const standbySealCodec = joined(standbyClaimCodec, record({ cut: CUT }));
 export type StandbySeal = ValueOf<typeof standbySealCodec>;
+
+export const standbyRetimeCodec = joined(standbySlotCodec, record({ mode: oneOf("mode for expiries", EXPIRY_MODES) }));
+export type StandbyRetime = ValueOf<typeof standbyRetimeCodec>;
+
+export const standbyRetimedCodec = record({ wasDone: BOOLEAN, keyCount: U64, fieldCount: U64 });
 
 export const standbyConfirmCodec = joined(standbySlotCodec, record({ timeoutMs: U32 }));
 export type StandbyConfirm = ValueOf<typeof standbyConfirmCodec>;

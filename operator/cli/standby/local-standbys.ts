@@ -13,7 +13,7 @@ import { replicatorProcessOf, specifyReplicator } from "../backup/backup-process
 import type { LocalPlan, LocalTable } from "../local/plan.ts";
 import type { ClusterRecord, StateDirectory } from "../local/state-directory.ts";
 import type { Supervisor } from "../local/supervisor.ts";
-import { describeStandbyProgress, formatPromotion, StandbyStall } from "./standby-progress.ts";
+import { describeExpired, describeStandbyProgress, formatPromotion, StandbyStall } from "./standby-progress.ts";
 
 type KnownTable = Pick<TableReply, "id" | "name" | "spec" | "standby">;
 type KnownStandby = KnownTable & { readonly standby: NonNullable<TableReply["standby"]> };
@@ -148,6 +148,8 @@ function describeStandby(known: KnownStandby, table: LocalTable | undefined, sta
     lines.push(`note: table ${name} refuses clients until it is filled; ${help}`);
   }
   if (standby.shortfall) lines.push(`warning: table ${name} may lack data: ${standby.shortfall.message}`);
+  const expired = describeExpired(standby);
+  if (expired) lines.push(`note: the promotion of table ${name} has ${expired}`);
   const stored = spec.replicaOf?.promote;
   if (stored ? !isDeepStrictEqual(stored, wanted.promote) : isPromoted) {
     const remedies = [

@@ -3,6 +3,7 @@
 import { type Command, Option } from "commander";
 import { dropAbsent } from "../../../node/base/plain-data.ts";
 import { resolveTime, type TypedTime } from "../../../node/base/text/typed-time.ts";
+import { EXPIRY_MODES, type ExpiryMode } from "../../../node/meta/tables/expiry-modes.ts";
 import { parseBackupName } from "../backup/archive-flags.ts";
 import type { ClusterFinder } from "../cluster-finder.ts";
 import { parseTimeOption } from "../time-option.ts";
@@ -14,6 +15,7 @@ interface PromoteFlags {
   readonly backup?: string;
   readonly time?: TypedTime;
   readonly latest?: true;
+  readonly expiries?: ExpiryMode;
   readonly acceptLoss?: true;
   readonly yes?: true;
   readonly dryRun?: true;
@@ -23,7 +25,8 @@ const SHORTFALL_CODE = 3;
 
 const HELP = `
 Without --backup and --time, the table first gets all that the archive has, whatever its delay.
-If an unfinished promotion has a backup or a time, that stays unless you give another one, or --latest.
+A backup or a time is checked first. If the standby cannot reach it, nothing is changed.
+An unfinished promotion keeps its backup or time unless you give another one or --latest, and likewise its --expiries.
 A promotion cannot be undone, and it goes on after Ctrl-C. Nothing fences the old primary: stop its writers yourself.
 
 Exit codes:
@@ -48,11 +51,17 @@ export function addPromote(
     .addOption(
       new Option("--latest", "drop the backup or the time of an unfinished promotion").conflicts(["backup", "time"]),
     )
+    .addOption(
+      new Option(
+        "--expiries <mode>",
+        "keep expiries as they are (the default), shift them by the time since the moment, or drop them",
+      ).choices(EXPIRY_MODES),
+    )
     .option(
       "--accept-loss",
       "open the table even if it cannot advance for 15 s, a follower lags, or its slots stay at different moments",
     )
-    .option("--dry-run", "print the plan and the standby's problems, without promoting it")
+    .option("--dry-run", "check the moment, and print the plan and the standby's problems, without promoting it")
     .option("-y, --yes", "do not ask for confirmation at a terminal")
     .option("--cluster <name>", finder.nameHelp)
     .addHelpText("after", HELP);
@@ -62,7 +71,14 @@ export function addPromote(
     const promotion = dropAbsent({ backup: flags.backup, timeMs, acceptsLoss: flags.acceptLoss });
     const cluster = await finder.find(flags.cluster, command);
     const hasMoment = (flags.backup ?? flags.time ?? flags.latest) !== undefined;
-    const options = { table, promotion, hasMoment, isConfirmed: flags.yes ?? false, isDryRun: flags.dryRun };
+    const options = {
+      table,
+      promotion,
+      hasMoment,
+      expiries: flags.expiries,
+      isConfirmed: flags.yes ?? false,
+      isDryRun: flags.dryRun,
+    };
     const { isComplete } = await runPromote(cluster, options, deps);
     if (!isComplete) deps.setExitCode(SHORTFALL_CODE);
   });

@@ -6,14 +6,17 @@
 import { createInterface } from "node:readline";
 import { delay } from "../../../node/base/clock.ts";
 import { OperatingError } from "../../../node/base/errors.ts";
-import { isSameData } from "../../../node/base/plain-data.ts";
+import { dropAbsent, isSameData } from "../../../node/base/plain-data.ts";
 import type { NodeReply, TableReply } from "../../../node/meta/api/manager-api.ts";
 import type { Promotion, StandbyStatus } from "../../../node/meta/api/standby-api.ts";
 import { DRY_RUN_END, describePlan } from "../../../node/meta/safety/step-plan.ts";
+import type { ExpiryMode } from "../../../node/meta/tables/expiry-modes.ts";
+import { describeLevelRefusal, EXPIRIES_FIELD } from "../../manager/core/field-levels.ts";
 import { formatTime } from "../backup/backup-status.ts";
 import type { FoundCluster, Stdio } from "../cluster-finder.ts";
 import { PATIENCE_MS, POLL_MS, type StepDeps, untilAnswered } from "../steps/at-epoch.ts";
-import { describeStandbyProgress, formatPromotion, StandbyStall } from "./standby-progress.ts";
+import { checkMoment, type MomentChecker } from "./check-moment.ts";
+import { describeExpired, describeStandbyProgress, formatPromotion, StandbyStall } from "./standby-progress.ts";
 
 export interface PromoteDeps extends StepDeps {
   readonly stdio: Pick<Stdio, "stdin">;
@@ -24,14 +27,16 @@ interface PromoteOptions {
   readonly promotion: Promotion;
   /** Without it, the moment of an earlier request stays. Someone who only wants to wait must not move it past a mistake. */
   readonly hasMoment: boolean;
+  /** Without it, the mode of an earlier request stays. */
+  readonly expiries?: ExpiryMode | undefined;
   /** Without it, a person at a terminal is asked. */
   readonly isConfirmed: boolean;
   readonly isDryRun?: boolean | undefined;
 }
 
-export interface PromotionSource {
+export interface PromotionSource extends MomentChecker {
   table(name: string): Promise<Pick<TableReply, "spec" | "standby"> & { readonly keys?: number }>;
-  status(): Promise<{ readonly epoch: number }>;
+  status(): Promise<{ readonly epoch: number; readonly featureLevel: number }>;
   nodes(): Promise<readonly Pick<NodeReply, "name" | "state" | "isAlive" | "knownEpoch">[]>;
 }
 
@@ -63,13 +68,19 @@ export async function runPromote(
   let found = await readStandby(managers, table, deps);
   if (found.standby.state === "Promoted") output.line(`table ${table} was promoted before: nothing was changed`);
   else {
-    const chosen = hasMoment ? promotion : { ...found.spec.replicaOf?.promote, ...promotion };
-    for (const line of describeRequest(table, chosen, found)) output.line(line);
+    const chosen = choosePromotion(options, found.spec.replicaOf?.promote);
+    const check = () => checkRequest(managers, { ...options, promotion: chosen, found }, deps);
+    const unchecked = await check();
+    for (const line of describeRequest({ table, promotion: chosen, unchecked }, found)) output.line(line);
     if (options.isDryRun) {
       output.line(DRY_RUN_END);
       return { isComplete: true };
     }
-    if (!options.isConfirmed && deps.stdio.stdin.isTTY === true) await confirm(table, deps);
+    if (!options.isConfirmed && deps.stdio.stdin.isTTY === true) {
+      await confirm(table, deps);
+      // The standby has gone on following meanwhile.
+      if (unchecked === undefined) await check();
+    }
     await cluster.requestPromotion(table, chosen);
     found = await awaitPromotion(managers, { table, promotion: chosen }, deps).finally(() => output.status(""));
   }
@@ -79,9 +90,15 @@ export async function runPromote(
     const text = `table ${table} was promoted by another request, at ${formatTime(reachedMs)}: for another moment, restore into a new table`;
     throw new OperatingError("Immutable", text);
   }
+  if (options.expiries !== undefined && options.expiries !== (stored?.expiries ?? "keep")) {
+    const text = `table ${table} was promoted by another request, with other --expiries: restore its moment into a new table`;
+    throw new OperatingError("Immutable", text);
+  }
   await awaitNodes(managers, deps);
   const access = found.spec.readOnly ? "stays read-only until you remove spec.readOnly" : "takes writes";
   output.line(`table ${table} is promoted and ${access}; it has its source's data as of ${formatTime(reachedMs)}`);
+  const expired = describeExpired(found.standby);
+  if (expired) output.line(expired);
   if (shortfall) output.line(`warning: it may lack data: ${shortfall.message}`);
   if (stored)
     output.line(`note: in its manifest, set spec.replicaOf.promote to ${formatPromotion(stored)}, or remove replicaOf`);
@@ -94,21 +111,48 @@ async function readStandby(managers: PromotionSource, table: string, deps: StepD
   throw new OperatingError("NotStandby", `table ${table} is not a standby: it was not created with spec.replicaOf`);
 }
 
-function describeRequest(table: string, { backup, timeMs }: Promotion, { spec, standby, keys }: Standby): string[] {
+function choosePromotion({ promotion, hasMoment, expiries }: PromoteOptions, stored: Promotion | undefined): Promotion {
+  const mode = expiries ?? stored?.expiries;
+  return dropAbsent({ ...(!hasMoment && stored), ...promotion, expiries: mode === "keep" ? undefined : mode });
+}
+
+/** Returns why the moment could not be checked, if so. @throws OperatingError if the request cannot be carried out. */
+async function checkRequest(
+  managers: PromotionSource,
+  { table, promotion, isDryRun, found }: PromoteOptions & { readonly found: Standby },
+  deps: StepDeps,
+): Promise<string | undefined> {
+  const { backup, timeMs, expiries } = promotion;
+  const readLevel = async () => (await untilAnswered(deps, () => managers.status(), ...MANAGER_FAULTS)).featureLevel;
+  if (expiries !== undefined && (await readLevel()) < EXPIRIES_FIELD.level)
+    throw new OperatingError("NotSupported", describeLevelRefusal({ ...EXPIRIES_FIELD, field: "--expiries" }).message);
+  const stored = found.spec.replicaOf?.promote;
+  const isStored = stored?.backup === backup && stored?.timeMs === timeMs;
+  if (isStored || (backup ?? timeMs) === undefined) return undefined;
+  return await checkMoment(managers, { table, moment: dropAbsent({ backup, timeMs }), waits: !isDryRun }, deps);
+}
+
+function describeRequest(
+  { table, promotion, unchecked }: Pick<PromoteOptions, "table" | "promotion"> & { unchecked: string | undefined },
+  { spec, standby, keys }: Standby,
+): string[] {
+  const { backup, timeMs, expiries } = promotion;
+  const expiryNote = "note: keys whose expiry has passed since that moment will be gone; --expiries shift keeps them";
   const source = spec.replicaOf ? ` of table ${spec.replicaOf.table} in ${spec.replicaOf.url}` : "";
   const moment = timeMs === undefined ? "the latest moment of the archive" : formatTime(timeMs);
   return [
     `table ${table} is a standby${source}: ${describeStandbyProgress(standby)}`,
     ...describePlan({
       step: "promote",
-      effect: `open table ${table} for writes, which cannot be undone`,
+      effect: `${expiries ? `${expiries} all expiries, and ` : ""}open table ${table} for writes, which cannot be undone`,
       victim: { name: table, keyCount: keys },
       source: {
         name: `table ${spec.replicaOf?.table ?? table}`,
         moment: `at ${backup === undefined ? moment : `backup ${backup}`}`,
       },
-      problems: standby.problem && [standby.problem.message],
+      problems: [standby.problem?.message ?? [], unchecked ?? []].flat(),
     }),
+    ...(timeMs !== undefined && expiries === undefined ? [expiryNote] : []),
     "warning: nothing fences the old primary; writes that it still takes never reach this table",
   ];
 }

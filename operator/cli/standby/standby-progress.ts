@@ -3,10 +3,12 @@
 import type { Clock } from "../../../node/base/clock.ts";
 import { formatBytes } from "../../../node/base/text/format-bytes.ts";
 import type { Promotion, StandbyStatus } from "../../../node/meta/api/standby-api.ts";
+import { formatExpired } from "../../../node/meta/tables/expiry-modes.ts";
+import { capitalize } from "../../diagnosis/wording.ts";
 import { formatTime } from "../backup/backup-status.ts";
 
 /** Longer than a failover, a new archive's first objects, and a promotion's own wait for a store that does not answer. */
-const STUCK_MS = 45_000;
+export const STUCK_MS = 45_000;
 /** `PromotionPassed` never passes, unless it is still about an earlier request. */
 const PASSED_MS = 5000;
 
@@ -20,11 +22,19 @@ export function describeStandbyProgress({ state, reachedMs, copy }: StandbyStatu
   ].join(", ");
 }
 
+/** Undefined unless the promotion has counted keys or fields that are gone. */
+export function describeExpired({ expired }: StandbyStatus): string | undefined {
+  const counted = expired && formatExpired(expired);
+  const remedy = "to get them back, restore that moment with --expiries shift or drop";
+  return counted && `left out ${counted} whose expiry has passed since that moment; ${remedy}`;
+}
+
 /** As `spec.replicaOf.promote` of a manifest has it. */
-export function formatPromotion({ backup, timeMs, acceptsLoss }: Promotion): string {
+export function formatPromotion({ backup, timeMs, expiries, acceptsLoss }: Promotion): string {
   const fields = [
     ...(backup === undefined ? [] : [`backup: "${backup}"`]),
     ...(timeMs === undefined ? [] : [`time: "${formatTime(timeMs)}"`]),
+    ...(expiries ? [`expiries: ${capitalize(expiries)}`] : []),
     ...(acceptsLoss ? ["acceptLoss: true"] : []),
   ];
   return `{${fields.join(", ")}}`;

@@ -95,7 +95,14 @@ import {
   type RestartBatchRequest,
   restartBatchReplySchema,
 } from "../../../node/meta/api/restarts-api.ts";
-import { type StandbyReply, type StandbyReport, standbyReplySchema } from "../../../node/meta/api/standby-api.ts";
+import {
+  type MomentCheck,
+  momentCheckSchema,
+  type PromotionMoment,
+  type StandbyReply,
+  type StandbyReport,
+  standbyReplySchema,
+} from "../../../node/meta/api/standby-api.ts";
 import { type UsersReply, usersReplySchema } from "../../../node/meta/api/users-api.ts";
 import { type VerifyState, type VerifyStep, verifyStateSchema } from "../../../node/meta/api/verify-api.ts";
 import { releaseOfLevel } from "../../../node/meta/protocol-version.ts";
@@ -103,7 +110,7 @@ import { ORDERED_KEYS_LEVEL } from "../../../node/meta/tables/split-keys.ts";
 import { STANDBY_LEVEL } from "../../../node/meta/tables/standby.ts";
 import { decodeTopology } from "../../../node/meta/topology/codec.ts";
 import type { Topology } from "../../../node/meta/topology/topology.ts";
-import { describeLevelRefusal, type FieldLevel } from "../core/field-levels.ts";
+import { describeLevelRefusal, EXPIRIES_FIELD, type FieldLevel } from "../core/field-levels.ts";
 import { RereadSecret } from "./reread-secret.ts";
 
 export interface ManagerClientOptions extends CallerOptions {
@@ -266,6 +273,7 @@ export class ManagerClient {
    * writable table. Both refuse 0 slots, so such tables are sent with that.
    */
   async putTable(name: string, request: PutTableRequest): Promise<{ clusterId: string; epoch: number }> {
+    await this.#guardExpiries(request.spec);
     const guarded = guardSpec(request.spec);
     const body = guarded ? { ...request, spec: guarded.spec } : request;
     try {
@@ -275,6 +283,14 @@ export class ManagerClient {
       const { message, ...data } = describeLevelRefusal(guarded);
       throw new OperatingError("NotSupported", message, { data, cause: error });
     }
+  }
+
+  /** Managers of 0.4.0 would drop the field, and promote the table with other expiries. */
+  async #guardExpiries({ replicaOf }: RequestedSpec): Promise<void> {
+    if (replicaOf?.promote?.expiries === undefined || (await this.status()).featureLevel >= EXPIRIES_FIELD.level)
+      return;
+    const { message, ...data } = describeLevelRefusal(EXPIRIES_FIELD);
+    throw new OperatingError("NotSupported", message, { data });
   }
 
   deleteTable(name: string, request: DeleteTableRequest): Promise<{ clusterId: string; epoch: number }> {
@@ -300,6 +316,11 @@ export class ManagerClient {
   /** A replicator's report. `NotFound` means that there is no such table, or that it is not a standby. */
   reportStandby(table: string, body: StandbyReport, signal?: AbortSignal): Promise<StandbyReply> {
     return this.#ask({ method: "POST", path: `${tablePath(table)}/standby`, body, signal }, standbyReplySchema);
+  }
+
+  /** Repeat it until it is answered. `NotFound` also means that the managers are older than 0.5.0. */
+  checkPromotion(table: string, body: PromotionMoment): Promise<MomentCheck> {
+    return this.#ask({ method: "POST", path: `${tablePath(table)}/standby/check`, body }, momentCheckSchema);
   }
 
   /** Requests a named backup that is not held. The same `id` again returns its present state. */

@@ -10,6 +10,7 @@ import { BACKUP_LEVEL } from "../../../node/meta/api/backup-api.ts";
 import type { RequestedSpec } from "../../../node/meta/api/manager-api.ts";
 import { MODULE_TYPES_LEVEL } from "../../../node/meta/module-types.ts";
 import { FAILOVER_LEVEL } from "../../../node/meta/protocol-version.ts";
+import { RETIMING_LEVEL } from "../../../node/meta/tables/expiry-modes.ts";
 import { READ_ONLY_LEVEL } from "../../../node/meta/tables/read-only.ts";
 import { ORDERED_KEYS_LEVEL } from "../../../node/meta/tables/split-keys.ts";
 import { STANDBY_LEVEL } from "../../../node/meta/tables/standby.ts";
@@ -31,6 +32,9 @@ const SPEC_PATH = "spec.";
 /** Stands for the rules of those users that name JSON or Bloom filter commands. */
 const USER_RULES = "users.rules";
 
+/** The whole promotion waits for the level, because it cannot be undone. */
+export const EXPIRIES_FIELD: FieldLevel = { field: "replicaOf.promote.expiries", level: RETIMING_LEVEL };
+
 /** The feature level that brought `redisVersion` and the routing Standalone. */
 const IDENTITY_LEVEL = 3;
 
@@ -39,6 +43,7 @@ const IDENTITY_LEVEL = 3;
  * The highest level comes first.
  */
 const UNSTORABLE_FIELDS: readonly FieldRow[] = [
+  { ...EXPIRIES_FIELD, isUsed: (spec) => spec.replicaOf?.promote?.expiries !== undefined },
   { field: "replicaOf", level: STANDBY_LEVEL, isUsed: (spec) => spec.replicaOf !== undefined },
   { field: "readOnly", level: READ_ONLY_LEVEL, isUsed: (spec) => spec.readOnly === true },
   { field: "modules", level: MODULE_TYPES_LEVEL, isUsed: (spec) => spec.modules !== undefined },
@@ -94,6 +99,7 @@ export function listUnstorableFields(spec: Partial<RequestedSpec>): FieldLevel[]
 /** A copy of `spec` in which `field` has its stored value, or is absent if it has none. An object that this empties is removed. */
 export function withStoredField<Spec extends object>(spec: Spec, stored: Spec | undefined, field: string): Spec {
   if (field === USER_RULES) return withStoredRules(spec, stored);
+  if (field === EXPIRIES_FIELD.field) return withStoredField(spec, stored, "replicaOf.promote");
   const [name, ...rest] = field.split(".") as [keyof Spec & string, ...string[]];
   if (rest.length === 0) return dropAbsent({ ...spec, [name]: stored?.[name] }) as Spec;
   const inner = withStoredField((spec[name] ?? {}) as object, stored?.[name] as object | undefined, rest.join("."));

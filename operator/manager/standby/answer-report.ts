@@ -1,8 +1,13 @@
-/** Answers a replicator's report. Most reports write nothing, so they are answered while the metadata store is down. */
+/** Answers a replicator's report, and questions to it. Most reports write nothing, so they are answered while the metadata store is down. */
 
 import { escapeControls } from "../../../node/base/text/escape-controls.ts";
 import { MAX_PROBLEM_LENGTH } from "../../../node/meta/api/backup-api.ts";
-import type { StandbyProblem, StandbyReply, StandbyReport } from "../../../node/meta/api/standby-api.ts";
+import type {
+  PromotionMoment,
+  StandbyProblem,
+  StandbyReply,
+  StandbyReport,
+} from "../../../node/meta/api/standby-api.ts";
 import type { Question } from "../api/answers.ts";
 import { type ApiReply, answer, fault } from "../api/api-reply.ts";
 import { type ClusterState, findTable, isAwaitingSource, type TableRecord } from "../core/cluster-state.ts";
@@ -19,6 +24,12 @@ export async function answerStandbyReport(question: Question, name: string, repo
   if (record?.spec.replicaOf && session.standbys.accepts(record.table.id, report))
     await takeReport(question, record, toPrintable(report));
   return replyFrom(session.state ?? state, name, session.standbys);
+}
+
+export function answerMomentCheck({ session, state }: Question, name: string, moment: PromotionMoment): ApiReply {
+  const table = findTable(state, name)?.table;
+  if (table === undefined) return fault("NotFound", `there is no table ${name}`);
+  return answer(table.standby ? session.standbys.ask(table.id, moment) : { isAnswered: false });
 }
 
 async function takeReport(
@@ -58,6 +69,7 @@ function replyFrom(state: ClusterState, name: string, standbys: StandbyBook): Ap
     ...(isAwaitingSource(record) ? {} : { tableId: table.id, source }),
     spec: wanted,
     activeClaim: standbys.activeClaimOf(table.id),
+    check: standbys.questionOf(table.id),
     isPromoted: table.isPromoted === true,
   };
   return answer(reply);
@@ -65,12 +77,14 @@ function replyFrom(state: ClusterState, name: string, standbys: StandbyBook): Ap
 
 /** Times and messages can come from the archive, which another cluster writes. */
 function toPrintable(report: StandbyReport): StandbyReport {
-  const { reachedMs, problem, promoted } = report;
+  const { reachedMs, problem, promoted, checked } = report;
   return {
     ...report,
     reachedMs: reachedMs && Math.min(reachedMs, LAST_TIME_MS),
     problem: problem && printable(problem),
+    checked: checked && { ...checked, problem: checked.problem && printable(checked.problem) },
     promoted: promoted && {
+      ...promoted,
       reachedMs: Math.min(promoted.reachedMs, LAST_TIME_MS),
       ...(promoted.shortfall && { shortfall: printable(promoted.shortfall) }),
     },

@@ -4,8 +4,14 @@
  */
 
 import type { Clock } from "../../../node/base/clock.ts";
-import { dropAbsent } from "../../../node/base/plain-data.ts";
-import type { StandbyProblem, StandbyReport, StandbyStatus } from "../../../node/meta/api/standby-api.ts";
+import { dropAbsent, isSameData } from "../../../node/base/plain-data.ts";
+import type {
+  MomentCheck,
+  PromotionMoment,
+  StandbyProblem,
+  StandbyReport,
+  StandbyStatus,
+} from "../../../node/meta/api/standby-api.ts";
 import type { TableId } from "../../../node/meta/ids.ts";
 import { LAGGING } from "../../diagnosis/rules/standbys.ts";
 import { formatSeconds } from "../../diagnosis/wording.ts";
@@ -13,6 +19,8 @@ import { type ClusterState, isAwaitingSource, type TableRecord } from "../core/c
 
 /** A higher claim outranks lower ones for this long after its last report. A restarted replicator begins with claim 0. */
 const CLAIM_MS = 5000;
+/** A question about a moment is passed on for this long after it was last asked. */
+const QUESTION_MS = 5000;
 const SILENT_MS = 30_000;
 /** The lag above the delay that is a problem. An idle source's archive ends up to 30 s ago. */
 const MAX_LAG_SECONDS = 120;
@@ -28,9 +36,17 @@ interface Entry {
   readonly isSourceReadOnly?: true | undefined;
 }
 
+interface Question {
+  readonly moment: PromotionMoment;
+  /** Monotonic. */
+  readonly askedMs: number;
+  check: MomentCheck;
+}
+
 export class StandbyBook {
   readonly #clock: Clock;
   readonly #entries = new Map<TableId, Entry>();
+  readonly #questions = new Map<TableId, Question>();
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -39,6 +55,7 @@ export class StandbyBook {
   /** Call it with each committed state. */
   follow({ tables }: ClusterState): void {
     for (const id of this.#entries.keys()) if (!tables.get(id)?.table.standby) this.#entries.delete(id);
+    for (const id of this.#questions.keys()) if (!this.#entries.has(id)) this.#questions.delete(id);
     for (const [id, { table }] of tables)
       if (table.standby && !this.#entries.has(id)) this.#entries.set(id, { heardMs: this.#clock.monotonicMs() });
   }
@@ -54,7 +71,23 @@ export class StandbyBook {
     return this.#clock.monotonicMs() - heardMs < CLAIM_MS ? claim : 0;
   }
 
-  note(id: TableId, { claim, isFilled, reachedMs, copy, problem, isSourceReadOnly }: StandbyReport): void {
+  /** Asks the replicator about a moment, in place of any other, and returns its latest answer. */
+  ask(id: TableId, moment: PromotionMoment): MomentCheck {
+    const open = isSameData(this.questionOf(id), moment) ? this.#questions.get(id) : undefined;
+    const check = open?.check ?? { isAnswered: false };
+    this.#questions.set(id, { moment, askedMs: this.#clock.monotonicMs(), check });
+    return check;
+  }
+
+  questionOf(id: TableId): PromotionMoment | undefined {
+    const question = this.#questions.get(id);
+    return question && this.#clock.monotonicMs() - question.askedMs < QUESTION_MS ? question.moment : undefined;
+  }
+
+  note(id: TableId, { claim, isFilled, reachedMs, copy, problem, isSourceReadOnly, checked }: StandbyReport): void {
+    const question = this.#questions.get(id);
+    if (question && checked && isSameData(question.moment, checked.moment))
+      question.check = { isAnswered: true, ...(checked.problem && { problem: checked.problem }) };
     const hasAskedSlots = isFilled !== undefined;
     this.#entries.set(id, {
       heardMs: this.#clock.monotonicMs(),
@@ -72,8 +105,8 @@ export class StandbyBook {
     const { table, standby } = record;
     const isSourceOrdered = standby?.source?.orderedKeys;
     if (table.isPromoted) {
-      const { reachedMs, atMs, shortfall } = standby?.promoted ?? {};
-      return { state: "Promoted", ...dropAbsent({ reachedMs, promotedMs: atMs, shortfall, isSourceOrdered }) };
+      const { reachedMs, atMs, shortfall, expired } = standby?.promoted ?? {};
+      return { state: "Promoted", ...dropAbsent({ reachedMs, promotedMs: atMs, shortfall, expired, isSourceOrdered }) };
     }
     if (table.standby === undefined) return undefined;
     const entry = this.#entries.get(table.id) ?? { heardMs: this.#clock.monotonicMs() };

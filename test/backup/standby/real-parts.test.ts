@@ -122,6 +122,7 @@ class Standby {
       apply,
       discard: (claim) => standby.discard(claim),
       seal: (claim, cut) => standby.seal(claim, cut),
+      retime: (mode) => standby.retime(mode),
       confirm: async () => ({ behindCount: 0 }),
     };
   }

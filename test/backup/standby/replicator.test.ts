@@ -54,6 +54,25 @@ describe("following", () => {
     expect(world.report?.isSourceReadOnly).toBeUndefined();
   });
 
+  test("checks a moment without promoting, and does not pass it meanwhile", async () => {
+    const { world } = await follow();
+    const ask = async (moment: object) => {
+      world.check = moment;
+      await world.pass(8000);
+      expect(world.report?.checked?.moment).toEqual(moment);
+      return world.report?.checked?.problem?.reason;
+    };
+    const timeMs = world.clock.wallMs() + 2000;
+    expect(await ask({ timeMs })).toBeUndefined();
+    expect(world.report?.reachedMs).toBeLessThanOrEqual(timeMs);
+    expect(await ask({ timeMs: timeMs - 6000 })).toBe("PromotionPassed");
+    expect(await ask({ backup: "mistyped" })).toBeDefined();
+    world.check = undefined;
+    await world.pass(5000);
+    expect([world.report?.checked, reasonOf(world), world.promoted]).toEqual([undefined, undefined, undefined]);
+    expect(lagMs(world)).toBeLessThan(4000);
+  });
+
   test("keeps the delay", async () => {
     const { world } = await follow();
     world.spec = { ...world.spec, delaySeconds: 10 };
@@ -245,7 +264,7 @@ describe("a promotion", () => {
     expect(world.promoted).toBeUndefined();
     world.setStore("up");
     await world.until(5000, () => world.promoted);
-    expect(world.promoted).toEqual({ reachedMs: timeMs });
+    expect(world.promoted).toEqual({ reachedMs: timeMs, expired: { keyCount: 6, fieldCount: 0 } });
   });
 
   test("waits for a follower that is behind, but not for one that is down", async () => {

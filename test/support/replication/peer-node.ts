@@ -52,6 +52,7 @@ export const IGNORED_BY_DIALER = {
   standbyDone: ignore,
   standbyStatus: ignore,
   standbyConfirmed: ignore,
+  standbyRetimed: ignore,
   standbyRefused: ignore,
   snapshotAbort: ignore,
 };
@@ -90,6 +91,7 @@ export const IGNORED_BY_ACCEPTOR = {
   standbyApply: ignore,
   standbyDiscard: ignore,
   standbySeal: ignore,
+  standbyRetime: ignore,
   standbyConfirm: ignore,
   standbyCopyBegin: ignore,
   standbyCopyChunk: ignore,

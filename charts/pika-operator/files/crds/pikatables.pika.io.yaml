@@ -712,6 +712,13 @@ spec:
                               message: "time is relative, and would name another moment each time the resource is read: give a time such as 2026-12-27T09:30:00Z"
                             - rule: "!self.matches(r'^\\d{4}-\\d\\d-\\d\\d[Tt ]\\d\\d:\\d\\d(?::\\d\\d(?:[.,]\\d+)?)?$')"
                               message: "time has no time zone: add Z for UTC, or an offset such as +01:00"
+                        expiries:
+                          type: string
+                          description: What becomes of the expiries of keys and hash fields, as in spec.restore. Keep (the default) loses what has expired since the moment. Shift and Drop need feature level 5.
+                          enum:
+                            - Keep
+                            - Shift
+                            - Drop
                         acceptLoss:
                           type: boolean
                           description: Opens the table even if a follower lags. Without backup and time, it also opens if it cannot advance for 15 s, or if its slots stay at different moments. Writes may then be missing, and in the last case transactions may be incomplete. Defaults to false.
@@ -1086,5 +1093,5 @@ spec:
               message: "spec.replicaOf.clusterID cannot be changed once the source has been found: for another source, set spec.deletionPolicy to Delete, delete the PikaTable and create it again"
             - rule: "!has(self.spec.replicaOf) || !has(oldSelf.spec.replicaOf) || has(self.spec.replicaOf.promote) || !has(oldSelf.spec.replicaOf.promote)"
               message: "spec.replicaOf.promote cannot be removed, because a promotion cannot be undone: add it to your manifest, or remove all of spec.replicaOf once the table is promoted"
-            - rule: "!has(self.spec.replicaOf) || !has(oldSelf.spec.replicaOf) || !has(self.spec.replicaOf.promote) || !has(oldSelf.spec.replicaOf.promote) || !(has(oldSelf.status) && has(oldSelf.status.standby) && has(oldSelf.status.standby.promotedTime)) || ((has(self.spec.replicaOf.promote.backup) ? has(oldSelf.spec.replicaOf.promote.backup) && self.spec.replicaOf.promote.backup == oldSelf.spec.replicaOf.promote.backup : !has(oldSelf.spec.replicaOf.promote.backup)) && (has(self.spec.replicaOf.promote.time) ? has(oldSelf.spec.replicaOf.promote.time) && self.spec.replicaOf.promote.time == oldSelf.spec.replicaOf.promote.time : !has(oldSelf.spec.replicaOf.promote.time)))"
-              message: "backup and time of spec.replicaOf.promote cannot be changed, because the table is promoted already: for another moment, restore into a new table"
+            - rule: "!has(self.spec.replicaOf) || !has(oldSelf.spec.replicaOf) || !has(self.spec.replicaOf.promote) || !has(oldSelf.spec.replicaOf.promote) || !(has(oldSelf.status) && has(oldSelf.status.standby) && has(oldSelf.status.standby.promotedTime)) || ((has(self.spec.replicaOf.promote.backup) ? has(oldSelf.spec.replicaOf.promote.backup) && self.spec.replicaOf.promote.backup == oldSelf.spec.replicaOf.promote.backup : !has(oldSelf.spec.replicaOf.promote.backup)) && (has(self.spec.replicaOf.promote.time) ? has(oldSelf.spec.replicaOf.promote.time) && self.spec.replicaOf.promote.time == oldSelf.spec.replicaOf.promote.time : !has(oldSelf.spec.replicaOf.promote.time)) && (has(self.spec.replicaOf.promote.expiries) ? has(oldSelf.spec.replicaOf.promote.expiries) && self.spec.replicaOf.promote.expiries == oldSelf.spec.replicaOf.promote.expiries : !has(oldSelf.spec.replicaOf.promote.expiries)))"
+              message: "backup, time and expiries of spec.replicaOf.promote cannot be changed, because the table is promoted already: for another moment, restore into a new table"

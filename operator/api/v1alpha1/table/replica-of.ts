@@ -27,6 +27,12 @@ const promote = z
     time: absoluteTime
       .optional()
       .describe("The source's moment at which the standby stops, with its time zone, such as 2026-12-27T09:30:00Z."),
+    expiries: z
+      .enum(["Keep", "Shift", "Drop"])
+      .optional()
+      .describe(
+        "What becomes of the expiries of keys and hash fields, as in spec.restore. Keep (the default) loses what has expired since the moment. Shift and Drop need feature level 5.",
+      ),
     acceptLoss: z
       .boolean()
       .optional()

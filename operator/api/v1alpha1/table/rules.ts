@@ -191,9 +191,9 @@ const STANDBY_RULES: readonly ValidationRule[] = [
       "spec.replicaOf.promote cannot be removed, because a promotion cannot be undone: add it to your manifest, or remove all of spec.replicaOf once the table is promoted",
   },
   {
-    rule: `${LACKS_REPLICA_OF} || ${LACKS_PROMOTE} || !${WAS_PROMOTED} || (${keepsFields("replicaOf.promote", ["backup", "time"])})`,
+    rule: `${LACKS_REPLICA_OF} || ${LACKS_PROMOTE} || !${WAS_PROMOTED} || (${keepsFields("replicaOf.promote", ["backup", "time", "expiries"])})`,
     message:
-      "backup and time of spec.replicaOf.promote cannot be changed, because the table is promoted already: for another moment, restore into a new table",
+      "backup, time and expiries of spec.replicaOf.promote cannot be changed, because the table is promoted already: for another moment, restore into a new table",
   },
 ];
 

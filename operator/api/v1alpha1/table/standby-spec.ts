@@ -16,6 +16,8 @@ type Spec = Pick<PikaTable["spec"], "replicaOf" | "slots" | "splitKeys" | "leade
 type StatedShape = NonNullable<StandbySpec["shape"]>;
 type KnownTable = Pick<TableReply, "spec" | "standby">;
 
+const EXPIRIES = { Keep: undefined, Shift: "shift", Drop: "drop" } as const;
+
 /** What a manifest says about a table that is a standby, or may have been one. */
 export interface StandbyPlan {
   readonly replicaOf?: StandbySpec | undefined;
@@ -35,6 +37,7 @@ export function standbyPlanOf(spec: Spec, tableName: string): StandbyPlan {
     dropAbsent({
       backup: promote.backup,
       timeMs: timeMsOfRestore(promote),
+      expiries: EXPIRIES[promote.expiries ?? "Keep"],
       acceptsLoss: promote.acceptLoss || undefined,
     });
   const stated = Object.keys(shape).length > 0 ? shape : undefined;

@@ -6,6 +6,7 @@
 import { dropAbsent } from "../../../../node/base/plain-data.ts";
 import type { TableReply } from "../../../../node/meta/api/manager-api.ts";
 import type { StandbyStatus } from "../../../../node/meta/api/standby-api.ts";
+import { formatExpired } from "../../../../node/meta/tables/expiry-modes.ts";
 import type { Condition } from "../../../kube/core/status-change.ts";
 import { timeText } from "../../backup/core/backup-status.ts";
 import { makeCondition, SUSPENDED, type Why } from "../../core/conditions.ts";
@@ -71,7 +72,9 @@ function describePromotion(observation: TableObservation, known: TableReply | un
   if (promotedTime === undefined) return [];
   const before = findBefore(observation, PROMOTED);
   if (!standby && before?.status === "True") return [before];
-  const opened = `the table accepts writes, and has the source's data up to ${reachedTime}`;
+  const expired = standby?.expired && formatExpired(standby.expired);
+  const except = expired ? `, except ${expired} whose expiry has passed since` : "";
+  const opened = `the table accepts writes, and has the source's data up to ${reachedTime}${except}`;
   const why: Why = standby?.shortfall
     ? { reason: PROMOTED_WITH_SHORTFALL, message: `${opened}: ${standby.shortfall.message}` }
     : { reason: PROMOTED, message: opened };

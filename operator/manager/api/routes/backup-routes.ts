@@ -12,8 +12,13 @@ import {
   restoreStepReplySchema,
   restoreStepSchema,
 } from "../../../../node/meta/api/backup-api.ts";
-import { standbyReplySchema, standbyReportSchema } from "../../../../node/meta/api/standby-api.ts";
-import { answerStandbyReport } from "../../standby/answer-report.ts";
+import {
+  momentCheckSchema,
+  promotionMomentSchema,
+  standbyReplySchema,
+  standbyReportSchema,
+} from "../../../../node/meta/api/standby-api.ts";
+import { answerMomentCheck, answerStandbyReport } from "../../standby/answer-report.ts";
 import {
   answerBackupReport,
   answerBackups,
@@ -86,5 +91,14 @@ export const BACKUP_ROUTES: readonly Route[] = [
     reply: standbyReplySchema,
     readOnly: "refused",
     run: (call, _query, body) => answerStandbyReport(call, call.params.name ?? "", body),
+  }),
+  route({
+    method: "POST",
+    path: "/v1/tables/{name}/standby/check",
+    summary: "Asks a standby's replicator whether a backup or a time can be reached. Repeat it until it is answered.",
+    body: promotionMomentSchema,
+    reply: momentCheckSchema,
+    readOnly: "refused",
+    run: (call, _query, body) => answerMomentCheck(call, call.params.name ?? "", body),
   }),
 ];

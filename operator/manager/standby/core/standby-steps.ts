@@ -30,7 +30,7 @@ const SOURCE_ORDER_LEVEL = 5;
 const REQUEST_CHANGED: StandbyProblem = {
   reason: "RequestChanged",
   message:
-    "The promotion was changed after its last step had begun, so the table has the moment of the earlier request. " +
+    "The promotion was changed after its last step had begun, so the table has the moment of the earlier request, and may have its expiries. " +
     "To get the other moment, restore it into a new table.",
 };
 

@@ -10,6 +10,8 @@ import {
   standbyCopyChunkCodec,
   standbyCopyEndCodec,
   standbyRefusedCodec,
+  standbyRetimeCodec,
+  standbyRetimedCodec,
   standbySealCodec,
   standbySlotCodec,
   standbyStageCodec,
@@ -76,6 +78,20 @@ describeCodec({
   codec: standbySealCodec,
   golden: { message: { ...CLAIM, cut: CUT }, hex: `${CLAIM_HEX} ${CUT_HEX}` },
   arbitrary: fc.record({ ...anyClaim, cut: anyCut }),
+});
+
+describeCodec({
+  name: "standby retime",
+  codec: standbyRetimeCodec,
+  golden: { message: { table: CLAIM.table, slot: 3, mode: "drop" }, hex: "00000001 0003 02" },
+  arbitrary: fc.record({ table: anyClaim.table, slot: anyU16, mode: fc.constantFrom("keep", "shift", "drop") }),
+});
+
+describeCodec({
+  name: "standby retimed",
+  codec: standbyRetimedCodec,
+  golden: { message: { wasDone: true, keyCount: 2, fieldCount: 3 }, hex: `01 ${u64(2)} ${u64(3)}` },
+  arbitrary: fc.record({ wasDone: fc.boolean(), keyCount: anyU64, fieldCount: anyU64 }),
 });
 
 describeCodec({

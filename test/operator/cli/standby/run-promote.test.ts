@@ -1,7 +1,7 @@
 import { Readable } from "node:stream";
 import { expect, test } from "vitest";
 import type { PutTableRequest } from "../../../../node/meta/api/manager-api.ts";
-import type { Promotion, StandbyStatus } from "../../../../node/meta/api/standby-api.ts";
+import type { MomentCheck, Promotion, StandbyStatus } from "../../../../node/meta/api/standby-api.ts";
 import { Output } from "../../../../operator/cli/output.ts";
 import { putPromotion } from "../../../../operator/cli/standby/put-promotion.ts";
 import { runPromote } from "../../../../operator/cli/standby/run-promote.ts";
@@ -17,9 +17,11 @@ function setUp({ promote, owner = "local/demo" }: { promote?: Promotion; owner?:
     standby: { state: "Following", reachedMs: 1000 } as StandbyStatus | undefined,
   };
   const node = { name: "a", state: "active" as const, isAlive: true, knownEpoch: 7 };
+  const answers = { featureLevel: 5, check: { isAnswered: true } as MomentCheck };
   const managers = {
     table: async () => table,
-    status: async () => ({ epoch: 7 }),
+    status: async () => ({ epoch: 7, featureLevel: answers.featureLevel }),
+    checkPromotion: async () => answers.check,
     nodes: async () => [node],
     putTable: async (_name: string, request: PutTableRequest) => Object.assign(table, request),
   };
@@ -32,12 +34,19 @@ function setUp({ promote, owner = "local/demo" }: { promote?: Promotion; owner?:
     requestPromotion: (name: string, promotion: Promotion) => putPromotion(managers, { table: name, promotion }, deps),
   };
   /** @param typed what a person at a terminal types. */
-  const run = (promotion: Promotion, { typed = "", hasMoment = Object.keys(promotion).length > 0 } = {}) => {
+  const run = (
+    promotion: Promotion,
+    {
+      typed = "",
+      hasMoment = Object.keys(promotion).length > 0,
+      expiries = undefined as "keep" | "shift" | undefined,
+    } = {},
+  ) => {
     const stdin = Object.assign(Readable.from([typed]), { isTTY: typed !== "" });
-    const options = { table: "copy", promotion, hasMoment, isConfirmed: false };
+    const options = { table: "copy", promotion, hasMoment, expiries, isConfirmed: false };
     return runPromote(cluster, options, { ...deps, stdio: { stdin } }).catch((error: Error) => error.message);
   };
-  return { table, node, clock, run, said: () => lines.join("") };
+  return { table, answers, node, clock, run, said: () => lines.join("") };
 }
 
 test("it warns, shows problems, and ends only when the nodes have opened the table", async () => {
@@ -89,4 +98,49 @@ test("nothing is requested without the right name, for a future time, or for the
   table.standby = undefined;
   expect(await run({})).toMatch(/is not a standby/);
   expect(table.spec.replicaOf.promote).toBeUndefined();
+});
+
+test.each([
+  ["PromotionPassed", 0],
+  ["TimeOutsideWindow", 0],
+  ["BackupNotFound", 46_000],
+])("a moment with the problem %s is not requested", async (reason, waitMs) => {
+  const { table, answers, clock, run } = setUp();
+  answers.check = { isAnswered: true, problem: { reason, message: "it cannot be reached" } };
+  const running = run({ backup: "swtich" });
+  await clock.advanceAsync(waitMs);
+  expect(await running).toBe("table copy cannot be promoted: it cannot be reached\nNothing was changed.");
+  expect(table.spec.replicaOf.promote).toBeUndefined();
+});
+
+test("a backup that arrives is requested, and so is one that no replicator checks", async () => {
+  for (const problem of [{ reason: "BackupNotFound", message: "no such backup yet" }, undefined]) {
+    const { table, answers, clock, run, said } = setUp();
+    answers.check = { isAnswered: problem !== undefined, problem };
+    void run({ backup: "switch" });
+    await clock.advanceAsync(5000);
+    expect(table.spec.replicaOf.promote).toBeUndefined();
+    answers.check = { isAnswered: problem !== undefined };
+    await clock.advanceAsync(6000);
+    expect(table.spec.replicaOf.promote).toEqual({ backup: "switch" });
+    expect(said()).toContain(problem ? "waiting: no such backup yet" : "problem: the moment could not be checked");
+  }
+});
+
+test("expiries need level 5, stay unless others are given, and what has expired is reported", async () => {
+  const { table, answers, clock, run, said } = setUp({ promote: { timeMs: 900, expiries: "drop" } });
+  answers.featureLevel = 4;
+  expect(await run({}, { expiries: "shift" })).toMatch(/^--expiries needs feature level 5/);
+  answers.featureLevel = 5;
+  void run({ timeMs: 950 });
+  await clock.advanceAsync(500);
+  expect(table.spec.replicaOf.promote).toEqual({ timeMs: 950, expiries: "drop" });
+  const running = run({}, { expiries: "keep" });
+  await clock.advanceAsync(500);
+  expect(table.spec.replicaOf.promote).toEqual({ timeMs: 950 });
+  table.standby = { ...PROMOTED, expired: { keyCount: 1200, fieldCount: 1 } };
+  await clock.advanceAsync(500);
+  expect(await running).toEqual({ isComplete: true });
+  expect(said()).toMatch(/will be gone; --expiries shift keeps them.*left out 1,200 keys and 1 hash field whose/s);
+  expect(await run({}, { expiries: "shift" })).toMatch(/promoted by another request, with other --expiries/);
 });

@@ -361,3 +361,22 @@ test("a new cluster rises for a standby, which the client sends in a form that o
   expect((await client.topology()).featureLevel).toBeGreaterThanOrEqual(4);
   await expect(client.reportStandby("other", report)).rejects.toMatchObject({ code: "NotFound" });
 });
+
+test("a question about a moment reaches the replicator while it is asked, and stores nothing", async () => {
+  const cluster = await Standby.following();
+  const ask = (backup: string) => cluster.play.post("/v1/tables/s/standby/check", { backup });
+  expect(await ask("a")).toMatchObject({ isAnswered: false });
+  const problem = { reason: "BackupNotFound", message: "no such backup" };
+  expect((await cluster.tell({ checked: { moment: { backup: "a" }, problem } })).check).toEqual({ backup: "a" });
+  expect(await ask("a")).toMatchObject({ isAnswered: true, problem });
+  expect(await ask("b")).toMatchObject({ isAnswered: false });
+  await cluster.play.pass(6000);
+  const { check, spec } = await cluster.tell({ checked: { moment: { backup: "b" } } });
+  expect([check, spec.promote]).toEqual([undefined, undefined]);
+  expect(await ask("b"), "an old answer does not count").toMatchObject({ isAnswered: false });
+});
+
+test("a promotion that changes expiries waits for level 5", async () => {
+  const cluster = await Standby.following();
+  expect(await cluster.put({ promote: { expiries: "shift" } })).toMatchObject({ error: { neededLevel: 5 } });
+});

@@ -1,0 +1,67 @@
+/**
+ * Asks a standby's replicator, through the managers, whether it can be promoted to a backup or a time. Nothing is stored.
+ * While it is asked, the standby holds back as it does for a promotion whose moment it cannot find.
+ */
+
+import { delay } from "../../../node/base/clock.ts";
+import { codeOf, OperatingError } from "../../../node/base/errors.ts";
+import type { MomentCheck, PromotionMoment } from "../../../node/meta/api/standby-api.ts";
+import { POLL_MS, type StepDeps, untilAnswered } from "../steps/at-epoch.ts";
+import { STUCK_MS } from "./standby-progress.ts";
+
+export interface MomentChecker {
+  checkPromotion(table: string, moment: PromotionMoment): Promise<MomentCheck>;
+}
+
+interface Question {
+  readonly table: string;
+  readonly moment: PromotionMoment;
+  /** Whether to wait for a backup or a time that the archive may still get. */
+  readonly waits: boolean;
+}
+
+/** A replicator that copies slots, or whose store is down, does not answer. */
+const ANSWER_MS = 10_000;
+const LASTING_REASONS = [
+  "PromotionPassed",
+  "TimeOutsideWindow",
+  "BackupLacksTable",
+  "BackupWithoutPositions",
+  "ClockWrong",
+];
+const UNCHECKED = "the moment could not be checked";
+
+/**
+ * @returns why the check could not be made, or undefined if the moment can be reached.
+ * @throws OperatingError `NotPromoted` if it cannot.
+ */
+export async function checkMoment(
+  managers: MomentChecker,
+  { table, moment, waits }: Question,
+  deps: StepDeps,
+): Promise<string | undefined> {
+  const { clock, output, signal } = deps;
+  const startMs = clock.monotonicMs();
+  const ask = () => managers.checkPromotion(table, moment);
+  for (let said: string | undefined; ; await delay(clock, POLL_MS, signal)) {
+    const check = await untilAnswered(deps, ask, "ManagerUnavailable").catch(explainRefusal);
+    if (typeof check === "string") return `${UNCHECKED}: ${check}`;
+    const waitedMs = clock.monotonicMs() - startMs;
+    if (check.isAnswered && check.problem === undefined) return undefined;
+    if (!check.isAnswered && said === undefined) {
+      if (waitedMs >= ANSWER_MS) return `${UNCHECKED}: the replicator did not answer within ${ANSWER_MS / 1000} s`;
+      continue;
+    }
+    const { reason = "", message = said } = check.problem ?? {};
+    if (!waits || LASTING_REASONS.includes(reason) || waitedMs >= STUCK_MS)
+      throw new OperatingError("NotPromoted", `table ${table} cannot be promoted: ${message}\nNothing was changed.`);
+    if (said === undefined) output.line(`waiting: ${message}`);
+    said = message;
+  }
+}
+
+function explainRefusal(error: unknown): string {
+  if (codeOf(error) === "NotFound") return "the managers are older than 0.5.0";
+  if (codeOf(error) === "ReadOnly") return "that needs the cluster secret";
+  throw error;
+}
