@@ -7,7 +7,7 @@
 
 import type { Clock } from "../../../node/base/clock.ts";
 import type { Promotion, StandbyReport } from "../../../node/meta/api/standby-api.ts";
-import type { ModelSlot } from "./model-slot.ts";
+import { type ModelSlot, RETIMING_STEPS } from "./model-slot.ts";
 import type { ModelSource } from "./model-source.ts";
 
 /** The time in which a replicator must notice that a slot has fallen back. */
@@ -78,11 +78,15 @@ export class Checker {
       this.fail(`the slots cannot reach the reported moment ${promisedMs}`);
   }
 
-  checkPromotion({ reachedMs, shortfall }: NonNullable<StandbyReport["promoted"]>): void {
+  checkPromotion({ reachedMs, shortfall, expired }: NonNullable<StandbyReport["promoted"]>): void {
     if (this.#hasLostSealedData) return;
     const acceptsLoss = this.#requests.some(({ promotion }) => promotion.acceptsLoss);
     const isSealed = (slot: ModelSlot) => slot.isSafelySealed || (acceptsLoss && slot.isSealedWithoutSlowFollower);
     if (!this.#slots.every(isSealed)) this.fail("promoted before every replica was sealed");
+    const isRetimed = this.#slots.every(({ state }) => state.retimed === RETIMING_STEPS);
+    const mustRetime = expired !== undefined || this.#requests.every(({ promotion }) => promotion.timeMs !== undefined);
+    if (mustRetime && !(isRetimed && expired?.keyCount === RETIMING_STEPS * this.#slots.length))
+      this.fail("promoted before every slot had counted its expiries");
     if (shortfall?.reason === "SlotsApart") {
       if (!acceptsLoss) this.fail("a loss was not accepted");
       if (this.#excusedUntilMs < 0) this.fail("the slots are apart although none has lost data");

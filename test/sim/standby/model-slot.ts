@@ -8,6 +8,7 @@ import type { CutMark, SourcePosition, StandbySlotStatus } from "../../../node/m
 import {
   type CopyStager,
   MAX_PIECE_BYTES,
+  type RetimingStatus,
   type StagedPiece,
   type StandbyRefusal,
   type StandbySlot,
@@ -21,6 +22,8 @@ interface State {
   readonly cut?: CutMark;
   readonly part?: { cut: CutMark; after: SourcePosition; last: SourcePosition; entries: SourcePosition[] } | undefined;
   readonly sealed?: CutMark;
+  /** The steps of `retime` that are done. Each counts one key. */
+  readonly retimed?: number;
 }
 
 interface Change {
@@ -36,6 +39,7 @@ interface Copy {
   cut?: CutMark;
 }
 
+export const RETIMING_STEPS = 2;
 const SNAPSHOT_MS = 1500;
 const CONFIRM_POLL_MS = 100;
 
@@ -179,6 +183,15 @@ export class ModelSlot implements StandbySlot {
       this.#checkHolder(claim);
       this.#forgetPart();
       this.#log({ sealed: cut });
+    });
+  }
+
+  retime(): Promise<RetimingStatus> {
+    return this.#run(() => {
+      const { sealed, retimed = 0 } = this.state;
+      if (sealed === undefined) throw refuse("OutOfStep");
+      if (retimed < RETIMING_STEPS) this.#log({ retimed: retimed + 1 });
+      return { wasDone: retimed === RETIMING_STEPS, keyCount: this.state.retimed ?? 0, fieldCount: 0 };
     });
   }
 

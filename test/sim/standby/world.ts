@@ -9,6 +9,7 @@ import { silentLogger } from "../../../node/base/log.ts";
 import { Prng } from "../../../node/base/prng.ts";
 import {
   type Promotion,
+  type PromotionMoment,
   type StandbyReply,
   type StandbyReport,
   type StandbySpec,
@@ -38,6 +39,8 @@ export class StandbyWorld {
   readonly checker: Checker;
   readonly processes: Process[] = [];
   spec: StandbySpec = { url: "s3://bucket", table: "orders", delaySeconds: 0 };
+  /** What `pika promote` asks. */
+  check: PromotionMoment | undefined;
   isSourceUp = true;
   isManagerUp = true;
   /** The share of calls to slots whose request or reply is lost. */
@@ -167,6 +170,7 @@ export class StandbyWorld {
       epoch: 1,
       ...(this.#isSourceKnown && { tableId: 1, source: this.source.description }),
       spec: { ...this.spec },
+      check: this.check,
       activeClaim: this.report?.claim ?? 0,
       isPromoted: this.promoted !== undefined,
     };

@@ -79,7 +79,9 @@ export class Standby {
     for (const [key, numbers] of await readSequences(sequences, this.#setup, verdict))
       verdict.fail("standby", ...compareRestored(key, wanted.get(key) ?? [], numbers));
     const urls = [source, STANDBY_TABLE].map((table) => urlOf(tableSettings(this.#setup, table), clientPortOf(0)));
-    verdict.fail("standby", ...listFailure("compare", await run(this.#program, ["compare", ...urls])));
+    // Keys that expire in the source live on after `Shift` and `Drop`.
+    const isRetimed = this.#plan.promote.expiries === "Shift" || this.#plan.promote.expiries === "Drop";
+    if (!isRetimed) verdict.fail("standby", ...listFailure("compare", await run(this.#program, ["compare", ...urls])));
     await verdict.expect("write to the promoted table", () => this.#write().then(() => []));
     await verdict.expect("end of the replicator", () =>
       cluster.record?.children.some(({ name }) => name === REPLICATOR) ? ["it still runs"] : [],
@@ -98,6 +100,7 @@ export class Standby {
       const flags = [
         ...(promote.backup ? ["--backup", STANDBY_BACKUP] : []),
         ...(time ? ["--time", `${time}`] : []),
+        ...(promote.expiries ? ["--expiries", `${promote.expiries}`.toLowerCase()] : []),
         ...(promote.acceptLoss ? ["--accept-loss"] : []),
       ];
       this.#demand("promote", await cluster.pika("promote", STANDBY_TABLE, ...flags));

@@ -225,7 +225,8 @@ export function drawReplicaOf(dice: Dice, source: string, backup: Spec): Spec {
 /** `spec.replicaOf.promote`. The test's time is the table's only while all clocks are right. */
 export function drawPromotion(dice: Dice, hasWrongClock: boolean): Spec {
   const moments = [{}, { backup: STANDBY_BACKUP }, ...(hasWrongClock ? [] : [{ time: PLACEHOLDERS.time }])];
-  return { ...dice.pick<Spec>(moments), ...dice.maybe({ acceptLoss: true }, 0.2) };
+  const expiries = dice.pick(["Keep", "Shift", "Drop"]);
+  return { ...dice.pick<Spec>(moments), ...dice.maybe({ acceptLoss: true }, 0.2), ...dice.maybe({ expiries }, 0.4) };
 }
 
 /** `spec.restore` of the table that receives a restore. @param source the archived table, by its name in the cluster. */
