@@ -15,6 +15,7 @@ import { freePort } from "../support/free-port.ts";
 import { TestAuthority } from "../support/network/certificates.ts";
 import { KubectlPlugin, startCommand } from "../support/operator/kubectl-plugin.ts";
 import { PIKA } from "../support/processes/program.ts";
+import { readBlock } from "../support/runbook.ts";
 import { backup, cluster, LOGIN, PASSWORD, secret, table } from "./bank.ts";
 
 const RECEIPTS_BEFORE_MISTAKE = 1500;
@@ -211,12 +212,9 @@ describe.runIf(hasCluster("backup on a whole Kubernetes") && hasS3Server())("a b
     await rescue.ready("main", ["ledger-check"]);
     expect(await auditOf("ledger-check")).toEqual(before);
     await rescue.kubectl(["delete", "pikatable", "ledger-check"]);
-    await rescue.apply(backup("before-restore"));
-    await rescue.until("before-restore", { status: "True" }, "pikabackups");
-    await patch({ deletionPolicy: "Delete" });
-    await rescue.kubectl(["wait", "pikatable/ledger", "--for=jsonpath={.metadata.finalizers[0]}=pika.io/table"]);
-    await rescue.kubectl(["delete", "pikatable", "ledger", "--cascade=orphan"]);
-    await rescue.kubectl(["delete", "job", "ledger-restore", "--ignore-not-found"]);
+    const plugin = new KubectlPlugin(stage.kubeconfig);
+    onTestFinished(() => plugin.close());
+    await plugin.paste(readBlock("restore-in-place.md", "--cascade=orphan", { orders: "ledger" }), rescue.name);
     await rescue.apply(table("ledger", { ...spec, restore: { backup: "intact" } }));
     await rescue.ready("main", ["ledger"]);
     await patch({ restore: null });

@@ -12,7 +12,8 @@ import { type OwnStage, Stage } from "../kube/stage/stage.ts";
 import { StageNamespace, type StagePod } from "../kube/stage/stage-namespace.ts";
 import { hasS3Server, type S3Server, startS3Server } from "../support/backup/s3-server.ts";
 import { KubectlPlugin } from "../support/operator/kubectl-plugin.ts";
-import { backup, cluster, LOGIN, PASSWORD, secret, table } from "./bank.ts";
+import { readBlock } from "../support/runbook.ts";
+import { cluster, LOGIN, PASSWORD, secret, table } from "./bank.ts";
 
 /** A write is acknowledged only when the follower has it, so a killed leader loses none. */
 const LEDGER = { minInSyncReplicas: 1 };
@@ -93,7 +94,7 @@ describe.runIf(hasCluster("standbys on a whole Kubernetes") && hasS3Server())("a
       async () => (await redis(hostOf(place), "set", "primary", place.name)) === "OK",
     );
     const seconds = ((performance.now() - startMs) / 1000).toFixed(1);
-    process.stdout.write(`${place.name} took a write ${seconds} s after its promotion was requested\n`);
+    process.stdout.write(`${place.name} took a write ${seconds} s after the first command\n`);
   }
 
   beforeAll(async () => {
@@ -129,11 +130,10 @@ describe.runIf(hasCluster("standbys on a whole Kubernetes") && hasS3Server())("a
     await crash([east, await findLeader(east)], [west, await findLeader(west)]);
     await awaitFlow(east, west);
 
-    await patch(east, { readOnly: true });
-    await east.kubectl(["wait", "pikatable/ledger", "--for=condition=ReadOnly", WAIT]);
-    await east.apply(backup("switch"));
-    await east.kubectl(["wait", "pikabackup/switch", "--for=condition=Ready", WAIT]);
-    await timeFirstWrite(west, () => patch(west, { replicaOf: { promote: { backup: "switch" } } }));
+    const plugin = new KubectlPlugin(stage.kubeconfig);
+    onTestFinished(() => plugin.close());
+    const names = { orders: "ledger", "--context east": `-n ${east.name}`, "--context west": `-n ${west.name}` };
+    await timeFirstWrite(west, () => plugin.paste(readBlock("standby-promote.md", "--backup switch", names)));
     await west.kubectl(["wait", "pikatable/ledger", "--for=condition=Promoted", WAIT]);
     await until(west, "Promoted", "Promoted");
 

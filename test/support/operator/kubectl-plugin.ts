@@ -61,6 +61,14 @@ export class KubectlPlugin {
     return started;
   }
 
+  /** Runs a block of the manual in a shell. @param namespace that of the commands which name none. */
+  async paste(block: string, namespace = "default"): Promise<void> {
+    const kubectl = `kubectl() { case " $* " in *" -n "*) command kubectl "$@";; *) command kubectl "$@" -n ${namespace};; esac; }`;
+    const options = { cwd: this.directory, env: this.#env, input: "" };
+    const { code, stdout, stderr } = await startCommand(["sh", "-c", `${kubectl}\n${block}`], options).ended;
+    if (code !== 0) throw new Error(`the block ended with ${code}: ${block}\n${stdout}${stderr}`);
+  }
+
   /** @param words those after `kubectl pika`. */
   run(words: readonly string[], input = ""): Promise<CommandResult> {
     return this.start(["pika", ...words], input).ended;
