@@ -48,6 +48,8 @@ const address = () => `127.0.0.1:${cluster.clientPort(0)}`;
 
 /** A time that the archive has, and that later writes lie after. */
 async function markTime(): Promise<string> {
+  // The archive of a table that was made anew begins with its first base copy.
+  await cluster.restorable(Date.now());
   const timeMs = Date.now();
   await waitFor(() => Date.now() > timeMs);
   await connect().incr("marks");
