@@ -71,6 +71,10 @@ export function isDataKey(kind: number, sizeBytes: number): boolean {
 }
 
 /** The record that holds the node's counters. */
+export function generationOf(key: Buffer): Generation {
+  return readU64(key, 0);
+}
+
 export function countersKey(): Buffer {
   return newKey(0, NODE_COUNTERS, 0);
 }

@@ -2,8 +2,8 @@
  * Reads records and pages that are not cached. A read is either made and timed on this thread, or goes to the thread pool
  * with the other reads of its event-loop iteration.
  * Invariant: what the pool read enters the cache only if no flush of the slot ended meanwhile and the slot is still in
- * the same generation: otherwise the database may have been older than what was evicted since, and the command that
- * wanted it simply misses again.
+ * the same generation: otherwise the database may have been older than what was evicted since. It is then read once more,
+ * because what was read ahead would be missed one by one. After that, the command that wanted it misses again.
  * Damage that a read on the pool meets is remembered for the next attempt, which fails with it instead of missing again.
  */
 
@@ -13,7 +13,7 @@ import type { Clock } from "../../base/clock.ts";
 import type { TimeAccount } from "../../base/time/time-account.ts";
 import type { Keyspace } from "../../meta/tables/databases.ts";
 import type { RecordCache } from "../cache/record-cache.ts";
-import { type KeyBytes, recordKey, recordKeyOffset, recordRange } from "../format/key-codec.ts";
+import { generationOf, type KeyBytes, recordKey, recordKeyOffset, recordRange } from "../format/key-codec.ts";
 import { saltOf } from "../format/keyspace-salt.ts";
 import { PieceLoader } from "../ordered/piece-loader.ts";
 import type { SlotSpace } from "../slot-space.ts";
@@ -35,6 +35,8 @@ const LONE_READS = 4;
 const SCAN_HOLD_TICKS = 8;
 /** Entries read from an iterator at a time. */
 const RANGE_SLICE = 1024;
+/** Nothing is read ahead while so many reads wait. Their values may arrive all at once. */
+const MAX_READS_AHEAD = 4096;
 /** The most keys of failed reads that are remembered. */
 const MAX_SUSPECTS = 16 * 1024;
 
@@ -178,7 +180,7 @@ export class ReadPath {
 
   /** See Engine.readAhead. */
   readAhead(space: SlotSpace, keyspace: Keyspace, key: KeyBytes): boolean {
-    if (space.isComplete || !shouldOverlap(this.mode)) return false;
+    if (space.isComplete || !shouldOverlap(this.mode) || this.#loads.count >= MAX_READS_AHEAD) return false;
     const { buf, start, end } = key;
     const { generation } = space;
     const plainHash = hash32(space.hashKey, buf, start, end) >>> 0;
@@ -277,19 +279,8 @@ export class ReadPath {
 
   async #read(batch: readonly Wanted[]): Promise<void> {
     try {
-      // What is with the pool is read to its end before the database closes.
-      while (this.#paused !== undefined) await this.#paused.resumed;
-      const settleCounts = batch.map(({ entry }) => entry.space.settleCount);
-      const generations = batch.map(({ entry }) => entry.space.generation);
-      const values = await this.#store.getMany(batch.map(({ entry }) => entry.databaseKey));
-      this.asyncReadCount += batch.length;
-      for (const [i, { entry }] of batch.entries()) {
-        const { space, pageFlag, hash, key } = entry;
-        const generation = space.generation;
-        if (settleCounts[i] !== space.settleCount || generations[i] !== generation || space.isDropped) continue;
-        this.#cache.insertRead({ generation, pageFlag, hash, key, value: values[i] });
-      }
-      this.#cache.trim();
+      const stale = await this.#readIntoCache(batch);
+      if (stale.length > 0) await this.#readIntoCache(stale);
       for (const { loaded } of batch) loaded.resolve();
     } catch (error) {
       if (this.#suspects.size > MAX_SUSPECTS) this.#suspects.clear();
@@ -299,5 +290,24 @@ export class ReadPath {
     for (const wanted of batch) this.#loads.remove(wanted);
     this.#inFlightCount--;
     if (!this.#isScheduled) this.#dispatch(0);
+  }
+
+  /** Answers the reads that a flush has made stale. */
+  async #readIntoCache(batch: readonly Wanted[]): Promise<readonly Wanted[]> {
+    // What is with the pool is read to its end before the database closes.
+    while (this.#paused !== undefined) await this.#paused.resumed;
+    const settleCounts = batch.map(({ entry }) => entry.space.settleCount);
+    const values = await this.#store.getMany(batch.map(({ entry }) => entry.databaseKey));
+    this.asyncReadCount += batch.length;
+    const stale: Wanted[] = [];
+    for (const [i, wanted] of batch.entries()) {
+      const { space, pageFlag, hash, key, databaseKey } = wanted.entry;
+      const { generation } = space;
+      if (generationOf(databaseKey) !== generation || space.isDropped) continue;
+      if (settleCounts[i] !== space.settleCount) stale.push(wanted);
+      else this.#cache.insertRead({ generation, pageFlag, hash, key, value: values[i] });
+    }
+    this.#cache.trim();
+    return stale;
   }
 }

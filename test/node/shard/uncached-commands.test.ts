@@ -47,6 +47,15 @@ test("beside other reads, a command is not executed before its record is there",
   await node.plane.stop();
 });
 
+test("a read that waits for the thread pool does not bring back a key that was flushed meanwhile", async () => {
+  const node = await startCold();
+  const read = node.run(0, "GET", "k1");
+  await node.run(0, "FLUSHALL");
+  expect([await read, await node.run(0, "GET", "k1")]).toEqual([bulk(undefined), bulk(undefined)]);
+  await node.endTurn();
+  await node.plane.stop();
+});
+
 test.each(seeds({ first: 1, count: 3 }))("seed %i: clients read their own writes beside flushes", async (seed) => {
   const node = await startCold();
   const random = new Prng(seed);
