@@ -2,7 +2,7 @@
 
 import { OperatingError } from "../../node/base/errors.ts";
 import type { Promotion } from "../../node/meta/api/standby-api.ts";
-import { capitalize } from "../diagnosis/wording.ts";
+import { EXPIRY_MODE_NAMES } from "../../node/meta/tables/expiry-modes.ts";
 import type { ClusterLink } from "./cluster-link.ts";
 import { tableNameOf } from "./cluster-objects.ts";
 
@@ -22,7 +22,7 @@ export async function requestPromotion(
   }
   const { name, uid } = object.metadata;
   const time = timeMs === undefined ? undefined : new Date(timeMs).toISOString();
-  const promote = { backup, time, expiries: expiries && capitalize(expiries), acceptLoss: acceptsLoss };
+  const promote = { backup, time, expiries: expiries && EXPIRY_MODE_NAMES[expiries], acceptLoss: acceptsLoss };
   // A JSON patch, because a merge would keep the fields of the earlier promotion.
   const patch = [
     { op: "test", path: "/metadata/uid", value: uid },

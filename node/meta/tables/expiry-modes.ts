@@ -4,6 +4,9 @@
 export const EXPIRY_MODES = ["keep", "shift", "drop"] as const;
 export type ExpiryMode = (typeof EXPIRY_MODES)[number];
 
+/** How a manifest spells each mode. */
+export const EXPIRY_MODE_NAMES = { keep: "Keep", shift: "Shift", drop: "Drop" } as const;
+
 /** The feature level from which a promotion can count, shift and drop expiries. */
 export const RETIMING_LEVEL = 5;
 

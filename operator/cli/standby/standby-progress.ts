@@ -3,8 +3,7 @@
 import type { Clock } from "../../../node/base/clock.ts";
 import { formatBytes } from "../../../node/base/text/format-bytes.ts";
 import type { Promotion, StandbyStatus } from "../../../node/meta/api/standby-api.ts";
-import { formatExpired } from "../../../node/meta/tables/expiry-modes.ts";
-import { capitalize } from "../../diagnosis/wording.ts";
+import { EXPIRY_MODE_NAMES, formatExpired } from "../../../node/meta/tables/expiry-modes.ts";
 import { formatTime } from "../backup/backup-status.ts";
 
 /** Longer than a failover, a new archive's first objects, and a promotion's own wait for a store that does not answer. */
@@ -34,7 +33,7 @@ export function formatPromotion({ backup, timeMs, expiries, acceptsLoss }: Promo
   const fields = [
     ...(backup === undefined ? [] : [`backup: "${backup}"`]),
     ...(timeMs === undefined ? [] : [`time: "${formatTime(timeMs)}"`]),
-    ...(expiries ? [`expiries: ${capitalize(expiries)}`] : []),
+    ...(expiries ? [`expiries: ${EXPIRY_MODE_NAMES[expiries]}`] : []),
     ...(acceptsLoss ? ["acceptLoss: true"] : []),
   ];
   return `{${fields.join(", ")}}`;

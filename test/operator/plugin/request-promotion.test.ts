@@ -10,11 +10,19 @@ function linkWith(spec: object, calls: (readonly string[])[]) {
 
 test("it replaces the whole promotion in the table's PikaTable, with an absolute time", async () => {
   const calls: (readonly string[])[] = [];
-  await requestPromotion(linkWith({ replicaOf: {} }, calls), "orders", { timeMs: 1500, acceptsLoss: true });
+  await requestPromotion(linkWith({ replicaOf: {} }, calls), "orders", {
+    timeMs: 1500,
+    expiries: "shift",
+    acceptsLoss: true,
+  });
   expect(calls.map((words) => words.slice(0, -1))).toEqual([["patch", "pikatables.pika.io", "copy", "--type=json"]]);
   expect(JSON.parse(calls[0]?.at(-1)?.replace("--patch=", "") ?? "")).toEqual([
     { op: "test", path: "/metadata/uid", value: "uid" },
-    { op: "add", path: "/spec/replicaOf/promote", value: { time: "1970-01-01T00:00:01.500Z", acceptLoss: true } },
+    {
+      op: "add",
+      path: "/spec/replicaOf/promote",
+      value: { time: "1970-01-01T00:00:01.500Z", expiries: "Shift", acceptLoss: true },
+    },
   ]);
 });
 
