@@ -4,8 +4,8 @@ import type { Steps } from "../../base/steps.ts";
 import { findElement, searchElements } from "../../datatypes/json/elements.ts";
 import { hasCorrections, JSON_CORRECTIONS_LEVEL } from "../../datatypes/json/levels.ts";
 import { MAX_DEPTH, MAX_DOCUMENT_BYTES } from "../../datatypes/json/limits.ts";
+import { countChildrenOf } from "../../datatypes/json/paths/find-matches.ts";
 import { Meter, workLimitOf } from "../../datatypes/json/paths/meter.ts";
-import { countChildren } from "../../datatypes/json/paths/scanner.ts";
 import { appendChildren, type ByteRange, insertElements, removeRange } from "../../datatypes/json/splice.ts";
 import type { CompactJson } from "../../datatypes/json/text/compact.ts";
 import { JsonFault, TOO_DEEP } from "../../datatypes/json/text/fault.ts";
@@ -66,7 +66,7 @@ function* insertValues(
     kind: "array",
     *apply(text, array, edits) {
       if (array.depth + 1 + values.depth > MAX_DEPTH) return TOO_DEEP;
-      const length = yield* countChildren(text, array.start);
+      const length = yield* countChildrenOf(text, array);
       if (index !== undefined && Math.abs(index) > length) return OUT_OF_BOUNDS;
       const position = resolveIndex(index ?? length, length);
       if (position === length) edits.push(appendChildren(array, [values.text]));
@@ -114,7 +114,7 @@ export function* executeArrpop(context: DataContext, record: LiveRecord): Steps 
   yield* editEach<(ByteRange & { readonly text: Buffer }) | null>(target, {
     kind: "array",
     *apply(text, array, edits) {
-      const length = yield* countChildren(text, array.start);
+      const length = yield* countChildrenOf(text, array);
       if (length === 0) return null;
       const { start, end } = yield* findElement(text, array, Math.min(resolveIndex(index, length), length - 1));
       edits.push(removeRange(text, start, end));
@@ -144,7 +144,7 @@ export function* executeArrtrim(context: DataContext, record: LiveRecord): Steps
   yield* editEach<number>(target, {
     kind: "array",
     *apply(text, array, edits) {
-      const length = yield* countChildren(text, array.start);
+      const length = yield* countChildrenOf(text, array);
       const first = resolveIndex(start, length);
       const last = Math.min(resolveIndex(stop, length), length - 1);
       const cut = (from: number, to: number) => edits.push({ start: from, end: to, pieces: [] });
@@ -172,7 +172,7 @@ export function* executeArrindex(context: DataContext, record: LiveRecord): Step
   const operation: Operation<number> = {
     kind: "array",
     *apply(text, array) {
-      const length = start === 0 && stop >= 0 ? Number.POSITIVE_INFINITY : yield* countChildren(text, array.start);
+      const length = start === 0 && stop >= 0 ? Number.POSITIVE_INFINITY : yield* countChildrenOf(text, array);
       const fromIndex = Math.min(resolveIndex(start, length), length - 1);
       const toIndex = stop === 0 ? length : resolveIndex(stop, length);
       meter ??= new Meter(workLimitOf(text.length + value.length));

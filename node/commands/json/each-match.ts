@@ -7,8 +7,8 @@
  */
 
 import { isPauseDue, type Steps } from "../../base/steps.ts";
-import { readDocument, writeDocument } from "../../datatypes/json/document.ts";
-import { MAX_SCANNED_BYTES } from "../../datatypes/json/limits.ts";
+import { dropUnchangedPages, readDocument, writeDocument } from "../../datatypes/json/document.ts";
+import { MAX_DOCUMENT_BYTES, MAX_SCANNED_BYTES } from "../../datatypes/json/limits.ts";
 import { findMatches, type Match } from "../../datatypes/json/paths/find-matches.ts";
 import { type JsonPath, PathFault } from "../../datatypes/json/paths/path.ts";
 import { type JsonKind, kindAt } from "../../datatypes/json/paths/scanner.ts";
@@ -62,7 +62,7 @@ export function* findTarget({ context, record, path }: Target): Steps<Found | un
   if (!record.exists) return refuse(context, JSON_ERRORS.noKey);
   requireDocumentMemory(reply, record);
   const text = yield* readDocument(tx, record);
-  const matches = yield* findMatches(text, path);
+  const matches = yield* findMatches(text, path, record.isTree);
   return matches instanceof PathFault ? refuse(context, faultText(matches)) : { text, matches };
 }
 
@@ -114,11 +114,12 @@ export function* editEach<Result>(
   const outcome = found && (yield* applyToEach(context, found, operation));
   if (outcome === undefined) return;
   if (outcome.edits.length === 0) return yield* replyAll(target, outcome, operation);
-  const edited = yield* spliceToStore(context.reply, outcome.found.text, outcome.edits);
-  if (edited === undefined) return refuse(context, JSON_ERRORS.tooLarge);
+  const { offset, text, edits } = dropUnchangedPages(record, outcome.found.text, outcome.edits);
+  const edited = yield* spliceToStore(context.reply, text, edits);
+  if (edited === undefined || offset + edited.length > MAX_DOCUMENT_BYTES) return refuse(context, JSON_ERRORS.tooLarge);
   // Results may point into the old text, which is valid only until the write.
   yield* replyAll(target, outcome, operation);
-  yield* writeDocument(context.tx, record, edited);
+  yield* writeDocument(context.tx, record, edited, offset);
 }
 
 export interface Outcome<Result> {

@@ -1,8 +1,8 @@
 /** The JSON commands that describe values: TYPE, STRLEN, ARRLEN, OBJLEN, OBJKEYS and DEBUG MEMORY. */
 
 import { isPauseDue, type Steps } from "../../base/steps.ts";
-import type { Match } from "../../datatypes/json/paths/find-matches.ts";
-import { Children, countChildren, DONE, kindAt, PAUSE } from "../../datatypes/json/paths/scanner.ts";
+import { countChildrenOf, type Match } from "../../datatypes/json/paths/find-matches.ts";
+import { Children, DONE, kindAt, PAUSE } from "../../datatypes/json/paths/scanner.ts";
 import { readWideNumber } from "../../datatypes/json/text/numbers.ts";
 import { decodeString } from "../../datatypes/json/text/strings.ts";
 import type { LiveRecord } from "../../datatypes/record.ts";
@@ -34,8 +34,6 @@ export function* measureString(text: Buffer, start: number, end: number): Steps<
   return (yield* decodeString(text, start, end)).length;
 }
 
-const countMatch = (text: Buffer, { start }: Match): Steps<number> => countChildren(text, start);
-
 export const executeStrlen = reading(
   {
     kind: "string",
@@ -44,8 +42,8 @@ export const executeStrlen = reading(
   },
   "key",
 );
-export const executeArrlen = reading({ kind: "array", apply: countMatch, reply: replyInteger }, "key");
-export const executeObjlen = reading({ kind: "object", apply: countMatch, reply: replyInteger }, "keyOrPath");
+export const executeArrlen = reading({ kind: "array", apply: countChildrenOf, reply: replyInteger }, "key");
+export const executeObjlen = reading({ kind: "object", apply: countChildrenOf, reply: replyInteger }, "keyOrPath");
 
 interface CountedObject {
   readonly text: Buffer;
@@ -56,8 +54,8 @@ interface CountedObject {
 export const executeObjkeys = reading<CountedObject>(
   {
     kind: "object",
-    *apply(text, { start }) {
-      return { text, start, count: yield* countChildren(text, start) };
+    *apply(text, object) {
+      return { text, start: object.start, count: yield* countChildrenOf(text, object) };
     },
     reply: replyNames,
   },

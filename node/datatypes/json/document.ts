@@ -10,21 +10,29 @@ import type { Transaction } from "../../engine/transaction.ts";
 import { CHUNK_MAX_BYTES } from "../../engine/trees/page.ts";
 import type { LiveRecord } from "../record.ts";
 import { INLINE_STRING_MAX_BYTES } from "../string/long-string.ts";
-import { overwriteString, stringSize, visitString, visitStringInSteps, writeStringInSteps } from "../string/string.ts";
+import { overwriteString, stringSize, visitString, writeStringInSteps } from "../string/string.ts";
 import { MAX_DOCUMENT_BYTES } from "./limits.ts";
+import type { Edit } from "./splice.ts";
 
 /** A record keeps its last payload alive until its next lookup, so that must not be a view of more memory than this. */
 const MAX_PINNED_BYTES = 1024 * 1024;
 
-/** The text of the live document. It must not be changed, and an inline one is valid only until the key is written. */
+/** Whole pages, which are copied between two pauses. */
+const READ_STEP_BYTES = 32 * CHUNK_MAX_BYTES;
+
+/** The text of the live document. It must not be changed. An inline one is valid only until the key is written, and any other for good. */
 export function* readDocument(tx: Transaction, record: LiveRecord): Steps<Buffer> {
   assert(record.type === RECORD_JSON, "the record is a JSON document");
   if (!record.isTree) return record.buf.subarray(record.payloadStart, record.payloadEnd);
   const text = Buffer.allocUnsafe(stringSize(record));
   let length = 0;
-  yield* visitStringInSteps(tx, record, (buf, start, end) => {
+  const copy = (buf: Buffer, start: number, end: number): void => {
     length += buf.copy(text, length, start, end);
-  });
+  };
+  while (length < text.length) {
+    visitString(tx, { record, start: length, end: Math.min(text.length, length + READ_STEP_BYTES) }, copy);
+    yield;
+  }
   return text;
 }
 
@@ -36,14 +44,38 @@ export function replaceDocument(tx: Transaction, record: LiveRecord, text: Buffe
   return writeStringInSteps(tx, record, { type: RECORD_JSON, buf, start: 0, end: buf.length });
 }
 
-/** As `replaceDocument`, for an edit of the document that was read. Unless it shrinks, a tree keeps its unchanged pages. */
-export function writeDocument(tx: Transaction, record: LiveRecord, text: Buffer): Steps {
-  const isPatched = record.type === RECORD_JSON && record.isTree && text.length >= stringSize(record);
-  return isPatched ? patchDocument(tx, record, text) : replaceDocument(tx, record, text);
+/**
+ * The text from `offset` on, with the edits moved to match. A single edit that does not shorten a tree leaves the pages
+ * before it alone, so they need not be copied or compared. For all other edits, `offset` is 0.
+ */
+export function dropUnchangedPages(
+  record: LiveRecord,
+  text: Buffer,
+  edits: readonly Edit[],
+): { readonly offset: number; readonly text: Buffer; readonly edits: readonly Edit[] } {
+  const edit = record.isTree && edits.length === 1 ? edits[0] : undefined;
+  const addedBytes = edit?.pieces.reduce((sum, piece) => sum + piece.length, 0) ?? 0;
+  if (edit === undefined || addedBytes < edit.end - edit.start) return { offset: 0, text, edits };
+  const offset = edit.start - (edit.start % CHUNK_MAX_BYTES);
+  return {
+    offset,
+    text: text.subarray(offset),
+    edits: [{ ...edit, start: edit.start - offset, end: edit.end - offset }],
+  };
 }
 
-function* patchDocument(tx: Transaction, record: LiveRecord, text: Buffer): Steps {
-  assert(text.length <= MAX_DOCUMENT_BYTES, "a document is within its size limit");
+/**
+ * As `replaceDocument`, for an edit of the document that was read. Unless it shrinks, a tree keeps its unchanged pages.
+ * @param offset where `text` begins in the document: see `dropUnchangedPages`.
+ */
+export function writeDocument(tx: Transaction, record: LiveRecord, text: Buffer, offset = 0): Steps {
+  const isPatched = record.type === RECORD_JSON && record.isTree && offset + text.length >= stringSize(record);
+  assert(isPatched || offset === 0, "a document is replaced by a whole text");
+  return isPatched ? patchDocument(tx, record, text, offset) : replaceDocument(tx, record, text);
+}
+
+function* patchDocument(tx: Transaction, record: LiveRecord, text: Buffer, offset: number): Steps {
+  assert(offset + text.length <= MAX_DOCUMENT_BYTES, "a document is within its size limit");
   const oldBytes = stringSize(record);
   let comparedTo = 0;
   let isSame = true;
@@ -54,11 +86,11 @@ function* patchDocument(tx: Transaction, record: LiveRecord, text: Buffer): Step
   };
   for (let start = 0; start < text.length; start += CHUNK_MAX_BYTES) {
     const end = Math.min(text.length, start + CHUNK_MAX_BYTES);
-    isSame = end <= oldBytes;
-    if (isSame) visitString(tx, { record, start, end }, compare);
+    isSame = offset + end <= oldBytes;
+    if (isSame) visitString(tx, { record, start: offset + start, end: offset + end }, compare);
     // An edit that changes no byte is still a write, for WATCH and for events.
     if (!isSame || (end === text.length && !isWritten)) {
-      overwriteString(tx, record, { offset: start, buf: text, start, end });
+      overwriteString(tx, record, { offset: offset + start, buf: text, start, end });
       isWritten = true;
     }
     if (isPauseDue(isSame ? CHUNK_MAX_BYTES >> 2 : CHUNK_MAX_BYTES)) yield;

@@ -26,13 +26,14 @@ import {
 } from "./path.ts";
 import { RegexMatcher } from "./regex-matcher.ts";
 import { parseRegex, RegexFault } from "./regex-syntax.ts";
-import { Children, countChildren, Descendants, DONE, isContainerAt, kindAt, PAUSE, skipValue } from "./scanner.ts";
+import { Children, countChildren, Descendants, DONE, isContainerAt, kindAt, measureValue, PAUSE } from "./scanner.ts";
 import { FALSE, kindOf, makeArray, NUMBER_COST, readBoolean, TRUE } from "./values.ts";
 
 /** A value and its place in the document. */
 export interface Located extends Value {
   /** UNKNOWN until it is needed, so that a path does not scan the containers that it only enters. */
   end: number;
+  childCount: number | undefined;
   readonly depth: number;
   readonly memberStart: number;
   readonly parentStart: number;
@@ -53,7 +54,15 @@ const COMPILE_COST = 256;
 
 function childOf(parent: Located, children: Children, end: number): Located {
   const { start, memberStart } = children;
-  return { text: parent.text, start, end, depth: parent.depth + 1, memberStart, parentStart: parent.start };
+  return {
+    text: parent.text,
+    start,
+    end,
+    childCount: undefined,
+    depth: parent.depth + 1,
+    memberStart,
+    parentStart: parent.start,
+  };
 }
 
 /** The lowest and highest index that a slice may select from an array of `count` elements. */
@@ -71,10 +80,13 @@ export class Evaluator {
   #absolute: Map<Query, readonly Value[]> | undefined;
   /** Compiled patterns by their text. Undefined stands for an invalid one. */
   #matchers: Map<string, RegexMatcher | undefined> | undefined;
+  readonly #measure: typeof measureValue;
 
-  constructor(text: Buffer) {
+  /** @param measure finds the end of a match. */
+  constructor(text: Buffer, measure = measureValue) {
+    this.#measure = measure;
     this.meter = new Meter(workLimitOf(text.length));
-    this.root = { text, start: 0, end: text.length, depth: 0, memberStart: 0, parentStart: -1 };
+    this.root = { text, start: 0, end: text.length, childCount: undefined, depth: 0, memberStart: 0, parentStart: -1 };
   }
 
   *select(search: Search, first: Segment | undefined, from: Located): Steps<boolean> {
@@ -99,7 +111,11 @@ export class Evaluator {
       node = childOf(node, children, UNKNOWN);
     }
     if (search.found === undefined) return true;
-    if (node.end === UNKNOWN) node.end = yield* skipValue(text, node.start, meter);
+    if (node.end === UNKNOWN) {
+      const { end, childCount } = yield* this.#measure(text, node.start, meter);
+      node.end = end;
+      node.childCount = childCount;
+    }
     meter.hold(1);
     search.found.push(node);
     return false;
@@ -147,7 +163,15 @@ export class Evaluator {
       // A selector always follows, so the container is not a match itself, and its parent is not needed.
       const { start } = inner;
       const depth = node.depth + inner.depth;
-      const container = { text, start, end: UNKNOWN, depth, memberStart: UNKNOWN, parentStart: UNKNOWN };
+      const container = {
+        text,
+        start,
+        end: UNKNOWN,
+        childCount: undefined,
+        depth,
+        memberStart: UNKNOWN,
+        parentStart: UNKNOWN,
+      };
       if (yield* this.select(search, next, container)) return true;
     }
     return false;

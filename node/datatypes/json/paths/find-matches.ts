@@ -1,15 +1,19 @@
 /** Finds what a path selects in a whole compact document. A PathFault is returned for a path that exceeds a limit. */
 
 import { isPauseDue, PAUSE_BYTES, type Steps } from "../../../base/steps.ts";
+import { INLINE_STRING_MAX_BYTES } from "../../string/long-string.ts";
 import { Evaluator, type Located } from "./evaluator.ts";
 import { OPERATION_COST } from "./meter.ts";
 import { type JsonPath, PathFault, type Segment } from "./path.ts";
-import { Children, DONE, kindAt, PAUSE } from "./scanner.ts";
+import { measureWithMemo } from "./scan-memo.ts";
+import { Children, DONE, kindAt, measureValue, PAUSE } from "./scanner.ts";
 import { makeArray } from "./values.ts";
 
 export interface Match {
   readonly start: number;
   readonly end: number;
+  /** For a container, if its children have been counted. */
+  readonly childCount?: number | undefined;
   /** The number of containers around the value. */
   readonly depth: number;
   /** The opening quote of the member's name. For an element and for the root it equals `start`. */
@@ -43,10 +47,16 @@ function isPauseDueAfter({ meter }: Evaluator): boolean {
   return isPauseDue(PAUSE_BYTES - meter.credit);
 }
 
-/** The matches in Redis's order, which is not that of their offsets. They may nest and repeat. */
-export function* findMatches(text: Buffer, { expression }: JsonPath): Steps<Match[] | PathFault> {
+/**
+ * The matches in Redis's order, which is not that of their offsets. They may nest and repeat.
+ * @param mayRemember the text is large and never changes: see scan-memo.ts.
+ */
+export function* findMatches(text: Buffer, path: JsonPath, mayRemember = false): Steps<Match[] | PathFault> {
+  const { expression } = path;
   if (expression.kind !== "query") return NO_PROJECTION;
-  const evaluator = new Evaluator(text);
+  // Replicas remember different scans. The memo bypasses the meter, so it serves only paths that cannot reach the limit.
+  const isRemembered = mayRemember && path.isDefinite && !hasNegativeIndex(expression.first);
+  const evaluator = new Evaluator(text, isRemembered ? measureWithMemo : measureValue);
   if (expression.first === undefined) return [evaluator.root];
   const found: Located[] = [];
   try {
@@ -56,6 +66,14 @@ export function* findMatches(text: Buffer, { expression }: JsonPath): Steps<Matc
   }
   if (isPauseDueAfter(evaluator)) yield;
   return found;
+}
+
+/** Such a step scans its array twice. Without one, a definite path scans each byte once at most. */
+function hasNegativeIndex(segment: Segment | undefined): boolean {
+  if (segment === undefined) return false;
+  return (
+    (segment.kind === "child" && typeof segment.key === "number" && segment.key < 0) || hasNegativeIndex(segment.next)
+  );
 }
 
 /** Like `findMatches`, but also computes a projection such as `$.a + 1`. */
@@ -115,4 +133,11 @@ export function* findInsertions(text: Buffer, { expression }: JsonPath): Steps<I
   }
   if (isPauseDueAfter(evaluator)) yield;
   return insertions;
+}
+
+/** The children of a container that a path has matched. `text` must be a stored document's. */
+export function* countChildrenOf(text: Buffer, { start, childCount, depth }: Match): Steps<number> {
+  if (childCount !== undefined) return childCount;
+  const measure = depth === 0 && text.length > INLINE_STRING_MAX_BYTES ? measureWithMemo : measureValue;
+  return (yield* measure(text, start)).childCount;
 }

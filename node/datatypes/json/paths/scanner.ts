@@ -67,16 +67,26 @@ function passString(text: Buffer, from: number, stop: number): number {
   return -at;
 }
 
+/** Where a scan stands in a value. */
+export interface ScanState {
+  at: number;
+  depth: number;
+  isInString: boolean;
+  /** The commas that it has passed directly in a container. */
+  commaCount: number;
+}
+
 /** Moves from the start of a name or a value to its end. */
-class Skipper {
+export class Skipper implements ScanState {
   at = 0;
+  depth = 0;
+  isInString = false;
+  commaCount = 0;
   readonly #text: Buffer;
   readonly #meter: Meter;
-  #depth = 0;
-  #isInString = false;
   #isAtEnd = false;
 
-  constructor(text: Buffer, meter: Meter) {
+  constructor(text: Buffer, meter = unlimited) {
     this.#text = text;
     this.#meter = meter;
   }
@@ -86,14 +96,19 @@ class Skipper {
     this.#isAtEnd = false;
   }
 
+  /** After `finish`, for the first value that it has passed. */
+  extentFrom(start: number): Extent {
+    return { end: this.at, childCount: this.at - start === 2 ? 0 : this.commaCount + 1 };
+  }
+
   /** False if a pause is due first. */
   finish(): boolean {
     if (this.#isAtEnd) return true;
     const text = this.#text;
     const from = this.at;
     const stop = Math.min(text.length, from + this.#meter.credit);
-    let depth = this.#depth;
-    let at = this.#isInString ? passString(text, from, stop) : from;
+    let { depth, commaCount } = this;
+    let at = this.isInString ? passString(text, from, stop) : from;
     while (at >= 0 && at < stop) {
       const byte = text[at] as number;
       if (byte === QUOTE) {
@@ -105,10 +120,12 @@ class Skipper {
         if (depth === 0) break;
         depth--;
       } else if (depth === 0 && (byte === COMMA || byte === COLON)) break;
+      else if (depth === 1 && byte === COMMA) commaCount++;
       at++;
     }
-    this.#depth = depth;
-    this.#isInString = at < 0;
+    this.depth = depth;
+    this.commaCount = commaCount;
+    this.isInString = at < 0;
     this.at = at < 0 ? -at : at;
     this.#isAtEnd = this.at < stop || this.at >= text.length;
     return !this.#meter.isDue(this.at - from + SKIP_COST);
@@ -121,6 +138,21 @@ export function* skipValue(text: Buffer, at: number, meter = unlimited): Steps<n
   skipper.begin(at);
   while (!skipper.finish()) yield;
   return skipper.at;
+}
+
+export interface Extent {
+  /** The offset after the value. */
+  readonly end: number;
+  /** It has a meaning only for a container. */
+  readonly childCount: number;
+}
+
+/** As `skipValue`, and counts a container's children on the way. */
+export function* measureValue(text: Buffer, start: number, meter = unlimited): Steps<Extent> {
+  const skipper = new Skipper(text, meter);
+  skipper.begin(start);
+  while (!skipper.finish()) yield;
+  return skipper.extentFrom(start);
 }
 
 function hasNameAt(text: Buffer, at: number, name: string): boolean {
