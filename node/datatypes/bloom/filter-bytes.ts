@@ -42,9 +42,9 @@ export class FilterBytes {
     this.#setInline(header, 0, header.length);
   }
 
-  /** Finds the bytes from `offset` to the end of their page. False if they are a hole. */
-  read(offset: number): boolean {
-    if (this.#isTree) return this.#tree.readAt(offset, this.found);
+  /** Finds the bytes from `offset` to the end of their page. False if they are a hole. See `ByteTree.readAt`. */
+  read(offset: number, isNext = false): boolean {
+    if (this.#isTree) return this.#tree.readAt(offset, this.found, isNext);
     const { found } = this;
     found.buf = this.#inline.buf;
     found.start = this.#inline.start + offset;

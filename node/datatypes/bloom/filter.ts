@@ -102,7 +102,8 @@ export class BloomFilter {
 
   #isIn(index: number): boolean {
     const subFilter = this.#subFilter(index);
-    if (!this.#bytes.read(this.#blockOffset(index, subFilter))) return false;
+    const isNext = index < this.header.subFilterCount - 1;
+    if (!this.#bytes.read(this.#blockOffset(index, subFilter), isNext)) return false;
     const { buf, start } = this.#bytes.found;
     for (let i = 1; i <= subFilter.hashCount; i++) {
       const bit = this.#hash.pick(index * WORDS_PER_SUB_FILTER + i, 8 * subFilter.blockBytes);

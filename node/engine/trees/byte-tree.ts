@@ -9,7 +9,7 @@
 
 import { assert } from "../../base/assert.ts";
 import { MISS, type PageNumber, View } from "../transaction.ts";
-import { childCount, childHolding, childPage, countBefore } from "./inner-page.ts";
+import { type BytePlace, childCount, childHolding, childPage, countBefore, enterByteChild } from "./inner-page.ts";
 import {
   BYTES,
   CHUNK_MAX_BYTES,
@@ -37,6 +37,9 @@ export class ByteTree extends PageTree {
   /** The chunk that `#find` found last. */
   #leafNumber: PageNumber = 0;
   #leaf = new View();
+  readonly #place: BytePlace = { offset: 0, sizeBytes: 0 };
+  /** The bytes below the inner page that `#find` has read last, if that lies right above the chunks. */
+  readonly #parent = { start: 0, sizeBytes: 0 };
 
   constructor() {
     super(BYTES);
@@ -94,9 +97,12 @@ export class ByteTree extends PageTree {
     }
   }
 
-  /** Points `out` at the bytes from `position` to the end of their chunk. False, with `out` untouched, in a hole. */
-  readAt(position: number, out: View): boolean {
-    const at = this.#find(position);
+  /**
+   * Points `out` at the bytes from `position` to the end of their chunk. False, with `out` untouched, in a hole.
+   * @param isNext the last thing that was done with the tree was a `readAt`, and no pause has come since. Its pages are used again.
+   */
+  readAt(position: number, out: View, isNext = false): boolean {
+    const at = this.#find(position, isNext);
     if (at !== IN_HOLE) this.#showLeaf(at, out);
     return at !== IN_HOLE;
   }
@@ -224,20 +230,29 @@ export class ByteTree extends PageTree {
   }
 
   /** Makes the chunk of byte `position` the `#leaf`. Returns the byte's offset in it, or IN_HOLE. */
-  #find(position: number): number {
+  #find(position: number, isNext = false): number {
     assert(position >= 0 && position < this.count, "a byte that is looked for lies within the string");
+    const place = this.#place;
+    const parent = this.#parent;
     let number = this.root;
-    let rest = position;
-    for (let level = this.height; level > 0; level--) {
-      const page = this.read(number, level);
-      let index = 0;
-      for (let count = childCount(page, 0); rest >= count; count = childCount(page, ++index)) rest -= count;
-      number = childPage(page, index);
-      if (number === HOLE) return IN_HOLE;
+    let level = this.height;
+    place.offset = position;
+    place.sizeBytes = this.count;
+    if (isNext && level > 0 && position >= parent.start && position - parent.start < parent.sizeBytes) {
+      place.offset -= parent.start;
+      place.sizeBytes = parent.sizeBytes;
+      number = enterByteChild(this.views[1] as View, place);
+      level = 0;
     }
+    for (; level > 0 && number !== HOLE; level--) {
+      parent.start = position - place.offset;
+      parent.sizeBytes = level === 1 ? place.sizeBytes : 0;
+      number = enterByteChild(this.read(number, level), place);
+    }
+    if (number === HOLE) return IN_HOLE;
     this.#leafNumber = number;
     this.#leaf = this.read(number, 0);
-    return rest;
+    return place.offset;
   }
 
   #showLeaf(at: number, out: View): void {

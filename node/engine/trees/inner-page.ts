@@ -94,6 +94,33 @@ export function childHolding(page: View, position: number): number {
   }
 }
 
+/** A byte's offset in a part of a string, and the size of that part. */
+export interface BytePlace {
+  offset: number;
+  sizeBytes: number;
+}
+
+/**
+ * The child of a page of kind 3 that holds a byte. `place` is relative to the page, and then to the child. It counts from
+ * the nearer end. A string is shorter than 2 GiB, so the low 32 bits of a count are all of it.
+ */
+export function enterByteChild(page: View, place: BytePlace): number {
+  const { buf, end } = page;
+  const isBackwards = 2 * place.offset > place.sizeBytes;
+  const step = isBackwards ? INNER_SLOT_BYTES : -INNER_SLOT_BYTES;
+  let at = end - INNER_SLOT_BYTES * (isBackwards ? slotCount(page) : 1);
+  let rest = (isBackwards ? place.sizeBytes - 1 - place.offset : place.offset) | 0;
+  let count = readU32(buf, at + 6) | 0;
+  while (rest >= count) {
+    rest -= count;
+    at += step;
+    count = readU32(buf, at + 6) | 0;
+  }
+  place.offset = isBackwards ? count - 1 - rest : rest;
+  place.sizeBytes = count;
+  return readU32(buf, at);
+}
+
 /** Adds `delta` to the counts in the slots of a keyed page from `index` on. */
 function addToCounts(page: View, index: number, delta: number): void {
   const { buf, end } = page;
