@@ -11,7 +11,8 @@ import type { LogIndex, Segment, SlotLog } from "./log-index.ts";
 import type { EntryBytes, LogReader } from "./reader.ts";
 import { RECORD_HEADER_BYTES, SEGMENT_HEADER_BYTES } from "./segment.ts";
 
-export type ScanVisitor = (log: SlotLog, entry: EntryBytes) => void;
+/** `again` ends the call, and the next one begins with the same entry. `stop` ends it behind the entry. */
+export type ScanVisitor = (log: SlotLog, entry: EntryBytes) => "again" | "stop" | void;
 
 export class LogScan {
   readonly #index: LogIndex;
@@ -19,6 +20,7 @@ export class LogScan {
   /** Where the scan is; by itself, since places in `index.segments` move when segments go. */
   #segment: Segment | undefined;
   #offset = SEGMENT_HEADER_BYTES;
+  #passedCount = 0;
 
   /** Begins at the first segment that holds an entry of a slot behind the index that `appliedOf` says. */
   constructor(index: LogIndex, reader: LogReader, appliedOf: (log: SlotLog) => number) {
@@ -34,18 +36,41 @@ export class LogScan {
 
   /** Visits the entries of the next `recordCount` records. False at the end of the log. */
   next(recordCount: number, visit: ScanVisitor): boolean {
+    return this.#scan(recordCount, visit, false);
+  }
+
+  /** Visits those of the next `distance` records of `other` that this scan has not passed. It ends before a large one. */
+  lookAhead(other: LogScan, distance: number, visit: ScanVisitor): void {
+    if (this.#passedCount < other.#passedCount) {
+      this.#segment = other.#segment;
+      this.#offset = other.#offset;
+      this.#passedCount = other.#passedCount;
+    }
+    this.#scan(other.#passedCount + distance - this.#passedCount, visit, true);
+  }
+
+  #scan(recordCount: number, visit: ScanVisitor, endsAtLarge: boolean): boolean {
+    const reader = this.#reader;
     this.#passOverRemoved();
     try {
       for (let count = 0; count < recordCount; count++) {
         while (this.#segment !== undefined && this.#offset >= this.#segment.sizeBytes) this.#enterNext(this.#segment);
-        if (this.#segment === undefined) return false;
-        const entry = this.#reader.readRecord(this.#segment, this.#offset);
-        this.#offset += RECORD_HEADER_BYTES + entry.end - entry.start;
-        this.#visit(entry, visit);
+        const segment = this.#segment;
+        if (segment === undefined) return false;
+        const entry = endsAtLarge
+          ? reader.readSmallRecord(segment, this.#offset)
+          : reader.readRecord(segment, this.#offset);
+        if (entry === undefined) break;
+        const sizeBytes = RECORD_HEADER_BYTES + entry.end - entry.start;
+        const verdict = this.#visit(entry, visit);
+        if (verdict === "again") break;
+        this.#offset += sizeBytes;
+        this.#passedCount++;
+        if (verdict === "stop") break;
       }
       return true;
     } finally {
-      this.#reader.release();
+      reader.release();
     }
   }
 
@@ -60,13 +85,13 @@ export class LogScan {
     this.#offset = SEGMENT_HEADER_BYTES;
   }
 
-  #visit(entry: EntryBytes, visit: ScanVisitor): void {
+  #visit(entry: EntryBytes, visit: ScanVisitor): ReturnType<ScanVisitor> {
     const { view, start, end } = entry;
     const kind = view.getUint8(start);
     if (kind >= FIRST_LOCAL_KIND || kind === KIND_RAFT_STATE || end - start < ENTRY_HEADER_BYTES) return;
     const log = this.#index.find(view.getUint32(start + 4), view.getUint16(start + 2));
     if (log === undefined || log.hasVoidEntries) return;
     entry.index = readU64(view, start + 16);
-    visit(log, entry);
+    return visit(log, entry);
   }
 }

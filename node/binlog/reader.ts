@@ -42,7 +42,11 @@ export interface ReadSpan {
    * The caller reads again as soon as `loaded` resolves. It never rejects.
    */
   readonly onLoading?: ((loaded: Promise<void>) => void) | undefined;
+  /** The read ends before a large entry that is not in memory, and does not load it. */
+  readonly endsAtLarge?: boolean | undefined;
 }
+
+type LargeEntries = Pick<ReadSpan, "onLoading" | "endsAtLarge">;
 
 /** What was found of a record: its bytes, with or without a check of their CRC, or nothing yet. */
 type Found = "checked" | "unchecked" | "loading";
@@ -74,7 +78,7 @@ export class LogReader {
       for (const range of log.ranges) {
         if (range.lastIndex < next) continue;
         const last = Math.min(range.lastIndex, span.to);
-        if (!this.#readRange(log, range, { from: next, to: last, onLoading: span.onLoading, visit })) return true;
+        if (!this.#readRange(log, range, { ...span, from: next, to: last, visit })) return true;
         next = last + 1;
         if (next > span.to) return true;
       }
@@ -107,6 +111,13 @@ export class LogReader {
     return this.#entry;
   }
 
+  /** As `readRecord`. Undefined for a large record that is not in memory. */
+  readSmallRecord(segment: Segment, offset: number): EntryBytes | undefined {
+    const found = this.#point(segment, offset, { endsAtLarge: true });
+    if (found === "unchecked") this.#check(segment, offset);
+    return found === "loading" ? undefined : this.#entry;
+  }
+
   /** Closes the file that `readRecord` left open. */
   release(): void {
     this.#close();
@@ -121,7 +132,7 @@ export class LogReader {
     let next = markIndexes[mark] as number;
     for (let at = 0; next <= span.to; ) {
       if (markIndexes[mark] === next) at = markOffsets[mark++] as number;
-      const found = this.#point(segment, at, span.onLoading);
+      const found = this.#point(segment, at, span);
       if (found === "loading") return false;
       const { view, start, end } = entry;
       if (isEntryOf(view, { start, end }, log) && readU64(view, start + 16) === next) {
@@ -138,7 +149,7 @@ export class LogReader {
   }
 
   /** Points the entry at the record at `offset` of `segment`. */
-  #point(segment: Segment, offset: number, onLoading?: ReadSpan["onLoading"]): Found {
+  #point(segment: Segment, offset: number, large: LargeEntries = {}): Found {
     const entry = this.#entry;
     const chunk = this.#tail.find(segment, offset);
     if (chunk) {
@@ -153,7 +164,7 @@ export class LogReader {
     const at = this.#loadWindow(segment, offset, RECORD_HEADER_BYTES);
     const size = entry.view.getUint32(at);
     if (size >= LARGE_ENTRY_BYTES) {
-      return this.#pointAtLarge({ segment, offset, sizeBytes: size, crc: entry.view.getUint32(at + 4) }, onLoading);
+      return this.#pointAtLarge({ segment, offset, sizeBytes: size, crc: entry.view.getUint32(at + 4) }, large);
     }
     const again = this.#loadWindow(segment, offset, RECORD_HEADER_BYTES + size);
     entry.start = again + RECORD_HEADER_BYTES;
@@ -162,8 +173,9 @@ export class LogReader {
     return "unchecked";
   }
 
-  #pointAtLarge(record: LargeRecord, onLoading: ReadSpan["onLoading"]): Found {
+  #pointAtLarge(record: LargeRecord, { onLoading, endsAtLarge }: LargeEntries): Found {
     const known = this.#largeBodies.find(record);
+    if (known === undefined && endsAtLarge) return "loading";
     const loaded = known === undefined && onLoading !== undefined ? this.#largeBodies.load(record) : undefined;
     if (loaded !== undefined) {
       onLoading?.(loaded);

@@ -143,6 +143,8 @@ export class ShardNode {
   finished: FinishedRun | undefined;
   /** Long writes wait here by their key, and the replays of long writes under one name. */
   readonly draftQueues = new NamedQueues();
+  /** Replays that read ahead now (replay/read-ahead.ts). */
+  readingAheadCount = 0;
   readonly stages: Stages = new Stages(this);
   /** The replay's header, arguments, and replies that nobody reads. */
   readonly header = new EntryHeader();

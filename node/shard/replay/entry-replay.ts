@@ -59,12 +59,14 @@ export interface ReplayedData {
   beforeReplayCommit(): void;
 }
 
-interface ReplayTarget {
-  readonly slot: ReplayedData;
+interface ReplayTarget<Slot = ReplayedData> {
+  readonly slot: Slot;
   readonly mayMiss: boolean;
   /** The entry may throw LONG. Nothing has happened then, and `readSteppedEntry` gives what is to be executed in steps. */
   readonly mayBeLong?: boolean;
 }
+
+type TriedTarget = ReplayTarget<Pick<ReplayedData, "data">>;
 
 /** An entry of one large write, in memory that stays valid. */
 export interface LongEntry extends BatchStep {
@@ -97,6 +99,18 @@ export function replayEntry(node: ShardNode, target: ReplayTarget, entry: EntryB
     return true;
   } finally {
     node.activity.leave();
+  }
+}
+
+/** Executes an entry ahead of its turn and rolls it back, so that what it misses is read. */
+export function tryOutEntry(node: ShardNode, data: SlotData, entry: EntryBytes): void {
+  const target = { slot: { data }, mayMiss: true, mayBeLong: true };
+  readHeader(entry.view, entry.start, node.header);
+  try {
+    begin(node, target, node.header);
+    if (executeCommands(node, target, entry)) data.rollback();
+  } catch {
+    // It has been rolled back. If the failure is the entry's own, its turn brings it again.
   }
 }
 
@@ -208,12 +222,12 @@ export function commitLongEntry(
   return true;
 }
 
-function begin(node: ShardNode, target: ReplayTarget, header: EntryHeader): void {
+function begin(node: ShardNode, target: TriedTarget, header: EntryHeader): void {
   target.slot.data.begin(stampOf(node, target, header));
 }
 
 /** Makes the node's stamp that of the entry. */
-function stampOf({ stamp }: ShardNode, { mayMiss }: ReplayTarget, header: EntryHeader): TransactionStamp {
+function stampOf({ stamp }: ShardNode, { mayMiss }: TriedTarget, header: EntryHeader): TransactionStamp {
   if (header.level > MAX_FEATURE_LEVEL) throw unknownEntry(`feature level ${header.level}`, header);
   stamp.nowMs = header.nowMs;
   stamp.seed = header.seed;
@@ -252,7 +266,7 @@ function storeTrailer(data: SlotData, { table }: EntryHeader, trailer: Buffer): 
   }
 }
 
-function executeCommands(node: ShardNode, { slot: { data }, mayBeLong }: ReplayTarget, bytes: EntryBytes): boolean {
+function executeCommands(node: ShardNode, { slot: { data }, mayBeLong }: TriedTarget, bytes: EntryBytes): boolean {
   const { header } = node;
   if (mayBeLong) beginShortTry();
   try {

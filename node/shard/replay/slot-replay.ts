@@ -24,6 +24,7 @@ import {
   readSteppedEntry,
   replayLongBatch,
 } from "./entry-replay.ts";
+import { type Lookahead, ReplayReadAhead } from "./read-ahead.ts";
 import { SteppedReplay } from "./stepped-replay.ts";
 
 /** Entries, and bytes of them, that are replayed in one go before others get their turn: about a millisecond. */
@@ -53,6 +54,7 @@ export async function replayUpTo(node: ShardNode, slot: ReplayedSlot, limit: () 
   const pace = new Pace(node.account, "replay", slot.log.table);
   const findEnd = () => Math.min(limit(), node.log.writer.writtenIndex(slot.log));
   let place: QueuePlace | undefined;
+  let readAhead: ReplayReadAhead | undefined;
   try {
     for (let missCount = 0, isJustLoaded = false; !slot.isClosed && state.index < findEnd(); ) {
       // Only a weak reference keeps a body that was just loaded, so it is used at once.
@@ -76,6 +78,10 @@ export async function replayUpTo(node: ShardNode, slot: ReplayedSlot, limit: () 
             : replayLong(node, slot, { entry: end.long, pace }));
         end.long = undefined;
         const pause = missCount > 0 ? data.loaded() : data.relief();
+        if (missCount > 0 && data.readAhead !== undefined) {
+          readAhead ??= new ReplayReadAhead(node, () => lookAhead(node, slot, findEnd));
+          readAhead.start();
+        }
         if (pause !== undefined) await pause;
         else if (state.index < to || place !== undefined) await pace.nextSlice();
         place?.leave();
@@ -84,7 +90,20 @@ export async function replayUpTo(node: ShardNode, slot: ReplayedSlot, limit: () 
     }
   } finally {
     place?.leave();
+    readAhead?.close();
   }
+}
+
+function lookAhead({ log }: ShardNode, slot: ReplayedSlot, findEnd: () => number): Lookahead {
+  let visitedIndex = 0;
+  return (distance, visit) => {
+    const { index } = slot.state;
+    const to = Math.min(findEnd(), index + distance);
+    log.reader.read(slot.log, { from: Math.max(visitedIndex, index) + 1, to, endsAtLarge: true }, (entry) => {
+      visitedIndex = entry.index;
+      return visit(slot.data, entry);
+    });
+  };
 }
 
 function replaySlice(

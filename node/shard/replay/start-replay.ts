@@ -5,11 +5,14 @@
 
 import { type Clock, delay } from "../../base/clock.ts";
 import { Pace } from "../../base/time/pace.ts";
-import { LogScan } from "../../binlog/log-scan.ts";
+import type { SlotLog } from "../../binlog/log-index.ts";
+import { LogScan, type ScanVisitor } from "../../binlog/log-scan.ts";
 import type { ShardNode } from "../shard-node.ts";
 import type { Shards } from "../shards.ts";
+import { MAX_MISSES } from "../slot-data.ts";
 import type { SlotShard } from "../slot-shard.ts";
 import { readLongEntry } from "./entry-replay.ts";
+import { type Lookahead, ReplayReadAhead } from "./read-ahead.ts";
 
 /** Records between two pauses: some milliseconds. */
 const SLICE_RECORDS = 2000;
@@ -28,27 +31,9 @@ export async function replayAtStart(
   deps: { readonly node: ShardNode; readonly shards: Shards; readonly clock: Clock },
   options: StartReplayOptions,
 ): Promise<number> {
-  const { node, shards, clock } = deps;
-  const wanted = new Map([...shards.all()].filter(options.isWanted).map((shard) => [shard.log, shard]));
-  const { log } = node;
+  const wanted = new Map([...deps.shards.all()].filter(options.isWanted).map((shard) => [shard.log, shard]));
   const { signal } = options;
-  const scan = new LogScan(log.index, log.reader, (slotLog) => wanted.get(slotLog)?.state.index ?? slotLog.index);
-  let entryCount = 0;
-  const visit: Parameters<LogScan["next"]>[1] = (slotLog, entry) => {
-    const shard = wanted.get(slotLog);
-    if (shard === undefined || entry.index !== shard.state.index + 1) return;
-    // A large write, and all of its slot behind it, is left to `replayRest`, which executes it in steps.
-    if (readLongEntry(node, entry) !== undefined) return;
-    shard.replay(entry, false);
-    entryCount++;
-  };
-  const pace = new Pace(node.account, "replay");
-  while (scan.next(SLICE_RECORDS, visit)) {
-    const pauseMs = options.pauseMs();
-    if (pauseMs > 0) await delay(clock, pauseMs, signal);
-    await pace.nextSlice();
-    signal.throwIfAborted();
-  }
+  let entryCount = await replayInFileOrder(deps, wanted, options);
   for (const shard of wanted.values()) {
     signal.throwIfAborted();
     const { index } = shard.state;
@@ -57,6 +42,60 @@ export async function replayAtStart(
     await shard.replayRest().finally(() => signal.removeEventListener("abort", close));
     signal.throwIfAborted();
     entryCount += shard.state.index - index;
+  }
+  return entryCount;
+}
+
+async function replayInFileOrder(
+  { node, clock }: { readonly node: ShardNode; readonly clock: Clock },
+  wanted: ReadonlyMap<SlotLog, SlotShard>,
+  { pauseMs, signal }: StartReplayOptions,
+): Promise<number> {
+  const { log } = node;
+  const makeScan = () => new LogScan(log.index, log.reader, (one) => wanted.get(one)?.state.index ?? one.index);
+  const scan = makeScan();
+  let entryCount = 0;
+  let missCount = 0;
+  let loading: Promise<void> | undefined;
+  const visit: ScanVisitor = (slotLog, entry) => {
+    const shard = wanted.get(slotLog);
+    if (shard === undefined || entry.index !== shard.state.index + 1) return;
+    // A large write, and all of its slot behind it, is left to `replayRest`, which executes it in steps.
+    if (readLongEntry(node, entry) !== undefined) return;
+    if (!shard.replay(entry, missCount < MAX_MISSES)) {
+      missCount++;
+      loading = shard.data.loaded();
+      return "again";
+    }
+    missCount = 0;
+    entryCount++;
+    return;
+  };
+  const makeLookahead = (): Lookahead => {
+    const ahead = makeScan();
+    return (distance, visitAhead) =>
+      ahead.lookAhead(scan, distance, (slotLog, entry) => {
+        const shard = wanted.get(slotLog);
+        return shard && entry.index > shard.state.index && !visitAhead(shard.data, entry) ? "stop" : undefined;
+      });
+  };
+  const pace = new Pace(node.account, "replay");
+  let readAhead: ReplayReadAhead | undefined;
+  try {
+    while (scan.next(SLICE_RECORDS, visit)) {
+      if (loading !== undefined) {
+        readAhead ??= new ReplayReadAhead(node, makeLookahead);
+        readAhead.start();
+        await loading;
+        loading = undefined;
+      }
+      const waitMs = pauseMs();
+      if (waitMs > 0) await delay(clock, waitMs, signal);
+      await pace.nextSlice();
+      signal.throwIfAborted();
+    }
+  } finally {
+    readAhead?.close();
   }
   return entryCount;
 }

@@ -15,8 +15,6 @@ import {
   commandSizeBytes,
   ENTRY_HEADER_BYTES,
   EntryHeader,
-  KIND_COMMANDS,
-  readCommand,
   readHeader,
   viewOf,
   writeCommand,
@@ -56,7 +54,6 @@ interface OwnWrite {
 
 const record = new LiveRecord();
 const header = new EntryHeader();
-const argv = new Argv();
 
 export class OwnEntries {
   readonly pace: Pace;
@@ -138,7 +135,6 @@ export class OwnEntries {
       this.check();
       assert(state.index === log.index, "a standby's leader appends when it has executed its whole log");
       for (const [i, body] of bodies.entries()) this.#appendOne(body, prepared[i]);
-      for (const body of bodies) if (body.length <= STEP_BYTES) this.#readAhead(body);
     } finally {
       for (const one of prepared) one?.discard();
     }
@@ -155,13 +151,6 @@ export class OwnEntries {
     writeHeader(view, 0, header);
     view.setUint8(1, flags);
     this.#deps.node.log.writer.appendBody(log, body, prepared);
-  }
-
-  /** Starts the read of the entry's first key. A replay alone would wait for the disk once for each entry. */
-  #readAhead(buf: Buffer): void {
-    if (buf[0] !== KIND_COMMANDS) return;
-    readCommand({ buf, view: viewOf(buf) }, { at: ENTRY_HEADER_BYTES, end: buf.length }, argv);
-    if (argv.count > 1) this.#shard.readAhead(argv, 1);
   }
 
   async #execute(): Promise<void> {

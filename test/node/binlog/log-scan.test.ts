@@ -7,7 +7,7 @@ function scan(machine: TestLog, appliedOf: (log: SlotLog) => number): string[] {
   const log = machine.open({ tailBytes: 0 });
   const reading = new LogScan(log.index, log.reader, appliedOf);
   const seen: string[] = [];
-  while (reading.next(7, (slot, entry) => seen.push(`${slot.slot}:${entry.index}`)));
+  while (reading.next(7, (slot, entry) => void seen.push(`${slot.slot}:${entry.index}`)));
   return seen;
 }
 

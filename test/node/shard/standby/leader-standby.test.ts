@@ -106,23 +106,6 @@ function largeTransactions(round: number): Line[][] {
 }
 
 describe("a standby's slot", () => {
-  it("starts to read the keys of a batch before it executes the first entry", async () => {
-    const { site, standby, part } = await setUp([
-      ["SET", "a", 1],
-      ["INCR", "b"],
-    ]);
-    await stageAll(site, piecesOf(part));
-    const { data, state } = site.replica().shard;
-    const { index } = state;
-    const asked: string[] = [];
-    data.readAhead = (database, { buf, start, end }) => {
-      if (database === 0 && state.index === index) asked.push(buf.toString("latin1", start, end));
-      return false;
-    };
-    await standby.apply(1, 2);
-    expect(asked).toEqual(["a", "b"]);
-  });
-
   it("does not count the pieces that it has applied, so a quota after the promotion finds the true size", async () => {
     const { source, site, standby, part } = await setUp(TWO_BATCHES);
     await stageAll(site, piecesOf(part));
