@@ -7,7 +7,7 @@
  */
 
 import { isPauseDue, type Steps } from "../../base/steps.ts";
-import { dropUnchangedPages, readDocument, writeDocument } from "../../datatypes/json/document.ts";
+import { dropUnchangedPages, patchDocument, readDocument, writeDocument } from "../../datatypes/json/document.ts";
 import { MAX_DOCUMENT_BYTES, MAX_SCANNED_BYTES } from "../../datatypes/json/limits.ts";
 import { findMatches, type Match } from "../../datatypes/json/paths/find-matches.ts";
 import { type JsonPath, PathFault } from "../../datatypes/json/paths/path.ts";
@@ -119,7 +119,9 @@ export function* editEach<Result>(
   if (edited === undefined || offset + edited.length > MAX_DOCUMENT_BYTES) return refuse(context, JSON_ERRORS.tooLarge);
   // Results may point into the old text, which is valid only until the write.
   yield* replyAll(target, outcome, operation);
-  yield* writeDocument(context.tx, record, edited, offset);
+  yield* offset === 0
+    ? writeDocument(context.tx, record, edited)
+    : patchDocument(context.tx, record, { text: edited, offset });
 }
 
 export interface Outcome<Result> {

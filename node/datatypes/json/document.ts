@@ -64,19 +64,21 @@ export function dropUnchangedPages(
   };
 }
 
-/**
- * As `replaceDocument`, for an edit of the document that was read. Unless it shrinks, a tree keeps its unchanged pages.
- * @param offset where `text` begins in the document: see `dropUnchangedPages`.
- */
-export function writeDocument(tx: Transaction, record: LiveRecord, text: Buffer, offset = 0): Steps {
-  const isPatched = record.type === RECORD_JSON && record.isTree && offset + text.length >= stringSize(record);
-  assert(isPatched || offset === 0, "a document is replaced by a whole text");
-  return isPatched ? patchDocument(tx, record, text, offset) : replaceDocument(tx, record, text);
+/** As `replaceDocument`, for an edit of the document that was read. Unless it shrinks, a tree keeps its unchanged pages. */
+export function writeDocument(tx: Transaction, record: LiveRecord, text: Buffer): Steps {
+  const isPatched = record.type === RECORD_JSON && record.isTree && text.length >= stringSize(record);
+  return isPatched ? patchDocument(tx, record, { text, offset: 0 }) : replaceDocument(tx, record, text);
 }
 
-function* patchDocument(tx: Transaction, record: LiveRecord, text: Buffer, offset: number): Steps {
+/** Writes the pages of a tree that differ from `text`, which begins at `offset` and reaches at least to the tree's end. */
+export function* patchDocument(
+  tx: Transaction,
+  record: LiveRecord,
+  { text, offset }: { readonly text: Buffer; readonly offset: number },
+): Steps {
   assert(offset + text.length <= MAX_DOCUMENT_BYTES, "a document is within its size limit");
   const oldBytes = stringSize(record);
+  assert(offset + text.length >= oldBytes, "a document that is patched does not shrink");
   let comparedTo = 0;
   let isSame = true;
   let isWritten = false;
