@@ -26,7 +26,7 @@ import { ReadAhead } from "./scheduling/read-ahead.ts";
 import type { Turn } from "./scheduling/turn.ts";
 import { stepsOf } from "./scripts/sliced-call.ts";
 import type { TableHolds } from "./scripts/table-holds.ts";
-import { needsFollowers, type RunningTask, type SlotCall, type TaskCall } from "./slot-call.ts";
+import { isQuick, needsFollowers, type RunningTask, type SlotCall, type TaskCall } from "./slot-call.ts";
 import { waitsForRoom } from "./table-limits.ts";
 
 /** A quick command of at most this weight runs in any turn, and is not timed. */
@@ -115,7 +115,7 @@ export class LocalSlots {
     const delayMs = call.isWrite && throttle ? deps.writeDelayMs() : 0;
     if (delayMs > 0 && throttle && this.#mustDelay(call, throttle, delayMs)) return "delayed";
     if (call.table.limits !== undefined && throttle && waitsForRoom(call, call.table.limits)) return "overQuota";
-    const isLight = call.kind === "command" && call.command.isQuick && call.weightBytes <= LIGHT_BYTES;
+    const isLight = call.weightBytes <= LIGHT_BYTES && isQuick(call);
     if (isLight && pace.mayForward === false && deps.backlog.mustWait(call.table.id)) return "overShare";
     if (!isLight && call.weightBytes > UNMEASURED_CALL_BYTES) {
       const lack = requireCallMemory(call, deps.holds.find(call.table.id) !== undefined);
@@ -130,6 +130,7 @@ export class LocalSlots {
     this.origin = undefined;
     this.outputLimitBytes = outerLimitBytes;
     reply.outputLimitBytes = Number.POSITIVE_INFINITY;
+    if (call.isWrite && attempt === "done" && pace.takesTurns) deps.turn.noteWrite(call.weightBytes);
     if (attempt !== "backlog" && attempt !== "miss") throttle?.noteRun(deps.turn.number);
     return attempt;
   }
@@ -163,8 +164,7 @@ export class LocalSlots {
   #mustDelay(call: SlotCall, throttle: WriteThrottle, delayMs: number): boolean {
     const { table, weightBytes } = call;
     const isSmall = weightBytes <= LIGHT_BYTES;
-    const isQuick = isSmall && call.kind === "command" && call.command.isQuick;
-    const isSpared = isQuick && this.#recentWrites.isSpared(table.id, weightBytes);
+    const isSpared = isSmall && isQuick(call) && this.#recentWrites.isSpared(table.id, weightBytes);
     if (!isSpared && throttle.holds(delayMs, this.#deps.turn.number, isSmall)) return true;
     this.#recentWrites.note(table.id, weightBytes);
     return false;

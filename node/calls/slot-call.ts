@@ -74,6 +74,8 @@ export interface Task {
   /** What the node is sent if it is a peer. */
   readonly argv: Argv;
   readonly isWrite: boolean;
+  /** It only runs the parts of a quick command. */
+  readonly isQuick?: boolean;
   /** What the node does if it is this one: it writes the reply, or begins what will give it. */
   readonly run: (reply: ReplyWriter) => RunningTask | undefined;
 }
@@ -81,6 +83,7 @@ export interface Task {
 /** A task is not routed again. Where its node refuses it, or the topology has changed, its reply is empty. */
 export interface TaskCall extends CallBase, Task {
   readonly kind: "task";
+  readonly isQuick: boolean;
 }
 
 export type SlotCall = CommandCall | BatchCall | WatchCall | TaskCall;
@@ -116,8 +119,17 @@ export function watchCall(
   return { kind: "watch", table, slot, protocol, isWrite: false, weightBytes: 0, keys, watch };
 }
 
-export function taskCall({ table, slot, protocol }: CallTarget, { node, argv, isWrite, run }: Task): TaskCall {
-  return { kind: "task", table, slot, protocol, isWrite, weightBytes: weigh(argv), node, argv, run };
+export function taskCall({ table, slot, protocol }: CallTarget, task: Task): TaskCall {
+  const { node, argv, isWrite, isQuick = false, run } = task;
+  return { kind: "task", table, slot, protocol, isWrite, weightBytes: weigh(argv), node, argv, isQuick, run };
+}
+
+/** Whether its work is in proportion to its weight. */
+export function isQuick(call: SlotCall): boolean {
+  if (call.kind === "command") return call.command.isQuick;
+  return call.kind === "batch"
+    ? call.steps.every(({ command }) => command.isQuick)
+    : call.kind === "task" && call.isQuick;
 }
 
 /** Whether the call may wait for data as long as its client wants. */

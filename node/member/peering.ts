@@ -38,7 +38,7 @@ export interface PeeringOptions {
 }
 
 export interface PeeringDeps extends Omit<ReplicationDeps, "self" | "onRoles" | "onSkipped"> {
-  readonly calls: Pick<Calls, "asker" | "answerer" | "held" | "followerReads" | "bus" | "noteRoles">;
+  readonly calls: Pick<Calls, "asker" | "answerer" | "held" | "followerReads" | "bus" | "noteRoles" | "turn">;
   /** What peers are shown and known by; undefined: plain TCP. */
   readonly tls?: TlsSource | undefined;
   /** Without it, a silent peer never counts as busy. */
@@ -108,6 +108,7 @@ export class Peering implements Service {
         listeners: [answerer, ...accepted.listeners, bus.accepted, dialBack],
       },
     );
+    deps.calls.turn.isLinkBehind = () => this.#server.hasBulkWaiting;
   }
 
   /** The port that peers are listened for on. */

@@ -189,6 +189,11 @@ export class PeerLink {
     return false;
   }
 
+  /** Whether bulk waits for the window or the socket. */
+  get hasBulkWaiting(): boolean {
+    return this.#writer.bulkBytes > 0;
+  }
+
   /** Begins the handshake on a connected socket. */
   start(): void {
     const { clock, limits, handshake } = this.#options;

@@ -131,6 +131,11 @@ export class PeerServer implements Service {
     return this.#byNode.size;
   }
 
+  /** See `PeerLink.hasBulkWaiting`. */
+  get hasBulkWaiting(): boolean {
+    return this.#byNode.values().some((link) => link.hasBulkWaiting);
+  }
+
   #accept(socket: Socket): void {
     const acceptor = this.#acceptor;
     const unprovedCount = this.#links.size - this.#byNode.size + (acceptor?.pendingCount ?? 0);

@@ -247,5 +247,6 @@ function allSlotsOf({ table }: TableCommand): number[] {
 }
 
 function taskOf({ table, protocol, command, argv }: TableCommand, node: NodeId, run: Task["run"]): TaskCall {
-  return taskCall({ table, slot: LED_SLOTS, protocol }, { node, argv, isWrite: command.isWrite, run });
+  const isQuick = command.isQuick && command.fanOut?.over === "keys";
+  return taskCall({ table, slot: LED_SLOTS, protocol }, { node, argv, isWrite: command.isWrite, isQuick, run });
 }

@@ -38,6 +38,12 @@ export interface TurnParticipant {
 
 /** When a turn's replies take more room than this, connections wait for the next one: bounds the shared buffer. */
 const FULL_BYTES = 8 * 1024 * 1024;
+/**
+ * A link sends one window of 256 KiB in a turn. Followers would fall behind for good if each turn logged more. So once a link
+ * has something left over, the next turns take writes only up to this weight. That slows no client by itself: turns get shorter.
+ */
+const SHORT_WRITE_BYTES = 160 * 1024;
+const SHORT_TURNS = 256;
 
 export class Turn {
   /** The replies of the turn, of all participants one behind the other. */
@@ -47,6 +53,8 @@ export class Turn {
   number = 0;
   /** Counts the turns that had replies. */
   answeredCount = 0;
+  /** Whether logs or snapshots wait for room on a link. */
+  isLinkBehind: () => boolean = () => false;
   #spare = new ReplyWriter();
   #spareClaims = new TurnClaims();
   readonly #gate: TurnGate | undefined;
@@ -59,6 +67,9 @@ export class Turn {
   #isEnding = false;
   #fullBytes = FULL_BYTES;
   #besideBytes = 0;
+  #writeBytes = 0;
+  /** The number of the first turn that takes any amount of writes again. */
+  #shortUntil = 0;
   /** What `copyAhead` has copied, and where the copy begins. */
   #ahead: { readonly buf: Buffer; readonly start: number; readonly end: number; readonly at: number } | undefined;
 
@@ -104,6 +115,15 @@ export class Turn {
   /** Counts a reply of this turn that lies in memory of its own. */
   noteReplyBeside(sizeBytes: number): void {
     this.#besideBytes += sizeBytes;
+  }
+
+  /** Counts a write that was executed. */
+  noteWrite(weightBytes: number): void {
+    this.#writeBytes += weightBytes;
+    if (this.#writeBytes >= SHORT_WRITE_BYTES && this.number < this.#shortUntil) {
+      this.#besideBytes = this.#fullBytes;
+      this.schedule();
+    }
   }
 
   /** Puts a reply that lies elsewhere into the turn's buffer, and returns where it begins there. */
@@ -175,6 +195,8 @@ export class Turn {
     this.claims = this.#spareClaims;
     this.reply = this.#spare;
     this.#besideBytes = 0;
+    if (this.#writeBytes >= SHORT_WRITE_BYTES && this.isLinkBehind()) this.#shortUntil = this.number + SHORT_TURNS;
+    this.#writeBytes = 0;
     this.#participants = [];
     this.#isEnding = true;
     try {

@@ -102,6 +102,8 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser, 
   readonly #time: TableTime;
   /** What its commands have taken of this turn. */
   #turnMs = 0;
+  /** Others may be waiting for the next turn, so they go first in it. */
+  #hasFilledTurn = false;
   /** Commands whose keys were read ahead and that are not over, the current one included. */
   #peekedCount = 0;
   #isInTurn = false;
@@ -364,7 +366,8 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser, 
     this.#isInTurn = false;
     if (this.#state === "closed") return;
     const output = this.#output;
-    const hadShare = this.#isOverTime || output.turnBytes > TURN_OUTPUT_BYTES;
+    const hadShare = this.#hasFilledTurn || this.#isOverTime || output.turnBytes > TURN_OUTPUT_BYTES;
+    this.#hasFilledTurn = false;
     this.#turnMs = 0;
     if (lapse !== undefined) this.queue.putBack(output.takeHeld(reply, lapse));
     const fromMs = this.#deps.clock.monotonicMs();
@@ -494,6 +497,7 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser, 
         }
         if (this.session.isClosing) this.#state = "closing";
         else if (reply.length - start > TURN_OUTPUT_BYTES || this.#isOverTime || turn.isFull) {
+          this.#hasFilledTurn = turn.isFull;
           if (this.#state === "ready") this.#state = "untilTurnEnd";
         }
       } else this.#stall(verdict, isSkipped);

@@ -12,6 +12,9 @@ import type { DataCommand, FanOut } from "../table/command.ts";
 import { findKeyPositions } from "../table/keys.ts";
 import { sumOf } from "./leader-join.ts";
 
+/** For so many keys, searching their slots one by one is faster than a Map. */
+const FEW_KEYS = 16;
+
 /** The part of a command that goes to one slot. */
 export interface SlotPart {
   readonly slot: number;
@@ -27,17 +30,22 @@ export interface SlotPart {
 export function splitCommand({ keys }: DataCommand, argv: Argv, layout: SlotLayout): readonly SlotPart[] {
   const positions = findKeyPositions(keys, argv) ?? [];
   const step = keys.kind === "range" ? keys.step : 1;
-  const placesBySlot = new Map<number, number[]>();
+  const groups: { readonly slot: number; readonly places: number[] }[] = [];
+  const groupOfSlot = positions.length > FEW_KEYS ? new Map<number, (typeof groups)[number]>() : undefined;
   for (let place = 0; place < positions.length; place++) {
     const position = positions[place] as number;
     const slot = slotOf(argv.buf, argv.start(position), argv.end(position), layout);
-    const places = placesBySlot.get(slot);
-    if (places === undefined) placesBySlot.set(slot, [place]);
-    else places.push(place);
+    const group = groupOfSlot ? groupOfSlot.get(slot) : groups.find((one) => one.slot === slot);
+    if (group !== undefined) group.places.push(place);
+    else {
+      const added = { slot, places: [place] };
+      groups.push(added);
+      groupOfSlot?.set(slot, added);
+    }
   }
   const tailStart = (positions.at(-1) ?? 0) + step;
   const parts: SlotPart[] = [];
-  for (const [slot, places] of placesBySlot) {
+  for (const { slot, places } of groups) {
     const part = Argv.unfilled(argv.buf, 1 + places.length * step + argv.count - tailStart);
     part.database = argv.database;
     part.set(0, argv.start(0), argv.end(0));

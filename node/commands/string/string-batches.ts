@@ -160,6 +160,7 @@ const firstCommands = defineCommands("string", [
     fanOut: { over: "keys", join: "ok", neverFails: true },
     events: setPairsEvents,
     effects: setPairsEffects,
+    traits: ["quick"],
     docs: "1.0.1 | O(N) where N is the number of keys | Sets the string values of several keys.",
   },
   {
@@ -170,6 +171,7 @@ const firstCommands = defineCommands("string", [
     execute: executeMsetnx,
     events: setPairsEvents,
     effects: setPairsEffects,
+    traits: ["quick"],
     docs: "1.0.1 | O(N) where N is the number of keys | Sets the string values of several keys if none of them exists.",
   },
 ]);

@@ -91,3 +91,22 @@ it("places replies that were copied ahead without another copy, and all others a
   turn.isWriting = true;
   turn.copyAhead({ buf: run, start: 2, end: 10 }, () => expect(turn.reply.length).toBe(5 + 8 + 4 + 4));
 });
+
+it("takes fewer writes once a link has fallen behind them", async () => {
+  const turn = new Turn(
+    () => undefined,
+    (error) => expect.unreachable(String(error)),
+  );
+  const fill = async (): Promise<number> => {
+    let count = 0;
+    for (; count < 1000 && !turn.isFull; count++) turn.noteWrite(1024);
+    await turn.ended();
+    return count;
+  };
+  expect([await fill(), await fill()]).toEqual([1000, 1000]);
+  turn.isLinkBehind = () => true;
+  expect([await fill(), await fill()]).toEqual([1000, 160]);
+  turn.isLinkBehind = () => false;
+  while (turn.number < 300) await turn.ended();
+  expect(await fill()).toBe(1000);
+});
