@@ -8,6 +8,7 @@
  */
 
 import type { Argv } from "../base/argv.ts";
+import { readU16, readU32 } from "../base/bytes/bytes.ts";
 import { GROUP_LINK_BYTES, type GroupLink, isGrouped } from "./group-link.ts";
 import { FLAG_SOURCED, SOURCE_TRAILER_BYTES } from "./source-trailer.ts";
 
@@ -107,6 +108,20 @@ export function readHeader(view: DataView, at: number, header: EntryHeader): voi
   header.count = view.getUint32(at + 44);
 }
 
+/** As `readHeader`, for a body in a buffer of its own. Making a view costs more than reading all of a small entry. */
+export function readHeaderOf(body: Buffer, header: EntryHeader): void {
+  header.kind = body[0] as number;
+  header.slot = readU16(body, 2);
+  header.table = readU32(body, 4);
+  header.term = readU32(body, 8) * U32 + readU32(body, 12);
+  header.index = readU32(body, 16) * U32 + readU32(body, 20);
+  header.nowMs = readU32(body, 24) * U32 + readU32(body, 28);
+  header.seed = readU32(body, 32);
+  header.previousCrc = readU32(body, 36);
+  header.level = readU16(body, 40);
+  header.count = readU32(body, 44);
+}
+
 /** The u32 with which a command begins. */
 export function commandWord(argv: Argv): number {
   return ((argv.database << COUNT_BITS) | argv.count) >>> 0;
@@ -139,18 +154,21 @@ export function writeCommand(out: Output, at: number, argv: Argv): number {
  * Points `argv` at the command that starts at `at` of `body` and ends before `end`.
  * Returns the position behind it, or -1 where the bytes are not a command.
  */
-export function readCommand(body: Output, range: { readonly at: number; readonly end: number }, argv: Argv): number {
-  const { buf, view } = body;
+export function readCommand(
+  { buf }: Pick<Output, "buf">,
+  range: { readonly at: number; readonly end: number },
+  argv: Argv,
+): number {
   const { end } = range;
   argv.reset(buf);
   if (range.at + 4 > end) return -1;
-  const word = view.getUint32(range.at);
+  const word = readU32(buf, range.at);
   const count = word & COUNT_MASK;
   argv.database = word >>> COUNT_BITS;
   let at = range.at + 4;
   for (let i = 0; i < count; i++) {
     if (at + 4 > end) return -1;
-    const size = view.getUint32(at);
+    const size = readU32(buf, at);
     at += 4;
     if (at + size > end) return -1;
     argv.push(at, at + size);
@@ -165,22 +183,21 @@ export function trailerBytesOf(body: Buffer): number {
   return body[1] === FLAG_SOURCED ? SOURCE_TRAILER_BYTES : 0;
 }
 
-/** Whether `body` has the form of an entry: a known kind, a header, and commands that fill it exactly. */
+/** Whether `body` has the form of an entry: a known kind, a header, and commands that fill it exactly. It fills `scratch.header`. */
 export function isWellFormedEntry(
   body: Buffer,
   scratch: { readonly header: EntryHeader; readonly argv: Argv },
 ): boolean {
   if (body.length < ENTRY_HEADER_BYTES) return false;
-  const view = viewOf(body);
   const { header, argv } = scratch;
-  readHeader(view, 0, header);
+  readHeaderOf(body, header);
   const trailerBytes = trailerBytesOf(body);
   if (body[1] !== 0 && !(trailerBytes > 0 && (header.kind === KIND_COMMANDS || header.kind === KIND_NOOP)))
     return false;
   switch (header.kind) {
     case KIND_COMMANDS: {
       if (header.count === 0) return false;
-      const out = { buf: body, view };
+      const out = { buf: body };
       let at = ENTRY_HEADER_BYTES;
       for (let i = 0; i < header.count && at >= 0; i++) {
         at = readCommand(out, { at, end: body.length }, argv);

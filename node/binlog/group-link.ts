@@ -7,7 +7,7 @@
  * Example: entry 7 of term 2 in slot 5 → 00 05  00 00 00 00 00 00 00 02  00 00 00 00 00 00 00 07.
  */
 
-import { readU16, writeU16, writeU64 } from "../base/bytes/bytes.ts";
+import { readU16, readU32, writeU16, writeU64 } from "../base/bytes/bytes.ts";
 
 export const GROUP_LINK_BYTES = 18;
 /** In the second byte of an entry. */
@@ -33,6 +33,6 @@ export function isGrouped(body: Buffer): boolean {
 /** Reads the link of a well-formed entry that belongs to a group. */
 export function readGroupLink(body: Buffer): GroupLink {
   const at = body.length - GROUP_LINK_BYTES;
-  const readNumber = (from: number) => Number(body.readBigUInt64BE(from));
+  const readNumber = (from: number) => readU32(body, from) * 2 ** 32 + readU32(body, from + 4);
   return { slot: readU16(body, at), term: readNumber(at + 2), index: readNumber(at + 10) };
 }

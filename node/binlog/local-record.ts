@@ -6,7 +6,7 @@
 
 import { readU16, readU32, readU64, writeU16, writeU32, writeU64 } from "../base/bytes/bytes.ts";
 import type { ReplicaId, TableId } from "../meta/ids.ts";
-import { ENTRY_HEADER_BYTES, EntryHeader, KIND_RAFT_STATE, readHeader, viewOf, writeHeader } from "./entry.ts";
+import { ENTRY_HEADER_BYTES, EntryHeader, KIND_RAFT_STATE, readHeaderOf, viewOf, writeHeader } from "./entry.ts";
 
 export const FIRST_LOCAL_KIND = 0x80;
 export const KIND_CHECKPOINT = 0x81;
@@ -64,7 +64,7 @@ export function encodeRaftState(state: RaftState): Buffer {
 
 export function decodeRaftState(body: Buffer): RaftState {
   const header = new EntryHeader();
-  readHeader(viewOf(body), 0, header);
+  readHeaderOf(body, header);
   return {
     table: header.table as TableId,
     slot: header.slot,

@@ -8,7 +8,7 @@
 import { crc32InView } from "../base/bytes/crc32.ts";
 import { OperatingError } from "../base/errors.ts";
 import type { ReplicaId, TableId } from "../meta/ids.ts";
-import { ENTRY_HEADER_BYTES, EntryHeader, KIND_RAFT_STATE, readHeader, viewOf } from "./entry.ts";
+import { ENTRY_HEADER_BYTES, EntryHeader, KIND_RAFT_STATE, readHeaderOf, viewOf } from "./entry.ts";
 import type { FileSystem } from "./file-system.ts";
 import {
   DURABLE_BODY_BYTES,
@@ -223,7 +223,7 @@ class Recovery {
 
   #takeEntry(place: { segment: Segment; offset: number; crc: number }, body: Buffer): void {
     const header = this.#header;
-    readHeader(viewOf(body), 0, header);
+    readHeaderOf(body, header);
     const log = this.#index.find(header.table, header.slot);
     const scan = log && this.#scans.get(log);
     // A slot without a replica on this node: its entries wait for the retention.

@@ -27,7 +27,7 @@ import {
   KIND_COMMANDS,
   KIND_NOOP,
   LARGE_ENTRY_BYTES,
-  readHeader,
+  readHeaderOf,
   viewOf,
   writeCommand,
   writeHeader,
@@ -206,7 +206,7 @@ export class LogWriter {
    * A large body is kept, so it must never change; `prepared` is what `prepare` gave for it.
    */
   appendBody(log: SlotLog, body: Buffer, prepared?: PreparedCommands): void {
-    readHeader(viewOf(body), 0, this.#header);
+    readHeaderOf(body, this.#header);
     assert(
       this.#header.index === log.index + 1 && this.#header.previousCrc === log.crc,
       "an entry follows the one before it",

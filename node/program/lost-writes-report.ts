@@ -18,7 +18,7 @@ import {
   KIND_NOOP,
   KIND_RAFT_STATE,
   readCommand,
-  readHeader,
+  readHeaderOf,
   viewOf,
 } from "../binlog/entry.ts";
 import { type FileSystem, type LogFile, NodeFileSystem } from "../binlog/file-system.ts";
@@ -136,7 +136,7 @@ interface Scratch {
 }
 
 function entryAsText(body: Buffer, { header, argv, isKeys }: Scratch): string {
-  readHeader(viewOf(body), 0, header);
+  readHeaderOf(body, header);
   const { table, slot, term, index } = header;
   const what =
     header.kind === KIND_COMMANDS ? commandsOf(body, header.count, argv).map(commandAsText) : [kindOf(header)];
@@ -144,7 +144,7 @@ function entryAsText(body: Buffer, { header, argv, isKeys }: Scratch): string {
 }
 
 function entryAsJson(body: Buffer, { header, argv, isKeys }: Scratch): string {
-  readHeader(viewOf(body), 0, header);
+  readHeaderOf(body, header);
   const { table, slot, term, index } = header;
   const commands = header.kind === KIND_COMMANDS ? commandsOf(body, header.count, argv) : [];
   const shown = commands.map((args) =>

@@ -48,7 +48,7 @@ export function isNoExpiry(buf: Buffer, header: EntryHeader): boolean {
   if (header.count !== 1 || isGrouped(buf)) return true;
   if (header.level >= EXPIRY_MARK.level && header.seed !== EXPIRY_MARK.seed) return true;
   const argv = new Argv();
-  const end = readCommand({ buf, view: viewOf(buf) }, { at: ENTRY_HEADER_BYTES, end: buf.length }, argv);
+  const end = readCommand({ buf }, { at: ENTRY_HEADER_BYTES, end: buf.length }, argv);
   return end < 0 || argv.text(0) !== "HDEL";
 }
 

@@ -89,6 +89,13 @@ export function copyRange(from: Buffer, start: number, end: number, to: Buffer, 
   return next;
 }
 
+/** `Buffer.from` of a subarray would make two objects. */
+export function copyOfRange(buf: Buffer, start: number, end: number): Buffer {
+  const copy = Buffer.allocUnsafe(end - start);
+  copyRange(buf, start, end, copy, 0);
+  return copy;
+}
+
 /** A copy for bytes that are kept for long. A small one by `Buffer.from` would keep a slab of 64 KiB of Node's pool alive. */
 export function copyUnpooled(bytes: Uint8Array): Buffer {
   const copy = Buffer.allocUnsafeSlow(bytes.length);

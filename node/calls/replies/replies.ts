@@ -1,5 +1,6 @@
 /** Replies that are not written into the turn's buffer, because they are made or sent at another time. */
 
+import { copyOfRange } from "../../base/bytes/bytes.ts";
 import { type Protocol, ReplyWriter } from "../../resp/reply.ts";
 import { errorReply, STALE_READ, UNCOMMITTED_READ } from "./refusals.ts";
 
@@ -36,8 +37,7 @@ export function render(protocol: Protocol, write: (reply: ReplyWriter) => void):
   reply.begin();
   try {
     write(reply);
-    const bytes = reply.buf.subarray(0, reply.length);
-    return reply.isGivenAway ? bytes : Buffer.from(bytes);
+    return reply.isGivenAway ? reply.buf.subarray(0, reply.length) : copyOfRange(reply.buf, 0, reply.length);
   } finally {
     reply.clear();
     reply.outputLimitBytes = Number.POSITIVE_INFINITY;

@@ -3,7 +3,7 @@
 import { assert } from "../../base/assert.ts";
 import { delay, nextTurn } from "../../base/clock.ts";
 import { OperatingError } from "../../base/errors.ts";
-import { EntryHeader, readHeader, viewOf } from "../../binlog/entry.ts";
+import { EntryHeader, readHeaderOf } from "../../binlog/entry.ts";
 import { isGrouped, readGroupLink } from "../../binlog/group-link.ts";
 import type { ReplicaLog } from "../../shard/replica/replica-log.ts";
 import type { BestLog } from "./core/ballot.ts";
@@ -77,7 +77,7 @@ async function readTail(log: ReplicaLog): Promise<UncommittedTail> {
     const bodies = log.entriesFrom(commitIndex + terms.length + 1, SLICE_BYTES);
     if (!bodies?.length) throw new OperatingError("BinlogMissing", "the binlog lacks uncommitted entries");
     for (const body of bodies) {
-      readHeader(viewOf(body), 0, header);
+      readHeaderOf(body, header);
       terms.push(header.term);
       if (isGrouped(body)) links.push({ index: header.index, to: readGroupLink(body) });
     }

@@ -2,7 +2,7 @@
 
 import { assert } from "../../base/assert.ts";
 import type { Clock } from "../../base/clock.ts";
-import { ENTRY_HEADER_BYTES, EntryHeader, KIND_NOOP, readHeader, viewOf } from "../../binlog/entry.ts";
+import { ENTRY_HEADER_BYTES, EntryHeader, KIND_NOOP, readHeaderOf } from "../../binlog/entry.ts";
 import { GROUP_LINK_BYTES, type GroupLink, isGrouped, readGroupLink } from "../../binlog/group-link.ts";
 
 export interface HeldHead {
@@ -50,7 +50,7 @@ export class HeldEntries {
     const body = entries[this.#first];
     if (body === undefined) this.clear();
     else {
-      readHeader(viewOf(body), 0, header);
+      readHeaderOf(body, header);
       this.head = { term: header.term, index: header.index, next: readGroupLink(body) };
       this.sinceMs = this.#clock.monotonicMs();
     }

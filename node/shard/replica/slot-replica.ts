@@ -6,19 +6,13 @@
 
 import { Argv } from "../../base/argv.ts";
 import { assert } from "../../base/assert.ts";
+import { copyOfRange } from "../../base/bytes/bytes.ts";
 import { crc32 } from "../../base/bytes/crc32.ts";
 import { nextTurn } from "../../base/clock.ts";
 import { OperatingError } from "../../base/errors.ts";
 import { Pace } from "../../base/time/pace.ts";
 import type { WorkKind } from "../../base/time/work-kinds.ts";
-import {
-  EntryHeader,
-  isWellFormedEntry,
-  KIND_RAFT_STATE,
-  LARGE_ENTRY_BYTES,
-  readHeader,
-  viewOf,
-} from "../../binlog/entry.ts";
+import { EntryHeader, isWellFormedEntry, KIND_RAFT_STATE, LARGE_ENTRY_BYTES } from "../../binlog/entry.ts";
 import type { GroupLink } from "../../binlog/group-link.ts";
 import { appendAsOne } from "../../binlog/group-writer.ts";
 import type { PreparedCommands } from "../../binlog/prepared-commands.ts";
@@ -286,8 +280,8 @@ export class SlotReplica implements ReplicaLog {
     let sizeBytes = 0;
     const span = { from: index, to: this.last.index, onLoading };
     const isHeld = this.#deps.node.log.reader.read(this.shard.log, span, (entry) => {
-      const body = entry.buf.subarray(entry.start, entry.end);
-      bodies.push(body.length < LARGE_ENTRY_BYTES ? Buffer.from(body) : body);
+      const { buf, start, end } = entry;
+      bodies.push(end - start < LARGE_ENTRY_BYTES ? copyOfRange(buf, start, end) : buf.subarray(start, end));
       sizeBytes += entry.end - entry.start;
       return sizeBytes < maxBytes;
     });
@@ -317,7 +311,6 @@ export class SlotReplica implements ReplicaLog {
     let isAppended = false;
     for (const body of bodies) {
       if (!isWellFormedEntry(body, scratch)) return { kind: "malformed" };
-      readHeader(viewOf(body), 0, header);
       const { index, previousCrc } = header;
       if (header.kind === KIND_RAFT_STATE || header.table !== this.table || header.slot !== this.slot) {
         return { kind: "malformed" };

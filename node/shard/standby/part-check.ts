@@ -12,7 +12,7 @@ import {
   KIND_COMMANDS,
   KIND_RAFT_STATE,
   readCommand,
-  readHeader,
+  readHeaderOf,
   viewOf,
 } from "../../binlog/entry.ts";
 import { INTERNAL_DATABASE } from "../../meta/tables/databases.ts";
@@ -66,7 +66,7 @@ export class PartCheck {
   #checkEntry({ buf, sizeBytes }: SourceEntry): void {
     const { header } = this.#scratch;
     const { position } = this;
-    readHeader(viewOf(buf), 0, header);
+    readHeaderOf(buf, header);
     if (header.slot !== this.#slot) throw this.#refuse("BadEntries", `belongs to slot ${header.slot}`);
     if (header.index !== position.index + 1 || header.previousCrc !== position.crc) {
       throw this.#refuse("BadEntries", `does not follow entry ${position.index} with the CRC ${position.crc}`);

@@ -6,9 +6,8 @@ import {
   EntryHeader,
   KIND_COMMANDS,
   KIND_NOOP,
-  readHeader,
+  readHeaderOf,
   trailerBytesOf,
-  viewOf,
 } from "../../binlog/entry.ts";
 import { MAX_BODY_BYTES } from "../../binlog/segment.ts";
 import {
@@ -56,7 +55,7 @@ export class EntryStream {
       if (buf === undefined) this.#beginBody();
       else {
         this.#body = undefined;
-        readHeader(viewOf(buf), 0, header);
+        readHeaderOf(buf, header);
         yield { buf, sizeBytes, term: header.term, index: header.index, crc: this.#crc };
       }
     }

@@ -67,7 +67,7 @@ test("headers and commands come back as they were", () => {
       const argv = new Argv();
       let at = ENTRY_HEADER_BYTES;
       for (const parts of commands) {
-        at = readCommand({ buf: body, view: viewOf(body) }, { at, end: body.length }, argv);
+        at = readCommand({ buf: body }, { at, end: body.length }, argv);
         expect(Array.from({ length: argv.count }, (_, i) => argv.view(i))).toEqual(parts);
       }
       expect(at).toBe(body.length);
@@ -88,7 +88,7 @@ test("a command keeps its database, the internal one too", () => {
   for (let database = 0; database <= INTERNAL_DATABASE; database++) {
     const buf = encode({}, Object.assign(Argv.of("DEL", "k"), { database }));
     const read = new Argv();
-    readCommand({ buf, view: viewOf(buf) }, { at: ENTRY_HEADER_BYTES, end: buf.length }, read);
+    readCommand({ buf }, { at: ENTRY_HEADER_BYTES, end: buf.length }, read);
     expect([read.database, read.count]).toEqual([database, 2]);
   }
 });
