@@ -8,6 +8,7 @@
  * The part `beyond-memory` needs root, Go and micromamba. So do `beyond-memory-large-values` and `beyond-memory-tenfold`,
  * which runs only where it is named. `--data-scale 0.1` gives these three a tenth of their data, in the same memory.
  * The part `large-commands` takes `--cases zunionstore,lrem`, and `--root CHECKOUT` to measure another checkout's program.
+ * The part `kvrocks` needs micromamba, and takes `--cases mset,lpush`.
  * The part `modules` needs micromamba. `--quick` gives it a tenth of its data.
  * The parts `backup` and `standby` need micromamba and 30 GB of disk, and run only where they are named.
  */
@@ -26,7 +27,9 @@ import { benchFailover } from "./cluster/failover.ts";
 import { benchForwarded } from "./cluster/forwarded.ts";
 import { benchForwardedTls } from "./cluster/forwarded-tls.ts";
 import { benchIdleSlots } from "./cluster/idle-slots.ts";
+import { benchBesideKvrocks } from "./cluster/kvrocks.ts";
 import { benchMoves, type MoveOptions } from "./cluster/moves.ts";
+import { benchSlowFollower } from "./cluster/slow-follower.ts";
 import { benchStandby } from "./cluster/standby.ts";
 import { judgeBesideRedis } from "./harness/judge-rows.ts";
 import { printJudgement } from "./harness/judgement.ts";
@@ -57,6 +60,7 @@ interface BenchOptions extends MoveOptions, LargeCommandOptions {
 /** Each part with its title, in the order of the report. */
 const PARTS: Readonly<Record<string, readonly [title: string, run: (options: BenchOptions) => Promise<string>]>> = {
   local: ["Beside redis-server", (options) => besideRedis(localLoads(options), options)],
+  kvrocks: ["Beside Kvrocks", benchBesideKvrocks],
   forwarded: ["Forwarded", benchForwarded],
   "forwarded-tls": ["Forwarded over TLS", benchForwardedTls],
   neighbours: ["One table beside another", () => benchNeighbours(0)],
@@ -75,6 +79,7 @@ const PARTS: Readonly<Record<string, readonly [title: string, run: (options: Ben
   modules: ["JSON and Bloom filters, beside Kvrocks", benchModules],
   "large-database": ["A database of 100 GB", benchLargeDatabase],
   "slow-reads": ["Slow reads", benchSlowReads],
+  "slow-follower": ["A follower with slow reads", benchSlowFollower],
   restart: ["Restart after a kill", benchRestart],
   failover: ["Failover and hand-over", benchFailover],
   consistent: ["Consistent tables", benchConsistent],
@@ -163,7 +168,10 @@ async function main(): Promise<void> {
     const [title, run] = part;
     if (name === "failover" && !(hasEtcd() && canRun("the benchmark of failovers", findSealLack()))) continue;
     if (name.startsWith("beyond-memory") && !canLimitMemory()) continue;
-    if (name === "modules" && !canRun("the benchmark beside Kvrocks", hasMicromamba() ? "" : MICROMAMBA_ADVICE))
+    if (
+      (name === "modules" || name === "kvrocks") &&
+      !canRun("the benchmark beside Kvrocks", hasMicromamba() ? "" : MICROMAMBA_ADVICE)
+    )
       continue;
     say(`== ${title}`);
     const from = performance.now();
