@@ -75,7 +75,7 @@ export class Standby {
     await this.#promote();
     const sequences = plan.sequences
       .filter(({ table }) => table === source)
-      .map((one) => ({ ...one, table: STANDBY_TABLE }));
+      .map((one) => ({ ...one, table: STANDBY_TABLE, expiries: this.#plan.promote.expiries }));
     for (const [key, numbers] of await readSequences(sequences, this.#setup, verdict))
       verdict.fail("standby", ...compareRestored(key, wanted.get(key) ?? [], numbers));
     const urls = [source, STANDBY_TABLE].map((table) => urlOf(tableSettings(this.#setup, table), clientPortOf(0)));

@@ -5,6 +5,7 @@ import { demand, list, numbers, type Place, scan, transact, type Workload } from
 
 /** No wrong clock of a step reaches it. */
 const FAR_MS = Date.UTC(2100, 0);
+const MAX_SHIFT_MS = 24 * 3600 * 1000;
 
 const collectionOf = ({ key }: Place) => `${key}:all`;
 
@@ -86,11 +87,17 @@ const expiringFields: Workload = {
     demandEqual("HKEYS", fields, all);
     if (all.length === 0 || place.isRestored) return all;
     const times = numbers(await connection.ask("HPEXPIRETIME", name, "FIELDS", all.length, ...all));
-    const wrongAt = all.findIndex((value, at) => times[at] !== FAR_MS + value);
+    const wrongAt = all.findIndex((value, at) => !isRightExpiry(times[at] as number, FAR_MS + value, place));
     demand(wrongAt < 0, `the field ${all[wrongAt]} has the expiry ${times[wrongAt]}`);
     return all;
   },
 };
+
+/** A shift is the time since the promotion's moment, which a wrong clock may lengthen. */
+function isRightExpiry(foundMs: number, writtenMs: number, { expiries }: { readonly expiries?: unknown }): boolean {
+  if (expiries === "Shift") return foundMs >= writtenMs && foundMs < writtenMs + MAX_SHIFT_MS;
+  return foundMs === (expiries === "Drop" ? -1 : writtenMs);
+}
 
 export const COLLECTION_WORKLOADS = {
   hash,

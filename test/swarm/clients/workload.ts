@@ -9,6 +9,8 @@ export interface Place {
   readonly spansSlots: boolean;
   /** It is read in a restored table, whose expiries may be shifted or dropped. */
   readonly isRestored?: true;
+  /** The `promote.expiries` of a promoted standby. */
+  readonly expiries?: unknown;
 }
 
 /** Each function throws what the connection throws, and `WrongReply` for a reply that contradicts itself. */
