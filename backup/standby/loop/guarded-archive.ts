@@ -19,6 +19,8 @@ const QUIET_MS = 2000;
 /** A probe has failed after this long, or after twice the duration of the last one. Its answer still counts until the second limit. */
 const PROBE_TIMEOUT_MS = 5000;
 const LATE_PROBE_MS = 120_000;
+/** A probe that has outlasted an outage says nothing about the store's speed, and must not hide the next outage. */
+const MAX_PROBE_TIMEOUT_MS = 20_000;
 const PROBE_PAUSE_MS = 500;
 const SETTINGS_PAUSE_MS = 60_000;
 
@@ -63,7 +65,8 @@ export class GuardedArchive {
       const startMs = clock.monotonicMs();
       if (startMs - this.#answeredMs >= QUIET_MS) {
         try {
-          const timeoutMs = Math.max(PROBE_TIMEOUT_MS, 2000 * Math.ceil(this.#probeDurationMs / 1000));
+          const doubledMs = 2000 * Math.ceil(this.#probeDurationMs / 1000);
+          const timeoutMs = Math.min(MAX_PROBE_TIMEOUT_MS, Math.max(PROBE_TIMEOUT_MS, doubledMs));
           await runWithin(clock, { timeoutMs, subject: "The store", signal }, () => this.#probe(signal));
         } catch (error) {
           if (this.#answeredMs < startMs)

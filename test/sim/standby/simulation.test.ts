@@ -3,7 +3,10 @@ import { seeds } from "../../support/random-budget.ts";
 import { MUTANTS, mutate } from "./mutants.ts";
 import { runStory } from "./story.ts";
 
-test.each(seeds({ first: 1, count: 30 }))(
+/** In this story the store answers a probe after 41 s, and then never again. */
+const LATE_ANSWER_SEED = 70_020;
+
+test.each([...seeds({ first: 1, count: 30 }), LATE_ANSWER_SEED])(
   "a standby under faults is promoted at a true moment, seed %i",
   async (seed) => {
     const world = await runStory(seed);
