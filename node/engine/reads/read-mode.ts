@@ -24,7 +24,7 @@ const MAX_SAMPLE_US = 2000;
 const QUEUED_SHARE = 1 / 4;
 const FAST_JOB_KEYS = 6;
 /** Beyond so many keys, a job's share of this thread's time for each key hardly falls. */
-const BUSY_JOB_KEYS = 16;
+export const BUSY_JOB_KEYS = 16;
 /** A busy event-loop iteration takes about so many times as long as its commands took to ask for their reads. */
 const TICK_PER_GATHERING = 3;
 

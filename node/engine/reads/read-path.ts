@@ -20,7 +20,7 @@ import type { SlotSpace } from "../slot-space.ts";
 import { isStoreDamage, type RangeRead, type RangeSlice, type Store } from "../store/store.ts";
 import { type LoadedRange, LoadedRanges, type ScanStart } from "./loaded-range.ts";
 import { PendingReads } from "./pending-reads.ts";
-import { FIRST_READ_MODE, keysPerPoolRead, nextReadMode, type ReadMode, shouldOverlap } from "./read-mode.ts";
+import { BUSY_JOB_KEYS, FIRST_READ_MODE, keysPerPoolRead, nextReadMode, type ReadMode, shouldOverlap } from "./read-mode.ts";
 import { readPrefix } from "./readable-prefix.ts";
 import { RecordPack } from "./record-pack.ts";
 
@@ -270,7 +270,9 @@ export class ReadPath {
   #dispatch(gatheringUs: number): void {
     const limit = Math.min(this.#poolReads, this.limit);
     while (this.#waiting.length > 0 && this.#inFlightCount < limit) {
-      const share = Math.ceil(this.#waiting.length / (limit - this.#inFlightCount));
+      // One free thread must not take all that wait: it would read them one after the other, while others fall idle.
+      const mostKeys = Math.max(BUSY_JOB_KEYS, Math.ceil(this.#waiting.length / limit));
+      const share = Math.min(mostKeys, Math.ceil(this.#waiting.length / (limit - this.#inFlightCount)));
       const batch = this.#waiting.splice(0, Math.max(share, keysPerPoolRead(this.mode, gatheringUs)));
       this.#inFlightCount++;
       void this.#read(batch);

@@ -15,7 +15,7 @@ import type { SlotData } from "../slot-data.ts";
 import { tryOutEntry } from "./entry-replay.ts";
 
 /** Entries that all replays of a node look ahead together. Clients' reads queue behind theirs. */
-const NODE_DISTANCE = 512;
+const NODE_DISTANCE = 1024;
 const LEAST_DISTANCE = 16;
 /** Keys that one look at the log may name, so that it stays short. */
 const MAX_KEYS = 2048;
