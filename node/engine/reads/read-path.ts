@@ -20,7 +20,14 @@ import type { SlotSpace } from "../slot-space.ts";
 import { isStoreDamage, type RangeRead, type RangeSlice, type Store } from "../store/store.ts";
 import { type LoadedRange, LoadedRanges, type ScanStart } from "./loaded-range.ts";
 import { PendingReads } from "./pending-reads.ts";
-import { BUSY_JOB_KEYS, FIRST_READ_MODE, keysPerPoolRead, nextReadMode, type ReadMode, shouldOverlap } from "./read-mode.ts";
+import {
+  BUSY_JOB_KEYS,
+  FIRST_READ_MODE,
+  keysPerPoolRead,
+  nextReadMode,
+  type ReadMode,
+  shouldOverlap,
+} from "./read-mode.ts";
 import { readPrefix } from "./readable-prefix.ts";
 import { RecordPack } from "./record-pack.ts";
 
