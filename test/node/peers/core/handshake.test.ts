@@ -89,8 +89,8 @@ describe("the handshake", () => {
 
   it("opens both sides when everything fits", () => {
     const { a, b, said } = talk(dialer(), acceptor());
-    expect(a).toEqual({ kind: "open", peer: B, version: 8 });
-    expect(b).toEqual({ kind: "open", peer: A, version: 8 });
+    expect(a).toEqual({ kind: "open", peer: B, version: 9 });
+    expect(b).toEqual({ kind: "open", peer: A, version: 9 });
     expect(said.map(({ type }) => type)).toEqual([1, 2, 3, 4]);
   });
 
@@ -98,8 +98,8 @@ describe("the handshake", () => {
     const nonces = [Buffer.alloc(32, 1), Buffer.alloc(32, 2)] as const;
     const { said } = talk(dialer({ nonce: nonces[0] }), acceptor({ nonce: nonces[1] }));
     expect(said.slice(2).map(({ payload }) => payload.toString("hex"))).toEqual([
-      "4924260f081aa19beb398915ee8a7d5d77afbb63182beffb50e122b4938e2a1e",
-      "0e377705948c367d843fd2f2e8e0b9945b05003a78292f31f7e7e73c89df5528",
+      "187808a48463553ee71d7b1574139789b59c842bcf9471bf849fc04f35b8e6c7",
+      "323582996469c77d5f459401b09f87629a28f36d2d70fee1c0240eecce09a7d7",
     ]);
   });
 
