@@ -383,7 +383,7 @@ export class ManagerAgent implements Service, TopologySource {
     const displaced = listDisplaced(topology);
     if (displaced.length > this.#displaced.length) {
       const text = "the ids of local tables now belong to other tables; their data is kept but not served";
-      this.#deps.logger.error({ displaced }, `${text} (docs/operations/restore.md)`);
+      this.#deps.logger.error({ displaced }, `${text} (docs/operations/metadata.md)`);
     }
     this.#displaced = displaced;
   }

@@ -249,14 +249,14 @@ const ROWS = {
     severity: "warning",
     about: "cluster",
     isNote: true,
-    manual: "operations/restore.md",
+    manual: "operations/metadata.md",
     meaning: "A node has a newer topology than the restored metadata, and has not reported it.",
   },
   TablesDisplaced: {
     severity: "warning",
     about: "cluster",
     isNote: true,
-    manual: "operations/restore.md",
+    manual: "operations/metadata.md",
     meaning: "After a restore of the metadata, a node keeps data of tables whose ids now belong to other tables.",
   },
 
@@ -562,7 +562,7 @@ const ROWS = {
     severity: "info",
     about: "table",
     isNote: true,
-    manual: "operations/restore.md",
+    manual: "operations/metadata.md",
     meaning: "The table holds the data that another name had before the metadata was restored.",
   },
   BackupStarting: {

@@ -1,4 +1,4 @@
-/** All metadata is lost under nodes that keep serving, and is rebuilt from them (docs/operations/restore.md). */
+/** All metadata is lost under nodes that keep serving, and is rebuilt from them (docs/operations/metadata.md). */
 
 import { rmSync } from "node:fs";
 import { expect, onTestFinished, test } from "vitest";

@@ -1,6 +1,6 @@
 /**
  * Metadata that are put back from an older copy, under nodes that went on: no table shows another one's data, and what the
- * copy lacks is taken over from the nodes (docs/operations/restore.md).
+ * copy lacks is taken over from the nodes (docs/operations/metadata.md).
  */
 
 import { cpSync, rmSync } from "node:fs";

@@ -1,5 +1,5 @@
 /**
- * Which numbers a cluster's metadata never gave, though later ones are given (docs/operations/restore.md). Each manager
+ * Which numbers a cluster's metadata never gave, though later ones are given (docs/operations/metadata.md). Each manager
  * that is elected begins above all numbers that can have been given before. Where it went on from an older copy, the numbers
  * in between are those of what was lost: whoever knows one of them knows something that the metadata do not.
  * Invariants: gaps are in order, apart from one another, and at most MAX_GAPS. Where there would be more the two oldest

@@ -20,7 +20,7 @@ export function wrongClusterText(prefix: string, found: string, expected: string
 }
 
 export function metadataLostText(prefix: string, expected: string): string {
-  return `the metadata under ${prefix} are gone, but cluster ${expected} is expected there; restore the store from a backup, name the one that has them, or rebuild them from the nodes (docs/operations/restore.md#all-metadata-is-lost)`;
+  return `the metadata under ${prefix} are gone, but cluster ${expected} is expected there; restore the store from a backup, name the one that has them, or rebuild them from the nodes (docs/operations/metadata.md#all-metadata-is-lost)`;
 }
 
 /** Managers up to 0.3.0 log no code. These are their released texts, which cannot change any more. */

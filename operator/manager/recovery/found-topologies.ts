@@ -1,6 +1,6 @@
 /**
  * What nodes know and the metadata do not, since an older copy of them was put back: who is asked for their topology,
- * until when placements wait for it, and what people are told (docs/operations/restore.md).
+ * until when placements wait for it, and what people are told (docs/operations/metadata.md).
  * Invariants: no node is sent a topology before all that it knows was taken over (`isUnknown`); a node that cannot tell
  * holds placements up for a while only, and keeps what it has.
  */
@@ -88,7 +88,7 @@ export class FoundTopologies {
       const text = `keeps data of tables whose ids now belong to other tables, and serves neither: ${tables.join(", ")}`;
       return makeFinding("TablesDisplaced", {
         title: `${node.name} keeps data of displaced tables`,
-        text: `${node.name}: ${text} (docs/operations/restore.md)`,
+        text: `${node.name}: ${text} (docs/operations/metadata.md)`,
         nodes: [node.name],
       });
     });
@@ -103,7 +103,7 @@ export class FoundTopologies {
       makeFinding("TopologyNotReported", {
         title: "Nodes have a newer topology than the metadata",
         text: `${nodes.join(", ")}: has a newer topology than the restored metadata, and has not reported it`,
-        remedy: "a node of 0.1.0 does once it is upgraded (docs/operations/restore.md)",
+        remedy: "a node of 0.1.0 does once it is upgraded (docs/operations/metadata.md)",
         nodes,
       }),
     ];

@@ -1,5 +1,5 @@
 /**
- * Rebuilds lost metadata from the nodes, while the stored settings say `isRebuilding` (docs/operations/restore.md).
+ * Rebuilds lost metadata from the nodes, while the stored settings say `isRebuilding` (docs/operations/metadata.md).
  * Invariant: until it has ended, nothing is planned, no desired state is accepted and no topology is sent. So the nodes carry on
  * as they do without a manager. The mark is cleared last, and a manager that is elected before that starts over.
  */

@@ -42,7 +42,7 @@ async function findDamagedTable(directory: string): Promise<DamagedFile | undefi
 function damageError(directory: string, { path, reason }: DamagedFile): OperatingError {
   return new OperatingError(
     "StoreCorrupt",
-    `the metadata in ${directory} are damaged (${path}: ${reason}): restore them from a backup, as docs/operations/restore.md describes`,
+    `the metadata in ${directory} are damaged (${path}: ${reason}): restore them from a backup, as docs/operations/metadata.md describes`,
     { data: { directory, path } },
   );
 }

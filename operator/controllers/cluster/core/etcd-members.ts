@@ -67,7 +67,7 @@ export function judgeMembers(observation: ClusterObservation, memberCount: numbe
     `${lost.length} of ${memberCount} etcd members lost their volumes (${names.join(", ")}), and ${quorum} are needed: ` +
     "the cluster's metadata cannot be read or changed, and will not be re-created automatically. Nodes keep serving with the last topology; " +
     `do not change them. Restore the lost volumes, and keep ${volumes}. ` +
-    "If they are gone for good, rebuild the metadata from the nodes: docs/operations/restore.md#all-metadata-is-lost";
+    "If they are gone for good, rebuild the metadata from the nodes: docs/operations/metadata.md#all-metadata-is-lost";
   return fail("EtcdQuorumLost", text);
 }
 

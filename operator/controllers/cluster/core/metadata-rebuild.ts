@@ -1,5 +1,5 @@
 /**
- * The annotation by which a person lets an empty etcd be filled from the nodes (docs/operations/restore.md).
+ * The annotation by which a person lets an empty etcd be filled from the nodes (docs/operations/metadata.md).
  * It must hold the cluster's id, so that a copied manifest cannot start a rebuild of another cluster. Pure.
  */
 

@@ -77,7 +77,7 @@ export function findVolumeNeed(observation: ClusterObservation, { pod, role }: S
   if (role === "etcd") {
     const [ready, total] = [podsOf(observation, "etcd").filter(isReady).length, etcdReplicas(observation)];
     if (2 * ready <= total) {
-      return `only ${ready} of ${total} etcd members are ready, so it may hold the only copy of the metadata. Bring the machine back, or follow docs/operations/restore.md#all-metadata-is-lost`;
+      return `only ${ready} of ${total} etcd members are ready, so it may hold the only copy of the metadata. Bring the machine back, or follow docs/operations/metadata.md#all-metadata-is-lost`;
     }
   }
   if (manager.kind === "Away" || manager.cluster.clusterId !== live.status?.clusterID)

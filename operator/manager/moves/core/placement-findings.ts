@@ -21,7 +21,7 @@ export function findPlacementFaults(state: ClusterState, record: TableRecord, no
   if (blocker !== undefined) add("TableNotPlaced", "is not placed yet", blocker);
   const formerName = nameBeforeLoss(name);
   if (formerName !== undefined) {
-    const text = `has the data that ${formerName} had before the metadata was restored from a backup (docs/operations/restore.md)`;
+    const text = `has the data that ${formerName} had before the metadata was restored from a backup (docs/operations/metadata.md)`;
     add("TableRenamed", `has the former data of ${formerName}`, text);
   }
   // At later levels the plan of moves reports the following.

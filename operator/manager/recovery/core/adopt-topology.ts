@@ -1,5 +1,5 @@
 /**
- * What a node knows and the metadata do not, because an older copy of them was put back (docs/operations/restore.md): the
+ * What a node knows and the metadata do not, because an older copy of them was put back (docs/operations/metadata.md): the
  * state with all of it that is newer. Pure.
  *
  * Invariants

@@ -1,5 +1,5 @@
 /**
- * When and how lost metadata is rebuilt from the newest topology that the nodes have (docs/operations/restore.md). Pure.
+ * When and how lost metadata is rebuilt from the newest topology that the nodes have (docs/operations/metadata.md). Pure.
  *
  * Invariants
  * 1. A topology is adopted only after each of its members has registered, and none has a newer one. So no table is missing,

@@ -1,5 +1,5 @@
 /**
- * Wishes that may be out of date, because the metadata were put back from an older copy (docs/operations/restore.md). Pure.
+ * Wishes that may be out of date, because the metadata were put back from an older copy (docs/operations/metadata.md). Pure.
  * A topology has neither `placement` nor who asked for a drain, so nodes cannot report these. No move begins on such a setting until
  * it was declared again, or a person asks for a rebalance.
  */
