@@ -26,6 +26,7 @@ COPY tsconfig.json rolldown.config.ts ./
 COPY backup backup
 COPY bin bin
 COPY console console
+COPY migrate migrate
 COPY node node
 COPY operator operator
 RUN npm run --silent build

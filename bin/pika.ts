@@ -128,12 +128,12 @@ function createDeps(output: Output, signal: AbortSignal, environment: NodeJS.Pro
       const { reportLostWrites } = await import("../node/program/lost-writes-report.ts");
       reportLostWrites(...call);
     },
-    importServer: async (...call) => (await import("../backup/import/run-import.ts")).runImport(...call),
+    importServer: async (...call) => (await import("../migrate/import/run-import.ts")).runImport(...call),
     followServer,
-    finishImport: async (...call) => (await import("../backup/import/follow/finish.ts")).finishImport(...call),
-    importFile: async (...call) => (await import("../backup/rdb/run-file-import.ts")).runFileImport(...call),
-    exportFile: async (...call) => (await import("../backup/rdb/run-export.ts")).runExport(...call),
-    compareServers: async (...call) => (await import("../backup/compare/run-compare.ts")).runCompare(...call),
+    finishImport: async (...call) => (await import("../migrate/import/follow/finish.ts")).finishImport(...call),
+    importFile: async (...call) => (await import("../migrate/rdb/run-file-import.ts")).runFileImport(...call),
+    exportFile: async (...call) => (await import("../migrate/rdb/run-export.ts")).runExport(...call),
+    compareServers: async (...call) => (await import("../migrate/compare/run-compare.ts")).runCompare(...call),
     nodeOptions,
     hashPassword: (password) => createHash("sha256").update(password).digest("hex"),
     onReload: (reload) => {
@@ -162,7 +162,7 @@ function createDeps(output: Output, signal: AbortSignal, environment: NodeJS.Pro
 }
 
 const followServer: ProgramDeps["followServer"] = async (options, deps) => {
-  const { runFollow } = await import("../backup/import/follow/run-follow.ts");
+  const { runFollow } = await import("../migrate/import/follow/run-follow.ts");
   if (options.archive === undefined) return await runFollow(options, deps);
   const { location, managers } = options.archive;
   const { createArchiveFeed } = await import("../backup/changes/feed/create-feed.ts");

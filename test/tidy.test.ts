@@ -23,7 +23,7 @@ const SCRIPTS = ["node/lua", "node/scripts"];
 const PLANE = [...DATA, "node/data-plane.ts"];
 const SERVING = [...PLANE, "node/peers", "node/replication", "node/calls", "node/clients", "node/options"];
 const ARCHIVE = [...FORMATS, "node/binlog", "backup/store", "backup/archive"];
-const COPYING = [...FORMATS, "node/datatypes", "backup/writer", "operator/redis", "operator/cli"];
+const COPYING = [...FORMATS, "node/datatypes", "operator/redis/writer", "operator/redis", "operator/cli"];
 
 /** What each part of the program may import, itself excepted. Type imports count. */
 const LAYERS: Readonly<Record<string, readonly string[]>> = {
@@ -85,6 +85,7 @@ const LAYERS: Readonly<Record<string, readonly string[]>> = {
     "operator/resources",
   ],
   "operator/redis": ["node/base", "node/meta"],
+  "operator/redis/writer": [...FORMATS, "node/datatypes", "operator/redis"],
   "operator/cli": [
     "node/base",
     "node/meta",
@@ -117,26 +118,25 @@ const LAYERS: Readonly<Record<string, readonly string[]>> = {
     "operator/controllers",
     "operator/cli",
   ],
+  "migrate/import": [...COPYING, "migrate/import/settle", "migrate/compare"],
+  "migrate/compare": [...COPYING, "migrate/import"],
+  "migrate/import/settle": [...COPYING, "migrate/import", "migrate/compare"],
+  "migrate/rdb": [...DATA, "operator/redis/writer", "migrate/import", "operator/redis", "operator/cli"],
   "backup/store": ["node/base"],
   "backup/archive": [...FORMATS, "node/binlog", "backup/store"],
   "backup/archiver": [...ARCHIVE, "node/peers", "node/replication", "operator/manager"],
-  "backup/writer": [...FORMATS, "node/datatypes", "operator/redis"],
-  "backup/import": [...COPYING, "backup/import/settle", "backup/compare"],
-  "backup/compare": [...COPYING, "backup/import"],
-  "backup/import/settle": [...COPYING, "backup/import", "backup/compare"],
-  "backup/rdb": [...DATA, "backup/writer", "backup/import", "operator/redis", "operator/cli"],
   "backup/restore": [
     ...ARCHIVE,
     ...PLANE,
     ...SCRIPTS,
     "node/options",
     "node/storage",
-    "backup/writer",
+    "operator/redis/writer",
     "operator/redis",
     "operator/cli",
   ],
   "backup/changes": [...ARCHIVE, ...DATA, "backup/restore"],
-  "backup/changes/feed": [...ARCHIVE, "backup/changes", "backup/import", "operator/redis", "operator/cli"],
+  "backup/changes/feed": [...ARCHIVE, "backup/changes", "migrate/import", "operator/redis", "operator/cli"],
   "backup/cli": [...ARCHIVE, "backup/changes", "operator/cli"],
   "backup/standby": [
     ...ARCHIVE,
@@ -166,9 +166,8 @@ const LAYERS: Readonly<Record<string, readonly string[]>> = {
     "operator/cli",
     "operator/plugin",
     "console/server",
-    ...["store", "archiver", "import", "compare", "rdb", "restore", "changes/feed", "cli", "standby"].map(
-      (folder) => `backup/${folder}`,
-    ),
+    ...["store", "archiver", "restore", "changes/feed", "cli", "standby"].map((folder) => `backup/${folder}`),
+    ...["import", "compare", "rdb"].map((folder) => `migrate/${folder}`),
   ],
 };
 
@@ -212,7 +211,7 @@ const MAX_LINES = 800;
 const MAX_FOLDER_FILES = 30;
 const VAGUE_NAMES = /^(utils?|helpers?|common|misc)$/;
 
-const sources = readSources(["node", "operator", "backup", "console", "bin"]);
+const sources = readSources(["node", "operator", "backup", "migrate", "console", "bin"]);
 /** The code that is not part of the program. */
 const tests = readSources(["test", "packaging"]);
 /** What may use test support: the tests, and the configuration that runs them. */
@@ -301,7 +300,9 @@ describe("files", () => {
   });
 
   test(`are at most ${MAX_FOLDER_FILES} in a folder of the source or of test/support`, () => {
-    const paths = listPaths().filter((path) => /^(node|operator|backup|console|bin|test\/support)\//.test(path));
+    const paths = listPaths().filter((path) =>
+      /^(node|operator|backup|migrate|console|bin|test\/support)\//.test(path),
+    );
     const crowded = [...Map.groupBy(paths, dirname)]
       .filter(([, files]) => files.length > MAX_FOLDER_FILES)
       .map(([folder, files]) => `${folder}: ${files.length} files`);
@@ -489,7 +490,7 @@ describe("documents", () => {
       );
       const quoted = [
         ...text.matchAll(
-          /`((?:backup|bin|charts|console|crds|docs|examples|node|operator|packaging|test)\/[\w./-]*)`/g,
+          /`((?:backup|bin|charts|console|crds|docs|examples|migrate|node|operator|packaging|test)\/[\w./-]*)`/g,
         ),
       ];
       return [...linked, ...quoted.map((match) => match[1] ?? "")]

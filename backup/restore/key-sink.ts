@@ -1,7 +1,7 @@
 /** Where the restorer of slots sends keys: a closed table, a live table, or a dry run. Calls come one at a time. */
 
 import type { StoredRecord } from "../../node/commands/keys/stored-key.ts";
-import type { WholeValue } from "../writer/key-writer.ts";
+import type { WholeValue } from "../../operator/redis/writer/key-writer.ts";
 import type { LargeValue, Library } from "./stored-value.ts";
 
 export interface KeySink {

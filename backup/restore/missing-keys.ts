@@ -3,7 +3,7 @@
 import { z } from "zod";
 import { messageOf } from "../../node/base/errors.ts";
 import { countSchema } from "../../node/meta/schemas.ts";
-import { formatKeys, formatNumber, quote } from "../writer/progress.ts";
+import { formatKeys, formatNumber, quote } from "../../operator/redis/writer/progress.ts";
 
 /** A journal holds the names, and is rewritten every second. */
 const NAMED_COUNT = 20;

@@ -2,7 +2,7 @@
 
 import type { Clock } from "../../node/base/clock.ts";
 import type { RestoreProgress } from "../../node/meta/api/backup-api.ts";
-import { formatKeys, Progress, type ProgressSample } from "../writer/progress.ts";
+import { formatKeys, Progress, type ProgressSample } from "../../operator/redis/writer/progress.ts";
 
 export class RestoreStatus {
   readonly progress: Progress;

@@ -19,7 +19,7 @@ import {
 } from "../../node/engine/format/record-format.ts";
 import { MAX_FIELD_EXPIRY_MS } from "../../node/meta/field-expiry.ts";
 import { decodeLibrary } from "../../node/scripts/catalog.ts";
-import type { PiecewiseValue, WholeValue } from "../writer/key-writer.ts";
+import type { PiecewiseValue, WholeValue } from "../../operator/redis/writer/key-writer.ts";
 import type { Retiming } from "./core/expiries.ts";
 import { addPieces, copyOf, typeOf } from "./value-pieces.ts";
 

@@ -6,7 +6,7 @@ import type { StreamGroup } from "../../node/datatypes/stream/consumer-group.ts"
 import { FieldReader } from "../../node/datatypes/stream/entries.ts";
 import { readId } from "../../node/datatypes/stream/id.ts";
 import { Stream } from "../../node/datatypes/stream/stream.ts";
-import type { Claim, SourceEntry, SourceGroup, SourceStream } from "../writer/stream-builder.ts";
+import type { Claim, SourceEntry, SourceGroup, SourceStream } from "../../operator/redis/writer/stream-builder.ts";
 
 export function readStoredStream(value: DumpedKey): SourceStream {
   const stream = openStream(value);

@@ -6,8 +6,8 @@ import type { RestoreRequest } from "../../operator/cli/backup/restore-verb.ts";
 import { type Address, readAddress } from "../../operator/redis/address.ts";
 import type { Lane, RoutedServer } from "../../operator/redis/routed-server.ts";
 import { errorReplyOf, unlessRefused } from "../../operator/redis/server.ts";
-import type { KeyWriterDeps } from "../writer/key-writer.ts";
-import type { TargetPlan } from "../writer/values.ts";
+import type { KeyWriterDeps } from "../../operator/redis/writer/key-writer.ts";
+import type { TargetPlan } from "../../operator/redis/writer/values.ts";
 
 /** `ungated`: the target cannot keep clients out. */
 export type GateState = "none" | "restoring" | "restored" | "ungated";

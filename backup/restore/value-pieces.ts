@@ -23,10 +23,10 @@ import {
 } from "../../node/engine/format/record-format.ts";
 import type { View } from "../../node/engine/transaction.ts";
 import { MAX_COMMAND_EXPIRY_MS } from "../../node/meta/field-expiry.ts";
-import { buildFilter, type FilterChunk } from "../writer/filter-chunks.ts";
-import type { PieceWriter } from "../writer/piece-writer.ts";
-import { buildStream } from "../writer/stream-builder.ts";
-import type { ValueType } from "../writer/values.ts";
+import { buildFilter, type FilterChunk } from "../../operator/redis/writer/filter-chunks.ts";
+import type { PieceWriter } from "../../operator/redis/writer/piece-writer.ts";
+import { buildStream } from "../../operator/redis/writer/stream-builder.ts";
+import type { ValueType } from "../../operator/redis/writer/values.ts";
 import { readStoredStream } from "./stream-reader.ts";
 
 const PIECE_ARGUMENTS = 1000;

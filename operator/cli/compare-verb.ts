@@ -1,4 +1,4 @@
-/** The command line of `pika compare`. The work is done in backup/compare, which is loaded only when the verb runs. */
+/** The command line of `pika compare`. The work is done in migrate/compare, which is loaded only when the verb runs. */
 
 import { type Command, InvalidArgumentError, Option } from "commander";
 import type { Address, GivenEnd, Side } from "../redis/address.ts";

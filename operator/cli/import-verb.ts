@@ -1,5 +1,5 @@
 /**
- * The command line of `pika import`. The work is done in backup/import, and for an RDB file in backup/rdb. Both are
+ * The command line of `pika import`. The work is done in migrate/import, and for an RDB file in migrate/rdb. Both are
  * loaded only when the verb runs.
  */
 

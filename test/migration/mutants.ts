@@ -13,7 +13,7 @@ interface Mutant {
 
 /** `finish` compares the last 2,000 keys, which in a short test are all. With more keys it would not see these bugs. */
 const WITHOUT_LAST_COMPARISON: Patch = {
-  file: "backup/import/settle/final-steps.ts",
+  file: "migrate/import/settle/final-steps.ts",
   edits: [["unequal = found.differing;", ""]],
 };
 
@@ -22,18 +22,20 @@ const RELEASE = "release(name: KeyName): void {";
 export const MUTANTS: Readonly<Record<string, Mutant>> = {
   "clear-name-after-copy": {
     patches: [
-      { file: "backup/import/follow/core/backlog.ts", edits: [[RELEASE, `${RELEASE} this.#forget(name);`]] },
+      { file: "migrate/import/follow/core/backlog.ts", edits: [[RELEASE, `${RELEASE} this.#forget(name);`]] },
       WITHOUT_LAST_COMPARISON,
     ],
     foundBy: /^value \d burst:/,
   },
   "omit-groups": {
-    patches: [{ file: "backup/import/settle/final-steps.ts", edits: [["this.#streams.note({ key, database });", ""]] }],
+    patches: [
+      { file: "migrate/import/settle/final-steps.ts", edits: [["this.#streams.note({ key, database });", ""]] },
+    ],
     foundBy: /^groups 0 idle-stream/,
   },
   "omit-delete": {
     patches: [
-      { file: "backup/import/follow/key-sync.ts", edits: [["keyspace.remove(key)", "Promise.resolve(false)"]] },
+      { file: "migrate/import/follow/key-sync.ts", edits: [["keyspace.remove(key)", "Promise.resolve(false)"]] },
       WITHOUT_LAST_COMPARISON,
     ],
     foundBy: /^extra \d ticket:/,

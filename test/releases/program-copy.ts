@@ -23,7 +23,7 @@ export class ProgramCopy {
   constructor(commit: string, paths: readonly string[] = []) {
     const archive = join(this.#directory, "program.tar");
     // Older releases lack some of the folders.
-    const listed = ["bin", "node", "operator", "backup", "console", "package.json", ...paths];
+    const listed = ["bin", "node", "operator", "backup", "migrate", "console", "package.json", ...paths];
     const found = execFileSync("git", ["ls-tree", "--name-only", commit, ...listed], { cwd: ROOT, encoding: "utf8" });
     const wanted = found.trimEnd().split("\n");
     execFileSync("git", ["archive", "--format=tar", "-o", archive, commit, ...wanted], { cwd: ROOT });

@@ -8,6 +8,7 @@
  * 3. The reader is used by one task at a time.
  */
 
+import type { ChangeFeed, FeedListener } from "../../../migrate/import/follow/ports.ts";
 import { type Clock, delay } from "../../../node/base/clock.ts";
 import { codeOf, messageOf, OperatingError } from "../../../node/base/errors.ts";
 import { comparePositions } from "../../../node/meta/api/backup-moment.ts";
@@ -15,7 +16,6 @@ import type { Topology } from "../../../node/meta/topology/topology.ts";
 import { formatTime } from "../../archive/core/spans.ts";
 import { readTable } from "../../archive/documents.ts";
 import { tableFolder } from "../../archive/names.ts";
-import type { ChangeFeed, FeedListener } from "../../import/follow/ports.ts";
 import type { ObjectStore } from "../../store/object-store.ts";
 import { ChangeReader, isStoreFailure } from "../change-reader.ts";
 import type { ChangeEvent } from "../core/change-events.ts";

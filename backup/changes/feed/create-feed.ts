@@ -1,11 +1,11 @@
 /** Connects the archive's feed to a real source, its managers and its store. */
 
+import type { ChangeFeed } from "../../../migrate/import/follow/ports.ts";
 import type { Clock } from "../../../node/base/clock.ts";
 import { OperatingError } from "../../../node/base/errors.ts";
 import type { Address } from "../../../operator/redis/address.ts";
 import type { Printer } from "../../../operator/redis/patience.ts";
 import { Server, unlessRefused } from "../../../operator/redis/server.ts";
-import type { ChangeFeed } from "../../import/follow/ports.ts";
 import type { StoreLocation } from "../../store/object-store.ts";
 import { openStore } from "../../store/open-store.ts";
 import { ArchiveFeed, type ArchiveFeedDeps, type SourceIdentity } from "./archive-feed.ts";

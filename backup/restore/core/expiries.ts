@@ -4,7 +4,7 @@
  */
 
 import { type ExpiryMode, formatExpired } from "../../../node/meta/tables/expiry-modes.ts";
-import { formatNumber } from "../../writer/progress.ts";
+import { formatNumber } from "../../../operator/redis/writer/progress.ts";
 
 export interface Retiming {
   /** What expires at or before this time is left out. */

@@ -7,10 +7,10 @@ import { codeOf, messageOf, OperatingError } from "../../../node/base/errors.ts"
 import { interrupted } from "../../../operator/redis/link.ts";
 import type { Reply } from "../../../operator/redis/reply-parser.ts";
 import { errorReplyOf } from "../../../operator/redis/server.ts";
-import type { Channel } from "../../writer/channel.ts";
-import { KeyWriter } from "../../writer/key-writer.ts";
-import { OversizedPieces } from "../../writer/oversized-pieces.ts";
-import { lostPieces } from "../../writer/piece-writer.ts";
+import type { Channel } from "../../../operator/redis/writer/channel.ts";
+import { KeyWriter } from "../../../operator/redis/writer/key-writer.ts";
+import { OversizedPieces } from "../../../operator/redis/writer/oversized-pieces.ts";
+import { lostPieces } from "../../../operator/redis/writer/piece-writer.ts";
 import type { LargeValue } from "../stored-value.ts";
 import { clockOf, TABLE_PLAN } from "../target-table.ts";
 import { isError, toResults } from "./guarded-write.ts";

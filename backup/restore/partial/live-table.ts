@@ -2,7 +2,7 @@
 
 import type { Patience } from "../../../operator/redis/patience.ts";
 import type { Lane, Result } from "../../../operator/redis/routed-server.ts";
-import type { Expiry } from "../../writer/values.ts";
+import type { Expiry } from "../../../operator/redis/writer/values.ts";
 import { type GuardedOutcome, type GuardedRequest, GuardedWrite, isError, type KeyWrite } from "./guarded-write.ts";
 import type { Outcomes } from "./outcomes.ts";
 import type { WorkKeyForm, WorkKeySet } from "./work-key-set.ts";

@@ -1,6 +1,6 @@
 /** What became of the keys of a partial restore, and the lines that say so. */
 
-import { formatKeys, formatNumber } from "../../writer/progress.ts";
+import { formatKeys, formatNumber } from "../../../operator/redis/writer/progress.ts";
 import { addMissing, listMissing, type Missing, missingKey, nameKey } from "../missing-keys.ts";
 
 /** `kept`: the target had the key. `replaced` is known only in a dry run. */

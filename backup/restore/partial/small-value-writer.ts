@@ -8,7 +8,7 @@ import { redisSlotOf } from "../../../node/meta/slot.ts";
 import type { Command } from "../../../operator/redis/connection.ts";
 import type { Result } from "../../../operator/redis/routed-server.ts";
 import { errorReplyOf } from "../../../operator/redis/server.ts";
-import type { WholeValue } from "../../writer/key-writer.ts";
+import type { WholeValue } from "../../../operator/redis/writer/key-writer.ts";
 import { isError } from "./guarded-write.ts";
 import { type LiveTable, MAX_TRIES, UNKNOWN, UNSTEADY, WRONG_WORK_KEY, wallMsOf } from "./live-table.ts";
 import type { WorkKeyForm } from "./work-key-set.ts";

@@ -6,7 +6,7 @@
 
 import { randomUUID } from "node:crypto";
 import type { Lane } from "../../../operator/redis/routed-server.ts";
-import { workKeyBeside, workKeyOf } from "../../writer/work-keys.ts";
+import { workKeyBeside, workKeyOf } from "../../../operator/redis/writer/work-keys.ts";
 
 /** `own` begins with `pika-import:`. `beside` begins with the key, so that the key patterns of a user usually allow it. */
 export type WorkKeyForm = "own" | "beside";

@@ -3,7 +3,7 @@
 import { afterAll, beforeAll, beforeEach, expect, test } from "vitest";
 import { describeLateOpening, estimateLeftMs } from "../../../backup/restore/core/expiries.ts";
 import { JOURNAL_KEY } from "../../../backup/restore/journal.ts";
-import { workKeyOf } from "../../../backup/writer/work-keys.ts";
+import { workKeyOf } from "../../../operator/redis/writer/work-keys.ts";
 import { RestoreBench } from "../../support/backup/restore-bench.ts";
 import { waitFor } from "../../support/wait-for.ts";
 

@@ -1,7 +1,7 @@
 /** Runs `pika compare` in this process, without pauses and with a tolerance that a slow machine does not exceed. */
 
 import { expect } from "vitest";
-import { runCompare } from "../../../backup/compare/run-compare.ts";
+import { runCompare } from "../../../migrate/compare/run-compare.ts";
 import { SystemClock } from "../../../node/base/clock.ts";
 import { Prng } from "../../../node/base/prng.ts";
 import type { CompareOptions } from "../../../operator/cli/compare-verb.ts";

@@ -1,8 +1,8 @@
 /** A feed of changes with a listener that records what it is told. */
 
 import { onTestFinished } from "vitest";
-import { createServerFeed } from "../../../backup/import/feeds/server-feed.ts";
-import type { ChangeFeed } from "../../../backup/import/follow/ports.ts";
+import { createServerFeed } from "../../../migrate/import/feeds/server-feed.ts";
+import type { ChangeFeed } from "../../../migrate/import/follow/ports.ts";
 import { type Clock, SystemClock } from "../../../node/base/clock.ts";
 import type { OperatingError } from "../../../node/base/errors.ts";
 import { readAddress } from "../../../operator/redis/address.ts";

@@ -1,13 +1,13 @@
 /** The final steps of a following import between two servers, without the follower. */
 
 import { onTestFinished } from "vitest";
-import type { FinalOutcome } from "../../../backup/import/follow/ports.ts";
-import { preflight } from "../../../backup/import/preflight.ts";
+import type { FinalOutcome } from "../../../migrate/import/follow/ports.ts";
+import { preflight } from "../../../migrate/import/preflight.ts";
 import {
   createFinalSteps,
   type FinalStepsOptions,
   type OwnedFinalSteps,
-} from "../../../backup/import/settle/final-steps.ts";
+} from "../../../migrate/import/settle/final-steps.ts";
 import { SystemClock } from "../../../node/base/clock.ts";
 import { readAddress } from "../../../operator/redis/address.ts";
 import { Server } from "../../../operator/redis/server.ts";

@@ -1,8 +1,8 @@
 /** `pika import --follow` and `pika import finish` in this process. */
 
 import { onTestFinished } from "vitest";
-import { finishImport } from "../../../backup/import/follow/finish.ts";
-import { runFollow } from "../../../backup/import/follow/run-follow.ts";
+import { finishImport } from "../../../migrate/import/follow/finish.ts";
+import { runFollow } from "../../../migrate/import/follow/run-follow.ts";
 import { SystemClock } from "../../../node/base/clock.ts";
 import { messageOf } from "../../../node/base/errors.ts";
 import type { FollowOptions } from "../../../operator/cli/import-verb.ts";

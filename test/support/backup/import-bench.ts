@@ -8,7 +8,7 @@ import { type AddressInfo, connect, createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { onTestFinished } from "vitest";
-import { runImport } from "../../../backup/import/run-import.ts";
+import { runImport } from "../../../migrate/import/run-import.ts";
 import { SystemClock } from "../../../node/base/clock.ts";
 import type { ImportOptions } from "../../../operator/cli/import-verb.ts";
 import { Output } from "../../../operator/cli/output.ts";

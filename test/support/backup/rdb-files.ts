@@ -2,9 +2,9 @@
 
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import type { ByteSource } from "../../../backup/rdb/input-file.ts";
-import { runExport } from "../../../backup/rdb/run-export.ts";
-import { runFileImport } from "../../../backup/rdb/run-file-import.ts";
+import type { ByteSource } from "../../../migrate/rdb/input-file.ts";
+import { runExport } from "../../../migrate/rdb/run-export.ts";
+import { runFileImport } from "../../../migrate/rdb/run-file-import.ts";
 import { crc64 } from "../../../node/base/bytes/crc64.ts";
 import { SystemClock } from "../../../node/base/clock.ts";
 import type { ExportOptions } from "../../../operator/cli/export-verb.ts";

@@ -1,7 +1,6 @@
 /** The operations on compact text that the commands combine. */
 
 import { expect, test } from "vitest";
-import { toDocumentPayload } from "../../../../backup/writer/documents.ts";
 import { finishSteps } from "../../../../node/base/steps.ts";
 import { ModuleReader } from "../../../../node/datatypes/dump/rdb-modules.ts";
 import { RdbReader } from "../../../../node/datatypes/dump/rdb-reader.ts";
@@ -14,6 +13,7 @@ import { splice } from "../../../../node/datatypes/json/splice.ts";
 import { JsonFault } from "../../../../node/datatypes/json/text/fault.ts";
 import { roundFloatArrays } from "../../../../node/datatypes/json/text/float-arrays.ts";
 import { MemberNames } from "../../../../node/datatypes/json/text/member-names.ts";
+import { toDocumentPayload } from "../../../../operator/redis/writer/documents.ts";
 
 const bytes = (text: string) => Buffer.from(text);
 const wholeOf = ({ length }: Buffer) => ({ start: 0, end: length });

@@ -1,0 +1,249 @@
+/**
+ * Compares one key of two servers, once: its type, value and expiry. It only reads. Many keys may be compared at the same
+ * time, which pipelines their commands, and their replies share a memory budget.
+ */
+
+import { codeOf, messageOf, OperatingError } from "../../node/base/errors.ts";
+import { errorReplyOf } from "../../operator/redis/server.ts";
+import { cutsKeysAtZero } from "../../operator/redis/survey.ts";
+import type { FilterChunk } from "../../operator/redis/writer/filter-chunks.ts";
+import { formatNumber, quote } from "../../operator/redis/writer/progress.ts";
+import { type CoreType, type Elements, isCoreType, type ValueType } from "../../operator/redis/writer/values.ts";
+import { ByteBudget } from "../import/byte-budget.ts";
+import { PIECE_BYTES, pieceBudgetOf, type SourceValue, ValueReader } from "../import/value-reader.ts";
+import { compareDocuments } from "./document-comparison.ts";
+import { DumpShortcut } from "./dump-shortcut.ts";
+import { findFirstMismatch, type Paged } from "./first-mismatch.ts";
+import { findUnmatched, MemberLookup } from "./member-comparison.ts";
+import {
+  askBoth,
+  type Both,
+  type CompareEnd,
+  contrast,
+  type Difference,
+  differ,
+  formatSpan,
+  mapBoth,
+  otherSide,
+  SIDES,
+} from "./sides.ts";
+import { compareStreams } from "./stream-comparison.ts";
+import { compareLargeStrings, compareStrings } from "./string-comparison.ts";
+
+export type KeyVerdict =
+  | { readonly kind: "equal" }
+  /** Neither side has the key. */
+  | { readonly kind: "absent" }
+  | Difference
+  /** A side refuses to read the key, or has a type that is not known here. */
+  | { readonly kind: "unreadable"; readonly text: string }
+  /** The key changed while it was read. */
+  | { readonly kind: "changing"; readonly text: string };
+
+interface ComparerOptions {
+  /** How far two expiries may be apart. */
+  readonly expiryToleranceMs?: number;
+  /** Leaves out the consumer groups of streams. */
+  readonly skipsGroups?: boolean;
+}
+
+/** What the replies of both sides may take together. */
+const BUDGET_BYTES = 64 * 1024 * 1024;
+/** A string below this size needs one command and no budget. */
+const SHORT_STRING_BYTES = 8 * 1024;
+const SMALL_COLLECTION_BYTES = 256 * 1024;
+const SPARE_BYTES = 16 * 1024;
+/** If two replies to PTTL take longer, and that decides the result, they are asked for again. */
+const PROMPT_REPLY_MS = 50;
+const EXPIRY_TRIES = 3;
+const MAX_REASON_LENGTH = 300;
+/** Later expiries are equal. An import brings those beyond 2^53 ms forward. */
+const LONGEST_LIFE_MS = 2 ** 52;
+const NO_EXPIRY = -1;
+const NO_KEY = -2;
+
+export class KeyComparer {
+  readonly #ends: Both<CompareEnd>;
+  readonly #toleranceMs: number;
+  readonly #skipsGroups: boolean;
+  readonly #readers: Both<ValueReader>;
+  readonly #lookups: Both<MemberLookup>;
+  readonly #budget = new ByteBudget(BUDGET_BYTES);
+  readonly #dumps: DumpShortcut;
+
+  constructor(ends: Both<CompareEnd>, { expiryToleranceMs = 1000, skipsGroups = false }: ComparerOptions = {}) {
+    this.#ends = ends;
+    this.#toleranceMs = expiryToleranceMs;
+    this.#skipsGroups = skipsGroups;
+    this.#readers = mapBoth((side) => new ValueReader(ends[side].server, ends[side].facts));
+    this.#lookups = mapBoth((side) => new MemberLookup(ends[side]));
+    this.#dumps = new DumpShortcut(ends, this.#budget);
+  }
+
+  /** Returns the first difference that it finds. Rejects with `Interrupted` and with permanent errors, as a Server does. */
+  async compare(key: Buffer): Promise<KeyVerdict> {
+    try {
+      return await this.#compare(key);
+    } catch (error) {
+      const code = codeOf(error);
+      if (code === "Changed" || /^(WRONGTYPE|NOGROUP|ERR no such key)/.test(errorReplyOf(error)))
+        return { kind: "changing", text: "it changed while it was read" };
+      if (code !== "Refused" && code !== "TooLarge") throw error;
+      return { kind: "unreadable", text: messageOf(error).slice(0, MAX_REASON_LENGTH) };
+    }
+  }
+
+  async #compare(key: Buffer): Promise<KeyVerdict> {
+    const provenType = await this.#tryShortcuts(key);
+    if (provenType !== undefined) return (await this.#compareExpiries(key, provenType)) ?? { kind: "equal" };
+    const { source, target } = await askBoth((side) => this.#readers[side].describe(key));
+    if (source === undefined && target === undefined) {
+      if (key.at(-1) !== 0 || !SIDES.some((side) => cutsKeysAtZero(this.#ends[side].facts))) return { kind: "absent" };
+      return { kind: "unreadable", text: "this Pika lists a key without what follows its last zero byte" };
+    }
+    if (target === undefined) return differ("missing", `the ${source?.type} is only in the source`);
+    if (source === undefined) return differ("extra", `the ${target.type} is only in the target`);
+    const values = { source, target };
+    if (source.type !== target.type) return differ("type", `its type is ${contrast(values, ({ type }) => type)}`);
+    // The expiries come last, because they also show that the key has not gone during the reads.
+    return (await this.#compareValues(values)) ?? (await this.#compareExpiries(key, source.type)) ?? { kind: "equal" };
+  }
+
+  /** Returns the key's type if a cheap check has found the values equal. */
+  async #tryShortcuts(key: Buffer): Promise<ValueType | undefined> {
+    const ends = this.#ends;
+    // A key of Pika may have several types, of which TYPE reports one.
+    if (SIDES.some((side) => ends[side].facts.product === "Pika")) return undefined;
+    const types = await askBoth((side) => ends[side].server.call(["TYPE", key]));
+    const type = String(types.source);
+    if (type !== String(types.target) || !isCoreType(type)) return undefined;
+    if (type !== "string") return (await this.#dumps.provesEqual(key, type)) ? type : undefined;
+    const { source, target } = await askBoth((side) =>
+      ends[side].server.call(["GETRANGE", key, 0, SHORT_STRING_BYTES - 1]),
+    );
+    if (!Buffer.isBuffer(source) || !Buffer.isBuffer(target)) return undefined;
+    return source.length > 0 && source.length < SHORT_STRING_BYTES && source.equals(target) ? type : undefined;
+  }
+
+  async #compareValues(values: Both<SourceValue>): Promise<Difference | undefined> {
+    const { key, type } = values.source;
+    const length = Math.max(values.source.length, values.target.length);
+    if (type === "stream") {
+      const streams = mapBoth((side) => ({ source: this.#ends[side].server, facts: this.#ends[side].facts, key }));
+      return await this.#budget.within(2 * PIECE_BYTES, () =>
+        compareStreams(streams, { skipsGroups: this.#skipsGroups }),
+      );
+    }
+    if (type === "document") return await this.#compareDocuments(values);
+    if (type === "filter") {
+      const chunks = mapBoth((side) => this.#readers[side].readChunks(key));
+      return await this.#budget.within(pieceBudgetOf(type), () => compareFilters(chunks));
+    }
+    const maxBytes = type === "string" ? Math.min(length + SPARE_BYTES, PIECE_BYTES) : SMALL_COLLECTION_BYTES;
+    const small = await this.#budget.within(2 * maxBytes, async () => {
+      const { source, target } = await askBoth((side) => this.#readers[side].readWhole(values[side], maxBytes));
+      return source && target && { difference: await this.#compareWhole(type, { source, target }) };
+    });
+    if (small !== undefined) return small.difference;
+    return await this.#budget.within(pieceBudgetOf(type), () => this.#comparePieces(type, values));
+  }
+
+  async #compareDocuments(values: Both<SourceValue>): Promise<Difference | undefined> {
+    // Kvrocks sorts the members of an object.
+    const keepsOrder = SIDES.every((side) => this.#ends[side].facts.product !== "Kvrocks");
+    const compare = ({ source, target }: Both<Buffer | undefined>) => {
+      if (source === undefined || target === undefined) throw gone();
+      return compareDocuments({ source, target }, { keepsOrder });
+    };
+    const small = await this.#budget.within(2 * SMALL_COLLECTION_BYTES, async () => {
+      const { source, target } = await askBoth((side) =>
+        this.#readers[side].readWhole(values[side], SMALL_COLLECTION_BYTES),
+      );
+      return source && target && { difference: compare({ source: source[0], target: target[0] }) };
+    });
+    if (small !== undefined) return small.difference;
+    return await this.#budget.within(pieceBudgetOf("document"), async () =>
+      compare(await askBoth((side) => this.#readers[side].readDocument(values[side].key))),
+    );
+  }
+
+  async #compareWhole(type: Exclude<CoreType, "stream">, elements: Both<Elements>): Promise<Difference | undefined> {
+    const { source, target } = elements;
+    if (source.length === 0 || target.length === 0) throw gone();
+    if (type === "string") return await compareStrings(mapBoth((side) => elements[side][0] as Buffer));
+    if (type === "list") return await compareLists({ source: [source], target: [target] });
+    const rules = { type, toleranceMs: this.#toleranceMs, clock: this.#ends.source.server.clock };
+    return (
+      findUnmatched(source, target, { ...rules, side: "source" }) ??
+      findUnmatched(target, source, { ...rules, side: "target" })
+    );
+  }
+
+  async #comparePieces(type: Exclude<CoreType, "stream">, values: Both<SourceValue>): Promise<Difference | undefined> {
+    const pieces = mapBoth((side) => this.#readers[side].readPieces(values[side]));
+    if (type === "string") return await compareLargeStrings(pieces);
+    if (type === "list") return await compareLists(pieces);
+    // Equal lengths would not spare the second direction: they change under writes, and count expired fields.
+    for (const side of SIDES) {
+      const rules = { type, side, toleranceMs: this.#toleranceMs, clock: this.#ends.source.server.clock };
+      for await (const piece of pieces[side]) {
+        const difference = await this.#lookups[otherSide(side)].findUnmatched(values[side].key, piece, rules);
+        if (difference !== undefined) return difference;
+      }
+    }
+    return undefined;
+  }
+
+  /** Compares the remaining times, so the servers' clocks need not agree. */
+  async #compareExpiries(key: Buffer, type: ValueType): Promise<Difference | undefined> {
+    const { clock } = this.#ends.source.server;
+    for (let tries = 1; ; tries++) {
+      const startMs = clock.monotonicMs();
+      const left = await askBoth(async (side) => {
+        const { server, facts } = this.#ends[side];
+        // A stream of Pika cannot expire, and its PTTL says that there is no such key.
+        if (type === "stream" && facts.product === "Pika") return NO_EXPIRY;
+        return Math.min(Number(await server.call(["PTTL", key])), LONGEST_LIFE_MS);
+      });
+      const tookMs = clock.monotonicMs() - startMs;
+      if (left.source === NO_KEY || left.target === NO_KEY) throw gone();
+      const lasting = SIDES.filter((side) => left[side] === NO_EXPIRY);
+      const expiryGapMs = lasting.length > 0 ? 0 : left.target - left.source;
+      const excessMs = Math.abs(expiryGapMs) - this.#toleranceMs;
+      if (lasting.length === 1 || excessMs > tookMs + 1) {
+        const times = contrast(left, (leftMs) => (leftMs === NO_EXPIRY ? "never" : `in ${formatSpan(leftMs)}`));
+        return { ...differ("expiry", `it expires ${times}`), fingerprint: lasting.join(), expiryGapMs };
+      }
+      if (excessMs <= 0 || tookMs <= PROMPT_REPLY_MS || tries === EXPIRY_TRIES) return undefined;
+    }
+  }
+}
+
+async function compareLists(lists: Both<Paged<Buffer>>): Promise<Difference | undefined> {
+  const mismatch = await findFirstMismatch(lists, (source, target) => source.equals(target));
+  if (mismatch === undefined) return undefined;
+  const items = contrast<Buffer | undefined>(mismatch, (item) => (item ? quote(item) : "nothing"));
+  const values = SIDES.flatMap((side) => mismatch[side] ?? []);
+  return differ("value", `index ${formatNumber(mismatch.index)} has ${items}`, {
+    element: String(mismatch.index),
+    values,
+  });
+}
+
+async function compareFilters(filters: Both<AsyncIterable<FilterChunk>>): Promise<Difference | undefined> {
+  const pages = mapBoth(async function* (side) {
+    for await (const chunk of filters[side]) yield [chunk];
+  });
+  const mismatch = await findFirstMismatch<FilterChunk>(
+    pages,
+    (source, target) => source.iterator === target.iterator && source.data.equals(target.data),
+  );
+  if (mismatch === undefined) return undefined;
+  const values = SIDES.flatMap((side) => mismatch[side]?.data ?? []);
+  const part = mismatch.index === 0 ? "settings or item counts" : "bits";
+  return differ("value", `the ${part} of the Bloom filter differ`, { values });
+}
+
+function gone(): OperatingError {
+  return new OperatingError("Changed", "the key has gone");
+}

@@ -1,0 +1,153 @@
+/**
+ * Compares sets, hashes and sorted sets. Each piece of one side is looked up in the other, so neither the order of a scan
+ * nor a repeated element matters.
+ */
+
+import type { Clock } from "../../node/base/clock.ts";
+import { codeOf } from "../../node/base/errors.ts";
+import { MAX_COMMAND_EXPIRY_MS } from "../../node/meta/field-expiry.ts";
+import type { Side } from "../../operator/redis/address.ts";
+import type { Reply } from "../../operator/redis/reply-parser.ts";
+import { itemsOf } from "../../operator/redis/server.ts";
+import { isAtLeast } from "../../operator/redis/survey.ts";
+import { FieldExpiryReader } from "../../operator/redis/writer/field-expiries.ts";
+import { quote } from "../../operator/redis/writer/progress.ts";
+import type { Elements } from "../../operator/redis/writer/values.ts";
+import { LARGEST_REPLY_BYTES, PIECE_BYTES } from "../import/value-reader.ts";
+import { type Both, type CompareEnd, contrast, type Difference, differ, identityOf } from "./sides.ts";
+
+type MemberType = "set" | "hash" | "zset";
+
+interface MatchRules {
+  readonly type: MemberType;
+  /** The side whose elements are looked for in the other. */
+  readonly side: Side;
+  /** For the expiries of fields. */
+  readonly toleranceMs: number;
+  readonly clock: Clock;
+}
+
+interface Member {
+  readonly name: Buffer;
+  /** The field's value or the member's score. In a set it repeats the name. */
+  readonly value: Buffer;
+  /** In ms since 1970, or 0 for never. */
+  readonly expiryMs: number;
+}
+
+/** A server's clock may be ahead of this machine's by so much. */
+const CLOCK_MARGIN_MS = 1000;
+
+const LOOKUPS = {
+  set: { one: "SISMEMBER", many: "SMISMEMBER" },
+  hash: { one: "HGET", many: "HMGET" },
+  zset: { one: "ZSCORE", many: "ZMSCORE" },
+} as const;
+
+/** The first element of `own` that `other` lacks, or has with another value, score or expiry. */
+export function findUnmatched(own: Elements, other: Elements, rules: MatchRules): Difference | undefined {
+  return matchMembers(toMembers(rules.type, own), other, rules);
+}
+
+/** Reads the members of one server by their names. */
+export class MemberLookup {
+  readonly #end: CompareEnd;
+  readonly #expiries: FieldExpiryReader;
+
+  constructor(end: CompareEnd) {
+    this.#end = end;
+    this.#expiries = new FieldExpiryReader(end.server, end.facts);
+  }
+
+  /** Looks for the first element of the other side's `piece` that this server lacks or has in another form. */
+  async findUnmatched(key: Buffer, piece: Elements, rules: MatchRules): Promise<Difference | undefined> {
+    return await this.#search(key, toMembers(rules.type, piece), rules);
+  }
+
+  async #search(key: Buffer, members: readonly Member[], rules: MatchRules): Promise<Difference | undefined> {
+    const names = members.map(({ name }) => name);
+    try {
+      return matchMembers(members, await this.#read(key, rules.type, names), rules);
+    } catch (error) {
+      // The values may be much larger here than on the other side.
+      if (codeOf(error) !== "TooLarge" || members.length === 1) throw error;
+    }
+    for (const member of members) {
+      const difference = await this.#search(key, [member], rules);
+      if (difference !== undefined) return difference;
+    }
+    return undefined;
+  }
+
+  async #read(key: Buffer, type: MemberType, names: readonly Buffer[]): Promise<Elements> {
+    const replies = await this.#ask(key, type, names);
+    if (type === "set") return names.filter((_, index) => replies[index] === 1);
+    const pairs = names.flatMap((name, index) => {
+      const reply = replies[index];
+      return Buffer.isBuffer(reply) ? [name, reply] : [];
+    });
+    return type === "hash" ? await this.#expiries.addTo(key, pairs) : pairs;
+  }
+
+  async #ask(key: Buffer, type: MemberType, names: readonly Buffer[]): Promise<readonly Reply[]> {
+    const { server, facts } = this.#end;
+    const { one, many } = LOOKUPS[type];
+    const isOld = facts.product === "Pika" || (facts.product === "Redis" && !isAtLeast(facts, 6, 2));
+    if (isOld && type !== "hash") return await Promise.all(names.map((name) => server.call([one, key, name])));
+    if (names.length === 1) return [await server.call([one, key, ...names], LARGEST_REPLY_BYTES)];
+    return itemsOf(await server.call([many, key, ...names], 2 * PIECE_BYTES));
+  }
+}
+
+function matchMembers(own: readonly Member[], other: Elements, rules: MatchRules): Difference | undefined {
+  const { type, side, toleranceMs } = rules;
+  const expiredMs = rules.clock.wallMs() + Math.min(toleranceMs, CLOCK_MARGIN_MS);
+  const others = new Map(toMembers(type, other).map((member) => [identityOf(member.name), member]));
+  for (const member of own) {
+    const match = others.get(identityOf(member.name));
+    const element = member.name;
+    // The field has expired between the two reads.
+    if (match === undefined && member.expiryMs !== 0 && member.expiryMs <= expiredMs) continue;
+    if (match === undefined) return differ("value", `${describe(type, member)} is only in the ${side}`, { element });
+    const pair = side === "source" ? { source: member, target: match } : { source: match, target: member };
+    const difference = compareMember(type, pair, toleranceMs);
+    if (difference !== undefined) return difference;
+  }
+  return undefined;
+}
+
+function compareMember(type: MemberType, pair: Both<Member>, toleranceMs: number): Difference | undefined {
+  const { source, target } = pair;
+  const element = source.name;
+  if (type === "zset" && toScore(source.value) !== toScore(target.value)) {
+    const scores = contrast(pair, ({ value }) => String(toScore(value)).replace("Infinity", "inf"));
+    return differ("value", `${describe(type, source)} has the score ${scores}`, { element });
+  }
+  if (type !== "hash") return undefined;
+  if (!source.value.equals(target.value)) {
+    const text = `${describe(type, source)} is ${contrast(pair, ({ value }) => quote(value))}`;
+    return differ("value", text, { element, values: [source.value, target.value] });
+  }
+  const isOneLasting = (source.expiryMs === 0) !== (target.expiryMs === 0);
+  if (!isOneLasting && Math.abs(source.expiryMs - target.expiryMs) <= toleranceMs) return undefined;
+  const times = contrast(pair, ({ expiryMs }) => (expiryMs === 0 ? "never" : `at ${new Date(expiryMs).toISOString()}`));
+  return differ("expiry", `${describe(type, source)} expires ${times}`, { element });
+}
+
+function toMembers(type: MemberType, elements: Elements): Member[] {
+  if (type === "set") return elements.map((name) => ({ name, value: name, expiryMs: 0 }));
+  return Array.from({ length: elements.length >> 1 }, (_, index) => ({
+    name: elements[2 * index] as Buffer,
+    value: elements[2 * index + 1] as Buffer,
+    // Valkey takes later times than Redis, and an import lowers them to this limit.
+    expiryMs: Math.min(elements.expiries?.[index] ?? 0, MAX_COMMAND_EXPIRY_MS),
+  }));
+}
+
+function toScore(text: Buffer): number {
+  return Number(text.toString("latin1").replace(/inf$/i, "Infinity"));
+}
+
+function describe(type: MemberType, { name }: Member): string {
+  return `${type === "hash" ? "field" : "member"} ${quote(name)}`;
+}

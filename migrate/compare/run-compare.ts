@@ -1,0 +1,148 @@
+/** `pika compare`: checks both ends, chooses the databases, compares them and the function libraries, and prints the result. */
+
+import { delay } from "../../node/base/clock.ts";
+import { OperatingError } from "../../node/base/errors.ts";
+import type { CompareOptions } from "../../operator/cli/compare-verb.ts";
+import { readAddress } from "../../operator/redis/address.ts";
+import { findNamespaces } from "../../operator/redis/kvrocks.ts";
+import { type ImportDeps, Patience, type Printer } from "../../operator/redis/patience.ts";
+import { Server } from "../../operator/redis/server.ts";
+import { findDatabases, identify } from "../../operator/redis/survey.ts";
+import { formatKeys, formatNumber, quote } from "../../operator/redis/writer/progress.ts";
+import { hasDatabase, inDatabase, introduce } from "../import/import-steps.ts";
+import { isSamePlace, refuseUnknownDatabase } from "../import/preflight.ts";
+import { type CompareDeps, DatabaseComparison, type DatabaseResult } from "./database-comparison.ts";
+import { Findings, formatCounts, type OtherFinding } from "./findings.ts";
+import { compareFunctions } from "./function-comparison.ts";
+import { askBoth, type Both, type CompareEnd, mapBoth, otherSide, SIDES } from "./sides.ts";
+
+const SILENT: Printer = { line: () => {}, status: () => {} };
+
+/**
+ * Returns whether everything that was to be compared is equal.
+ * @throws OperatingError if the comparison could not begin or go on, or the signal's reason.
+ */
+export async function runCompare(options: CompareOptions, given: ImportDeps): Promise<boolean> {
+  const { clock, signal } = given;
+  signal.throwIfAborted();
+  const output = options.isJson ? SILENT : given.output;
+  const patience = new Patience(options.patienceSeconds, { ...given, output });
+  const findings = new Findings(options.findingLimit, (line) => output.line(line));
+  const deps = { ...given, output, patience, findings };
+  const addresses = mapBoth((side) => readAddress(side, options[side]));
+  const servers: Server[] = [];
+  const close = (reason: unknown) => {
+    for (const server of servers.splice(0)) server.close(reason);
+  };
+  const open = (database: number) => {
+    signal.throwIfAborted();
+    // Either end may have a limit on connections.
+    close(new OperatingError("Stopped", "the database is compared"));
+    const pair = mapBoth((side) => new Server(inDatabase(addresses[side], database), clock));
+    servers.push(pair.source, pair.target);
+    return () => askBoth(async (side) => ({ server: pair[side], facts: await identify(pair[side]) }));
+  };
+  const abort = () => close(signal.reason);
+  signal.addEventListener("abort", abort);
+  try {
+    const first = await open(0)();
+    await checkEnds(first, output);
+    const numbers = await patience.insist(() => chooseDatabases(first, findings));
+    const equalLibraryCount = options.skipsFunctions ? null : await settleFunctions(first, options, deps);
+    const databases: object[] = [];
+    for (const number of numbers) {
+      const ends = number === 0 ? first : await patience.insist(open(number));
+      const result = await new DatabaseComparison(ends, options, deps).run();
+      const pair = mapBoth((side) => ends[side].server.address.database ?? 0);
+      output.line(describeDatabase(pair, result));
+      databases.push({ ...pair, ...result });
+    }
+    if (findings.omittedCount > 0) output.line(`not shown: ${formatNumber(findings.omittedCount)} more; see --limit`);
+    const isEqual = findings.isEmpty;
+    const scope = options.sampleSize === undefined ? "the source and the target are" : "the sample is";
+    output.line(
+      isEqual ? `${scope} equal` : "the source and the target are not equal, or not everything could be compared",
+    );
+    if (options.isJson) {
+      const ends = mapBoth((side) => {
+        const { product, version } = first[side].facts;
+        return { address: addresses[side].label, product, version };
+      });
+      const { listed, omittedCount } = findings;
+      const summary = { isEqual, ...ends, sampleSize: options.sampleSize ?? null, databases, equalLibraryCount };
+      given.output.line(JSON.stringify({ ...summary, findings: listed, omittedCount }, undefined, 2));
+    }
+    return isEqual;
+  } finally {
+    signal.removeEventListener("abort", abort);
+    close(new OperatingError("Stopped", "the comparison has ended"));
+  }
+}
+
+async function checkEnds(ends: Both<CompareEnd>, output: Printer): Promise<void> {
+  const [servers, facts] = [mapBoth((side) => ends[side].server), mapBoth((side) => ends[side].facts)];
+  if (await isSamePlace(servers, facts)) throw new OperatingError("Unfit", "the source and the target are the same");
+  for (const side of SIDES) {
+    await refuseUnknownDatabase(servers[side], facts[side]);
+    await introduce(servers[side], facts[side], output);
+  }
+}
+
+/**
+ * Returns the databases to compare, where 0 stands for those that the URLs name. If neither names one, each database that has
+ * keys on either side is compared with the other side's of the same number.
+ */
+async function chooseDatabases(ends: Both<CompareEnd>, findings: Findings): Promise<readonly number[]> {
+  const named = mapBoth((side) => ends[side].server.address.database);
+  const chosen = new Set([0]);
+  // The findings are added at the end, because an interruption repeats this function.
+  const found: OtherFinding[] = [];
+  for (const side of named.target === undefined ? SIDES : ["source" as const]) {
+    if (named.source !== undefined) break;
+    const { server, facts } = ends[side];
+    const other = ends[otherSide(side)];
+    for (const [number, count] of await findDatabases(server, facts)) {
+      if (chosen.has(number)) continue;
+      const what = `the ${side}'s database ${number}${count > 0 ? ` (${formatKeys(count)})` : ""}`;
+      if (named.target !== undefined) {
+        const remedy = "end the source's URL with /N to compare database N, or with /0 if only that one is wanted";
+        found.push({ status: "skipped", subject: "database", text: `${what}; ${remedy}` });
+      } else if (await hasDatabase(other.server, other.facts, number)) chosen.add(number);
+      else {
+        const text = `${what}, which the ${otherSide(side)} does not have`;
+        found.push({ status: side === "source" ? "missing" : "extra", subject: "database", text });
+      }
+    }
+  }
+  // Other namespaces of the target belong to other applications, as other tables do.
+  const hasNamespaces = ends.source.facts.product === "Kvrocks" && named.source === undefined;
+  for (const name of hasNamespaces ? await findNamespaces(ends.source.server) : []) {
+    const remedy = "compare it with its token as the password, and end the source's URL with /0 to accept that";
+    const text = `the source's namespace ${quote(Buffer.from(name))}; ${remedy}`;
+    found.push({ status: "skipped", subject: "namespace", text });
+  }
+  for (const finding of found) findings.add(finding);
+  return [...chosen].sort((one, other) => one - other);
+}
+
+/** Returns the number of equal libraries. A difference is looked at once more, since a library may just be being loaded. */
+async function settleFunctions(
+  ends: Both<CompareEnd>,
+  { settleMs }: CompareOptions,
+  deps: CompareDeps,
+): Promise<number> {
+  const compare = () => deps.patience.insist(() => compareFunctions(ends));
+  let result = await compare();
+  if (result.findings.length > 0) {
+    await delay(deps.clock, settleMs, deps.signal);
+    result = await compare();
+  }
+  for (const finding of result.findings) deps.findings.add(finding);
+  if (result.equalCount > 0) deps.output.line(`function libraries: ${formatNumber(result.equalCount)} equal`);
+  return result.equalCount;
+}
+
+function describeDatabase({ source, target }: Both<number>, { listed, keys }: DatabaseResult): string {
+  const name = source === target ? `database ${source}` : `databases ${source} and ${target}`;
+  return `${name}: ${formatKeys(listed.source)} in the source, ${formatNumber(listed.target)} in the target; ${formatCounts(keys)}`;
+}

@@ -1,0 +1,88 @@
+/** The two servers of a comparison, and the description of a difference between them. */
+
+import { hash } from "node:crypto";
+import type { Side } from "../../operator/redis/address.ts";
+import type { Server } from "../../operator/redis/server.ts";
+import type { ServerFacts } from "../../operator/redis/survey.ts";
+import { formatNumber } from "../../operator/redis/writer/progress.ts";
+
+export interface CompareEnd {
+  readonly server: Server;
+  readonly facts: ServerFacts;
+}
+
+export type Both<Item> = Readonly<Record<Side, Item>>;
+
+/** As much of a name as the output needs. A member may be very large, and thousands of differences are in memory at once. */
+export interface CutName {
+  readonly head: Buffer;
+  readonly sizeBytes: number;
+}
+
+export interface Difference {
+  readonly kind: "different";
+  /** A `missing` key is only in the source, and an `extra` key only in the target. */
+  readonly aspect: "missing" | "extra" | "type" | "value" | "expiry" | "groups";
+  /** A phrase for the user, without the key. Names and values in it are quoted and shortened. */
+  readonly text: string;
+  /** The field, member, group, list index, byte offset or stream id that differs. */
+  readonly element?: CutName | undefined;
+  /** Stays the same from one comparison to the next, unless the part that differs has changed. */
+  readonly fingerprint: string;
+  /** How much later the key expires in the target. It varies a little between comparisons, so the fingerprint omits it. */
+  readonly expiryGapMs?: number;
+}
+
+export const SIDES = ["source", "target"] as const;
+
+const MAX_PLAIN_NAME_BYTES = 64;
+const MAX_HEAD_BYTES = 1024;
+
+/** @param values the differing values in full, if `text` may have shortened them. */
+export function differ(
+  aspect: Difference["aspect"],
+  text: string,
+  { element, values = [] }: { element?: Buffer | string; values?: readonly Buffer[] } = {},
+): Difference {
+  const fingerprint = hash("sha256", [text, ...values.map(identityOf)].join("\n"), "base64");
+  return {
+    kind: "different",
+    aspect,
+    text,
+    element: element === undefined ? undefined : cutName(typeof element === "string" ? Buffer.from(element) : element),
+    fingerprint,
+  };
+}
+
+export function cutName(name: Buffer): CutName {
+  return { head: Buffer.from(name.subarray(0, MAX_HEAD_BYTES)), sizeBytes: name.length };
+}
+
+export function mapBoth<Item>(make: (side: Side) => Item): Both<Item> {
+  return { source: make("source"), target: make("target") };
+}
+
+/** Asks both sides at the same time. */
+export async function askBoth<Item>(ask: (side: Side) => Promise<Item>): Promise<Both<Item>> {
+  const [source, target] = await Promise.all([ask("source"), ask("target")]);
+  return { source, target };
+}
+
+export function otherSide(side: Side): Side {
+  return side === "source" ? "target" : "source";
+}
+
+/** `1 in the source, 2 in the target`. */
+export function contrast<Item>({ source, target }: Both<Item>, show: (item: Item) => string = String): string {
+  return `${show(source)} in the source, ${show(target)} in the target`;
+}
+
+/** `950 ms`, `3,600 s`. */
+export function formatSpan(spanMs: number): string {
+  return spanMs < 10_000 ? `${formatNumber(spanMs)} ms` : `${formatNumber(spanMs / 1000)} s`;
+}
+
+/** A short string that stands for these bytes in a Map. A digest begins with a character that no byte gives. */
+export function identityOf(name: Buffer): string {
+  return name.length <= MAX_PLAIN_NAME_BYTES ? name.toString("latin1") : `\u0100${hash("sha256", name, "base64")}`;
+}

@@ -1,0 +1,296 @@
+/**
+ * The changes of a live Redis, Valkey, Redis Cluster or table. It watches every master, and polls them all once a second and for
+ * each barrier. A poll is the heartbeat of the connections, and finds the changes that no master announces.
+ *
+ * Invariants
+ * 1. From the first sign of a missed change until the reset is reported, the feed is not intact and no barrier resolves.
+ * 2. A reset is reported only after a poll that began after the last such sign, and found the source's data still there.
+ */
+
+import { backoffMs } from "../../../node/base/backoff.ts";
+import type { Clock } from "../../../node/base/clock.ts";
+import { codeOf, messageOf, OperatingError } from "../../../node/base/errors.ts";
+import type { Address } from "../../../operator/redis/address.ts";
+import { type ClusterNode, interrupted } from "../../../operator/redis/link.ts";
+import { errorReplyOf, Server } from "../../../operator/redis/server.ts";
+import { identify } from "../../../operator/redis/survey.ts";
+import { formatKeys } from "../../../operator/redis/writer/progress.ts";
+import type { ChangeFeed, FeedListener } from "../follow/ports.ts";
+import { countChanges, findChange, findLoss, hasShrunk, type Loss, type MasterState, sumOf } from "./master-state.ts";
+import { MasterWatch, type SourceKind } from "./master-watch.ts";
+
+export interface ServerFeedDeps {
+  readonly clock: Clock;
+  readonly random: () => number;
+}
+
+const POLL_MS = 1000;
+const BACKOFF = { initialMs: 50, maxMs: 1000 };
+/** A source that has not answered a poll for this long may be another one when it does. */
+const SLOW_POLL_MS = 3000;
+/** After a failover, a host name may lead to the old master for a while. */
+const REPLICA_MS = 60_000;
+
+/** The feed covers all databases, and has connections of its own. If `start` fails with `Interrupted`, it may be called again. */
+export function createServerFeed(address: Address, deps: ServerFeedDeps): ChangeFeed {
+  return new ServerFeed(address, deps);
+}
+
+class ServerFeed implements ChangeFeed {
+  description = "";
+  finalPassReason: string | undefined;
+  silentWriteReason: string | undefined;
+  changeCount: number | undefined;
+  readonly #address: Address;
+  readonly #deps: ServerFeedDeps;
+  #kind: SourceKind = "server";
+  #listener: FeedListener | undefined;
+  /** Nodes to try besides the given address. */
+  #otherNodes: readonly ClusterNode[] = [];
+  #watches: readonly MasterWatch[] = [];
+  /** The masters at the last poll that succeeded. */
+  #states: readonly MasterState[] = [];
+  /** The reason for the reset that is due. */
+  #doubt: string | undefined;
+  #doubtCount = 0;
+  #pollFailure: string | undefined;
+  #failureCount = 0;
+  #pollingSinceMs: number | undefined;
+  #replicaSinceMs: number | undefined;
+  /** Whether the source has been out of sight since the last reset. */
+  #wasUnseen = false;
+  /** Shared by the barriers that wait for the next poll to begin. */
+  #nextBarrier: PromiseWithResolvers<void> | undefined;
+  #wake: (() => void) | undefined;
+  #closeSurvey: ((reason: unknown) => void) | undefined;
+  #endedBy: OperatingError | undefined;
+
+  constructor(address: Address, deps: ServerFeedDeps) {
+    this.#address = address;
+    this.#deps = deps;
+  }
+
+  get isIntact(): boolean {
+    return this.#states.length > 0 && this.problem === undefined;
+  }
+
+  get problem(): string | undefined {
+    const silence = this.#isPollSlow ? "the source does not answer" : undefined;
+    return this.#endedBy?.message ?? this.#pollFailure ?? this.#doubt ?? silence;
+  }
+
+  get #isPollSlow(): boolean {
+    return this.#pollingSinceMs !== undefined && this.#deps.clock.monotonicMs() - this.#pollingSinceMs > SLOW_POLL_MS;
+  }
+
+  async start(listener: FeedListener): Promise<void> {
+    this.#listener = listener;
+    try {
+      await this.#identify();
+      await this.#openWatches();
+      // Nothing has been copied yet, so earlier changes do not matter.
+      this.#doubt = undefined;
+      await this.#poll();
+    } catch (error) {
+      this.#closeWatches(error);
+      this.#failureCount++;
+      if (codeOf(error) !== "Replica") throw error;
+      if (this.#kind === "cluster") throw interrupted(messageOf(error));
+      throw replicaError(error);
+    }
+    this.#failureCount = 0;
+    void this.#run();
+  }
+
+  barrier(): Promise<void> {
+    if (this.#endedBy !== undefined) return Promise.reject(this.#endedBy);
+    this.#nextBarrier ??= Promise.withResolvers();
+    if (this.#failureCount === 0) this.#wake?.();
+    return this.#nextBarrier.promise;
+  }
+
+  stop(): void {
+    this.#end(new OperatingError("Stopped", "the import has stopped following the source"));
+  }
+
+  async #identify(): Promise<void> {
+    if (this.#endedBy !== undefined) throw this.#endedBy;
+    const server = new Server(this.#address, this.#deps.clock);
+    this.#closeSurvey = (reason) => server.close(reason);
+    const { product, isSharded } = await identify(server).finally(() => server.close(interrupted("it is not needed")));
+    if (product === "Kvrocks" || product === "Pika") {
+      const remedy = "stop its writers and import without --follow, or use its own replication tool";
+      throw new OperatingError("Unfit", `${product} does not announce its changes: ${remedy}`);
+    }
+    this.#kind = product === "Pika cluster" ? "table" : isSharded ? "cluster" : "server";
+    this.#otherNodes = server.otherNodes;
+  }
+
+  async #run(): Promise<void> {
+    while (this.#endedBy === undefined) {
+      if (this.#nextBarrier === undefined && this.#doubt === undefined) await this.#pause(POLL_MS);
+      const barrier = this.#nextBarrier;
+      this.#nextBarrier = undefined;
+      try {
+        await this.#pollUntilIntact();
+        barrier?.resolve();
+      } catch (error) {
+        const failure = error instanceof OperatingError ? error : new OperatingError("Failed", messageOf(error));
+        if (this.#end(failure)) this.#listener?.onFailure(failure);
+        barrier?.reject(this.#endedBy);
+      }
+    }
+  }
+
+  async #pollUntilIntact(): Promise<void> {
+    for (;;) {
+      if (this.#endedBy !== undefined) throw this.#endedBy;
+      try {
+        if (this.#watches.length === 0) await this.#openWatches();
+        const doubtCount = this.#doubtCount;
+        await this.#poll();
+        if (doubtCount === this.#doubtCount) break;
+      } catch (error) {
+        this.#noteFailure(error);
+        await this.#pause(backoffMs(BACKOFF, this.#failureCount++, this.#deps.random()));
+      }
+    }
+    if (this.#endedBy !== undefined) throw this.#endedBy;
+    const reason = this.#doubt;
+    this.#doubt = this.#pollFailure = this.#replicaSinceMs = undefined;
+    this.#failureCount = 0;
+    this.#wasUnseen = false;
+    if (reason !== undefined) this.#listener?.onReset(reason);
+  }
+
+  /** @throws the error, unless a later try may succeed. */
+  #noteFailure(error: unknown): void {
+    const nowMs = this.#deps.clock.monotonicMs();
+    if (codeOf(error) === "Replica") {
+      this.#replicaSinceMs ??= nowMs;
+      if (this.#kind === "server" && nowMs - this.#replicaSinceMs > REPLICA_MS) throw replicaError(error);
+    } else if (codeOf(error) !== "Interrupted") throw error;
+    this.#pollFailure = messageOf(error);
+    // A long script only delays the announcements.
+    if (this.#doubt === undefined && errorReplyOf(error).startsWith("BUSY")) return;
+    this.#doubt ??= this.#pollFailure;
+    this.#wasUnseen = true;
+    this.#closeWatches(error);
+  }
+
+  async #openWatches(): Promise<void> {
+    // Every second try goes to the given address, which may be the only one that can be reached from here.
+    const turn = Math.floor(this.#failureCount / 2) % Math.max(1, this.#otherNodes.length);
+    const entry = (this.#failureCount % 2 === 0 && this.#failureCount > 0 && this.#otherNodes[turn]) || this.#address;
+    const masters = this.#kind === "cluster" ? await this.#findMasters(entry) : [entry];
+    const watches = this.#watch(masters);
+    await Promise.all(watches.map((watch) => watch.open()));
+    const means = new Set(watches.map(({ usesEvents }) => (usesEvents ? "keyspace events" : "CLIENT TRACKING")));
+    this.description = `${[...means].join(" and ")}${masters.length > 1 ? ` on ${masters.length} masters` : ""}`;
+  }
+
+  async #findMasters(entry: ClusterNode): Promise<readonly ClusterNode[]> {
+    const [asked] = this.#watch([entry]);
+    const { masters, nodes } = await (asked as MasterWatch).askSlotMap();
+    this.#closeWatches(interrupted("it is not needed"));
+    if (masters.length === 0) throw interrupted(`${entry.host}:${entry.port} knows no master that has slots`);
+    this.#otherNodes = nodes;
+    return masters;
+  }
+
+  #watch(nodes: readonly ClusterNode[]): readonly MasterWatch[] {
+    if (this.#endedBy !== undefined) throw this.#endedBy;
+    const deps = {
+      address: this.#address,
+      kind: this.#kind,
+      clock: this.#deps.clock,
+      onKeys: (keys: readonly Buffer[], database: number | undefined) => this.#listener?.onKeys(keys, database),
+      onDoubt: (reason: string) => {
+        this.#doubt ??= reason;
+        this.#doubtCount++;
+        if (this.#failureCount === 0) this.#wake?.();
+      },
+    };
+    this.#watches = nodes.map((node) => new MasterWatch(node, deps));
+    return this.#watches;
+  }
+
+  /** @throws OperatingError `SourceLost`, or the failure of a watch. */
+  async #poll(): Promise<void> {
+    const watches = this.#watches;
+    this.#pollingSinceMs = this.#deps.clock.monotonicMs();
+    const states = await Promise.all(watches.map((watch) => watch.poll())).finally(() => {
+      this.#wasUnseen ||= this.#isPollSlow && this.#doubt !== undefined;
+      this.#pollingSinceMs = undefined;
+    });
+    checkSlots(states);
+    if (this.#states.length > 0) this.#doubt = this.#compare(states) ?? this.#doubt;
+    const changes = countChanges(this.#states, states);
+    this.changeCount = changes === undefined ? undefined : (this.changeCount ?? 0) + changes;
+    this.#states = states;
+    this.silentWriteReason = watches.map(({ silentWriteGap }) => silentWriteGap).find(Boolean);
+    this.finalPassReason = watches.map(({ gap }) => gap).find(Boolean);
+  }
+
+  /** Returns the reason for a full pass, if the states show one. */
+  #compare(states: readonly MasterState[]): string | undefined {
+    if (this.#kind !== "table") {
+      refuseLoss(findLoss(this.#states, states));
+      return findChange(this.#states, states);
+    }
+    // A table announces everything. Only an outage tells the loss of its data from a flush.
+    const [before, now] = [sumOf(this.#states), sumOf(states)];
+    if (this.#wasUnseen && hasShrunk(before, now)) refuseLoss({ who: "the source", before, now });
+    return undefined;
+  }
+
+  #pause(delayMs: number): Promise<void> {
+    const { promise, resolve } = Promise.withResolvers<void>();
+    const timer = this.#deps.clock.after(delayMs, resolve);
+    this.#wake = resolve;
+    return promise.finally(() => timer.cancel());
+  }
+
+  #closeWatches(reason: unknown): void {
+    for (const watch of this.#watches) watch.close(reason);
+    this.#watches = [];
+  }
+
+  /** Returns false if the feed had already ended. */
+  #end(reason: OperatingError): boolean {
+    if (this.#endedBy !== undefined) return false;
+    this.#endedBy = reason;
+    this.#closeSurvey?.(reason);
+    this.#closeWatches(reason);
+    this.#nextBarrier?.reject(reason);
+    this.#wake?.();
+    return true;
+  }
+}
+
+/** @throws OperatingError `Interrupted` unless the watched masters are those that have the slots, and no slot is moving. */
+function checkSlots(states: readonly MasterState[]): void {
+  for (const { name, slotMap } of states) {
+    if (slotMap === undefined) continue;
+    if (slotMap.openSlot !== undefined) throw interrupted(`slot ${slotMap.openSlot} is being migrated at ${name}`);
+    const isAgreed = slotMap.owners === states[0]?.slotMap?.owners;
+    if (!isAgreed || slotMap.ownSlots === "" || slotMap.masters.length !== states.length) {
+      throw interrupted("slots of the source are moving to another master");
+    }
+  }
+}
+
+function refuseLoss(loss: Loss | undefined): void {
+  if (loss === undefined) return;
+  const counts = `${loss.who} had ${formatKeys(loss.before.keyCount)}, and has come back with ${formatKeys(loss.now.keyCount)}`;
+  const remedy =
+    "the target keeps its keys; restore the source before you run the import again, or switch to the target";
+  throw new OperatingError(
+    "SourceLost",
+    `${counts} although no flush was seen, so it seems to have lost its data: ${remedy}`,
+  );
+}
+
+function replicaError(error: unknown): OperatingError {
+  return new OperatingError("Unfit", `${messageOf(error)}: --follow needs the address of the master`);
+}

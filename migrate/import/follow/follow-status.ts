@@ -1,0 +1,127 @@
+/** What a following import shows: the progress of a full pass, the backlog, and the pause that `finish` would need. */
+
+import type { Clock } from "../../../node/base/clock.ts";
+import { formatBytes } from "../../../node/base/text/format-bytes.ts";
+import type { Printer } from "../../../operator/redis/patience.ts";
+import { formatKeys, formatNumber, Progress } from "../../../operator/redis/writer/progress.ts";
+import type { KeyName } from "./core/key-name.ts";
+import { describeName, QUIET_MS } from "./cutover.ts";
+import type { Follower } from "./follower.ts";
+import type { Keyspaces } from "./keyspaces.ts";
+import type { ChangeFeed, FinalSteps } from "./ports.ts";
+
+interface StatusDeps {
+  readonly clock: Clock;
+  readonly output: Printer;
+  readonly follower: Follower;
+  readonly feed: Pick<ChangeFeed, "problem" | "finalPassReason" | "silentWriteReason">;
+  readonly keyspaces: Pick<Keyspaces, "losses">;
+  readonly steps: Pick<FinalSteps, "expectedMs">;
+  /** The number of keys in the source, as last seen. */
+  readonly countKeys: () => number;
+  /** As the user gave it. */
+  readonly stateFile?: string | undefined;
+}
+
+/** The import is in sync if the waiting keys that are not delayed take less than this. */
+const IN_SYNC_MS = 1000;
+/** The weight that the measured rate keeps from one status to the next. */
+const DECAY = 0.8;
+/** Each large or failed key is named once, up to this many. */
+const MAX_NAMED_KEYS = 40;
+
+export class FollowStatus {
+  readonly #deps: StatusDeps;
+  readonly #progress: Progress;
+  readonly #named = new Set<string>();
+  /** Without the number of evicted keys, which grows. */
+  readonly #saidLosses = new Set<string>();
+  #seen = { keyCount: 0, busyMs: 0 };
+  #recent = { keyCount: 0, busyMs: 0 };
+  #syncedPassCount = 0;
+  #hasWarnedOfPass = false;
+
+  constructor(deps: StatusDeps) {
+    this.#deps = deps;
+    const { follower, countKeys } = deps;
+    this.#progress = new Progress(deps.clock, () => ({
+      phase: `${follower.pass?.side === "target" ? "looking for extra keys" : "copying"} (pass ${follower.passCount})`,
+      unit: "keys",
+      done: follower.pass?.doneCount ?? 0,
+      total: countKeys(),
+      bytes: follower.sync.totals.sentBytes,
+      details: [`${formatNumber(follower.backlog.waitingCount)} changed keys waiting`],
+    }));
+  }
+
+  /** Prints what is new, and returns the status line. */
+  update(): string {
+    const { follower, feed, steps, output, stateFile } = this.#deps;
+    const { waitingCount, delayed } = follower.backlog;
+    const { reasons, unnamedCount } = follower.sync.failures;
+    const msPerKey = this.#measureMsPerKey();
+    for (const { name, sizeBytes } of delayed) {
+      this.#nameOnce("large key", name, `${formatBytes(sizeBytes)}, changes often and is copied less often`);
+    }
+    for (const [name, reason] of reasons) {
+      if (!follower.backlog.isWaiting(name) && !this.#nameOnce("cannot copy", name, reason)) break;
+    }
+    this.#sayLosses();
+    if (feed.problem !== undefined) return `waiting for the source: ${feed.problem}`;
+    if (follower.needsPass) return this.#progress.describe();
+    const backlogMs = (waitingCount - delayed.length) * msPerKey;
+    if (backlogMs < IN_SYNC_MS && this.#syncedPassCount !== follower.passCount) {
+      this.#syncedPassCount = follower.passCount;
+      const flag = stateFile === undefined ? "" : ` --state-file ${stateFile}`;
+      output.line(`in sync: stop the writes to the source, then run: pika import finish${flag}`);
+    }
+    const { finalPassReason } = feed;
+    if (finalPassReason !== undefined && !this.#hasWarnedOfPass) {
+      this.#hasWarnedOfPass = true;
+      output.line(`finish will need a full pass: ${finalPassReason}`);
+    }
+    const largeMs = delayed.reduce((sum, { durationMs }) => sum + durationMs, 0);
+    const roundMs = Math.max(QUIET_MS, backlogMs + largeMs + steps.expectedMs);
+    const pauseMs = finalPassReason === undefined ? roundMs : 2 * roundMs + follower.expectedPassMs;
+    const parts = [`${formatNumber(waitingCount)} changed keys waiting`];
+    if (delayed.length > 0) parts.push(`${formatNumber(delayed.length)} of them large`);
+    if (reasons.size + unnamedCount > 0) parts.push(`${formatKeys(reasons.size + unnamedCount)} failed`);
+    return `following: ${parts.join(", ")}, expected pause ${(pauseMs / 1000).toFixed(1)} s`;
+  }
+
+  /** The user must not learn of them first from `finish`, when the writers have stopped. */
+  #sayLosses(): void {
+    const { follower, feed, keyspaces, output } = this.#deps;
+    const lines = [...keyspaces.losses, ...follower.gaps, ...follower.losses].map((loss) => `not copied: ${loss}`);
+    if (feed.silentWriteReason)
+      lines.push(`finish may not see whether the writes have stopped: ${feed.silentWriteReason}`);
+    for (const line of lines) {
+      const kind = line.replace(/evicted .*keys?/, "");
+      if (this.#saidLosses.has(kind) || this.#saidLosses.size >= MAX_NAMED_KEYS) continue;
+      this.#saidLosses.add(kind);
+      output.line(line);
+    }
+  }
+
+  #measureMsPerKey(): number {
+    const { keyCount, busyMs } = this.#deps.follower.work;
+    const seen = this.#seen;
+    if (keyCount > seen.keyCount) {
+      this.#recent = {
+        keyCount: DECAY * this.#recent.keyCount + keyCount - seen.keyCount,
+        busyMs: DECAY * this.#recent.busyMs + busyMs - seen.busyMs,
+      };
+      this.#seen = { keyCount, busyMs };
+    }
+    return this.#recent.busyMs / Math.max(1, this.#recent.keyCount);
+  }
+
+  /** False if no more keys are named. */
+  #nameOnce(what: string, name: KeyName, detail: string): boolean {
+    const subject = `${what} ${describeName(name)}`;
+    if (this.#named.size >= MAX_NAMED_KEYS) return false;
+    if (!this.#named.has(subject)) this.#deps.output.line(`${subject}: ${detail}`);
+    this.#named.add(subject);
+    return true;
+  }
+}

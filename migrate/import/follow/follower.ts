@@ -1,0 +1,238 @@
+/**
+ * Keeps the target following the source: copies the keys that the feed names, and runs a full pass whenever changes were
+ * missed. Both go on at once, through one backlog.
+ *
+ * Invariant: every key that differs is waiting, in flight, held, noted as failed, ahead of a pass, or yet to be reported by
+ * the feed or the final steps.
+ */
+
+import { type Clock, delay } from "../../../node/base/clock.ts";
+import type { OperatingError } from "../../../node/base/errors.ts";
+import type { Printer } from "../../../operator/redis/patience.ts";
+import { formatKeys } from "../../../operator/redis/writer/progress.ts";
+import { isWorkKey } from "../../../operator/redis/writer/work-keys.ts";
+import { Backlog } from "./core/backlog.ts";
+import { fromName, type KeyName, toName } from "./core/key-name.ts";
+import { FullPass, type PassRequest } from "./full-pass.ts";
+import { KeySync } from "./key-sync.ts";
+import type { Keyspaces } from "./keyspaces.ts";
+import type { ChangeFeed, FeedListener, FinalOutcome, FinalSteps } from "./ports.ts";
+import type { SharedPatience } from "./shared-patience.ts";
+
+export interface FollowerOptions {
+  /** The limit for the names of changed keys. */
+  readonly maxBacklogBytes: number;
+}
+
+export interface FollowerDeps {
+  readonly clock: Clock;
+  readonly output: Printer;
+  readonly keyspaces: Keyspaces;
+  readonly feed: ChangeFeed;
+  readonly steps: FinalSteps;
+  readonly patience: SharedPatience;
+  /** Aborts when the import ends. */
+  readonly signal: AbortSignal;
+  /** Ends the import at once. */
+  readonly fail: (error: unknown) => void;
+}
+
+const MAX_CHANGES_IN_FLIGHT = 1000;
+/** Changes gather for this long, so that they share round trips and a hot key is not copied without a break. */
+const GATHER_MS = 20;
+const HURRY_MS = 2;
+const MAINTAIN_MS = 1000;
+/** About how much longer a pass takes if it also scans the target. */
+const WITH_TARGET_SCAN = 1.5;
+
+export class Follower implements FeedListener {
+  readonly backlog: Backlog;
+  readonly sync: KeySync;
+  /** The pass that is running. */
+  pass: FullPass | undefined;
+  passCount = 0;
+  /** The keys that the passes have deleted, because only the target had them. */
+  extraCount = 0;
+  /** How long a pass over all databases would take, judging by the last one. */
+  expectedPassMs = 0;
+  /** Damaged parts that the passes since the last reset could not list. */
+  gaps: readonly string[] = [];
+  /** What the final steps are already known to leave out. */
+  losses: readonly string[] = [];
+  /** The changed keys that are done, and the time in which some were in flight. */
+  readonly work = { keyCount: 0, busyMs: 0 };
+  /** While it is set, large keys are not delayed. */
+  isHurried = false;
+  /** While it is set, it gets the names from the feed instead of the backlog. */
+  hold: ((name: KeyName) => void) | undefined;
+  readonly #deps: FollowerDeps;
+  #nextPass: PassRequest | undefined;
+  #resetCount = 0;
+  #changesInFlight = 0;
+  #lastExclusive: Promise<unknown> = Promise.resolve();
+
+  constructor(options: FollowerOptions, deps: FollowerDeps) {
+    this.#deps = deps;
+    this.backlog = new Backlog(options.maxBacklogBytes);
+    this.sync = new KeySync({
+      ...deps,
+      backlog: this.backlog,
+      observer: deps.steps,
+      checkAbsence: (isMissing) => this.#checkAbsence(isMissing),
+      postpone: (name) => this.add(name),
+    });
+  }
+
+  /** Whether a full pass is running or due. */
+  get needsPass(): boolean {
+    return this.pass !== undefined || this.#nextPass !== undefined;
+  }
+
+  /** Follows until the signal aborts. The feed must have started. */
+  start(first: PassRequest): void {
+    this.requestPass(first);
+    for (const loop of [this.#runPasses(), this.#copyChanges(), this.#maintain()]) loop.catch(this.#deps.fail);
+  }
+
+  onKeys(keys: readonly Buffer[], sourceDatabase: number | undefined): void {
+    for (const database of this.#deps.keyspaces.affectedBy(sourceDatabase)) {
+      for (const key of keys) {
+        // The source may be the target of another import.
+        if (isWorkKey(key.toString("latin1"))) continue;
+        if (this.hold === undefined) this.add(toName(key, database));
+        else this.hold(toName(key, database));
+      }
+    }
+  }
+
+  onReset(reason: string): void {
+    this.#resetCount++;
+    this.requestPass({ reason });
+  }
+
+  onFailure(error: OperatingError): void {
+    this.#deps.fail(error);
+  }
+
+  add(name: KeyName): void {
+    if (!this.backlog.add(name)) this.requestPass({ reason: "keys changed faster than they could be copied" });
+  }
+
+  requestPass(request: PassRequest): void {
+    const earlier = this.#nextPass;
+    if (earlier === undefined) this.#nextPass = request;
+    else {
+      const databases = earlier.databases && request.databases && [...earlier.databases, ...request.databases];
+      this.#nextPass = { reason: earlier.databases === undefined ? earlier.reason : request.reason, databases };
+    }
+    if (this.pass !== undefined && request.databases === undefined) this.pass.isAbandoned = true;
+  }
+
+  /** Schedules the work that the final steps ask for. */
+  apply({ differing, resetReason }: FinalOutcome): void {
+    for (const { key, database } of differing) this.add(toName(key, database));
+    if (resetReason !== undefined) this.requestPass({ reason: resetReason });
+  }
+
+  /** Schedules a pass for the databases that have got their first keys. Only within `exclusively`. */
+  async discoverDatabases(): Promise<void> {
+    const { keyspaces, patience } = this.#deps;
+    const databases = await patience.insist(() => keyspaces.discover());
+    if (databases.length > 0)
+      this.requestPass({ reason: `the source uses database ${databases.join(", ")}`, databases });
+  }
+
+  /** Runs `work` while nothing else uses the final steps. */
+  exclusively<Result>(work: () => Promise<Result>): Promise<Result> {
+    const result = this.#lastExclusive.then(work);
+    this.#lastExclusive = result.catch(() => {});
+    return result;
+  }
+
+  async #runPasses(): Promise<void> {
+    const { clock, output, signal } = this.#deps;
+    for (;;) {
+      const request = this.#nextPass;
+      if (request === undefined) {
+        await delay(clock, GATHER_MS, signal);
+        continue;
+      }
+      const pass = new FullPass(request, { ...this.#deps, sync: (key, database) => this.#syncListed(key, database) });
+      this.pass = pass;
+      this.#nextPass = undefined;
+      if (request.databases === undefined) {
+        this.sync.failures.unnamedCount = 0;
+        this.gaps = [];
+      }
+      output.line(`full pass ${++this.passCount}: ${request.reason}`);
+      const startMs = clock.monotonicMs();
+      const count = await pass.run();
+      signal.throwIfAborted();
+      this.gaps = [...this.gaps, ...pass.gaps];
+      this.pass = undefined;
+      this.extraCount += pass.extraCount;
+      if (pass.extraCount > 0) output.line(`deleted ${formatKeys(pass.extraCount)} that only the target had`);
+      if (pass.isAbandoned) continue;
+      output.line(`full pass ${this.passCount} done: copied ${formatKeys(count)}`);
+      const factor = request.skipsTarget ? WITH_TARGET_SCAN : 1;
+      if (request.databases === undefined) this.expectedPassMs = factor * (clock.monotonicMs() - startMs);
+    }
+  }
+
+  #syncListed(key: Buffer, database: number): Promise<void> | undefined {
+    const name = toName(key, database);
+    if (this.backlog.claim(name)) return this.sync.run({ name, key, database }).catch(this.#deps.fail);
+    // A copy in flight may have read the key before the change that this pass is for.
+    this.add(name);
+    return undefined;
+  }
+
+  async #copyChanges(): Promise<void> {
+    const { clock, feed, signal, fail } = this.#deps;
+    let busySinceMs = 0;
+    const land = () => {
+      const nowMs = clock.monotonicMs();
+      this.#changesInFlight--;
+      this.work.keyCount++;
+      this.work.busyMs += nowMs - busySinceMs;
+      busySinceMs = nowMs;
+    };
+    for (;;) {
+      const nowMs = clock.monotonicMs();
+      if (this.#changesInFlight === 0) busySinceMs = nowMs;
+      const room = MAX_CHANGES_IN_FLIGHT - this.#changesInFlight;
+      const names = this.backlog.take(room, this.isHurried ? Number.POSITIVE_INFINITY : nowMs);
+      this.#changesInFlight += names.length;
+      for (const name of names) {
+        const { key, database } = fromName(name);
+        feed.noteRead?.(key, database);
+        this.sync.run({ name, key, database }).then(land, fail);
+      }
+      await delay(clock, this.isHurried || names.length === room ? HURRY_MS : GATHER_MS, signal);
+    }
+  }
+
+  async #maintain(): Promise<void> {
+    const { clock, steps, patience, signal } = this.#deps;
+    for (;;) {
+      await delay(clock, MAINTAIN_MS, signal);
+      await this.exclusively(async () => {
+        // At `finish` the final steps run anyway, and must not wait for this.
+        if (this.isHurried) return;
+        await this.discoverDatabases();
+        const outcome = await patience.insist(() => steps.maintain());
+        this.losses = outcome.losses;
+        this.apply(outcome);
+      });
+    }
+  }
+
+  /** A source that has restarted empty may answer before the feed notices the restart, so the feed is asked afterwards. */
+  async #checkAbsence(isMissing: () => Promise<boolean>): Promise<"missing" | "present" | "doubtful"> {
+    const { feed } = this.#deps;
+    const resetCount = this.#resetCount;
+    if (!(await isMissing())) return "present";
+    await (feed.confirmSource?.() ?? feed.barrier());
+    return feed.isIntact && resetCount === this.#resetCount ? "missing" : "doubtful";
+  }
+}

@@ -1,0 +1,213 @@
+/** `pika import --follow`: checks both ends, starts the feed and the follower, and serves `pika import finish`. */
+
+import { setMaxListeners } from "node:events";
+import { aborted, every } from "../../../node/base/clock.ts";
+import { codeOf, messageOf, OperatingError } from "../../../node/base/errors.ts";
+import { DRY_RUN_END, describePlan } from "../../../node/meta/safety/step-plan.ts";
+import { describeVerdict, isComplete } from "../../../node/meta/safety/verdict.ts";
+import type { FollowOptions } from "../../../operator/cli/import-verb.ts";
+import { type Address, readAddress, type Side } from "../../../operator/redis/address.ts";
+import { type ImportDeps, Patience } from "../../../operator/redis/patience.ts";
+import { formatKeys } from "../../../operator/redis/writer/progress.ts";
+import { createServerFeed } from "../feeds/server-feed.ts";
+import { introduce } from "../import-steps.ts";
+import { ScanPace } from "../scan-pace.ts";
+import { createFinalSteps, type OwnedFinalSteps } from "../settle/final-steps.ts";
+import { ControlSocket, type FinishRequest } from "./control-socket.ts";
+import { Cutover } from "./cutover.ts";
+import { DEFAULT_STATE_FILE, type FollowState, readState, writeState } from "./follow-state.ts";
+import { FollowStatus } from "./follow-status.ts";
+import { Follower, type FollowerDeps } from "./follower.ts";
+import type { ChangeFeed } from "./ports.ts";
+import { ServerKeyspaces } from "./server-keyspaces.ts";
+import { SharedPatience } from "./shared-patience.ts";
+import { checkStart, splitJob } from "./start-checks.ts";
+
+export interface FollowDeps extends ImportDeps {
+  /** Creates a feed other than the source's own announcements. */
+  readonly createFeed?: ((source: Address) => ChangeFeed) | undefined;
+}
+
+interface Following extends FollowerDeps {
+  readonly steps: OwnedFinalSteps;
+  readonly follower: Follower;
+  readonly state: FollowState;
+}
+
+const MAX_BACKLOG_BYTES = 64 * 1024 * 1024;
+const STATUS_MS = 1000;
+
+/**
+ * Follows until a `finish` succeeds, and returns whether the target has all that the source has.
+ * @throws OperatingError if the import could not begin or go on, or the signal's reason.
+ */
+export function runFollow(options: FollowOptions, deps: FollowDeps): Promise<boolean> {
+  return new FollowingImport(options, deps).run();
+}
+
+class FollowingImport {
+  readonly #options: FollowOptions;
+  readonly #deps: FollowDeps;
+  readonly #stateFile: string;
+  readonly #ending = new AbortController();
+  /** Aborts when the import ends, for whatever reason. */
+  readonly #signal: AbortSignal;
+  readonly #control: ControlSocket;
+  #following: Following | undefined;
+  #finish: FinishRequest | undefined;
+  #isComplete: boolean | undefined;
+
+  constructor(options: FollowOptions, deps: FollowDeps) {
+    this.#options = options;
+    this.#deps = deps;
+    this.#stateFile = options.stateFile ?? DEFAULT_STATE_FILE;
+    this.#signal = AbortSignal.any([deps.signal, this.#ending.signal]);
+    setMaxListeners(0, this.#signal);
+    this.#control = new ControlSocket(this.#stateFile, (request) => void this.#serveFinish(request));
+  }
+
+  async run(): Promise<boolean> {
+    const { output } = this.#deps;
+    const signal = this.#signal;
+    signal.throwIfAborted();
+    const { source, target } = this.#options;
+    const addresses = { source: readAddress("source", source), target: readAddress("target", target) };
+    await this.#control.start();
+    await this.#start(addresses).catch(this.#end);
+    await aborted(signal);
+    output.status("");
+    this.#control.stop({ kind: "failed", text: `the import has stopped: ${messageOf(signal.reason)}` });
+    if (this.#isComplete !== undefined) return this.#isComplete;
+    const state = this.#following?.state;
+    if (state === undefined) throw signal.reason;
+    // A Job that is started again must not pass the loss on to the target.
+    if (codeOf(signal.reason) === "SourceLost") writeState(this.#stateFile, { ...state, isSourceLost: true });
+    else output.line("not finished: run the same command again to continue");
+    throw signal.reason;
+  }
+
+  readonly #end = (reason: unknown): void => this.#ending.abort(reason);
+
+  /** `stop` runs in the same tick as the failure, so that nothing more reaches the target. */
+  #atEnd(stop: (reason: unknown) => void): void {
+    const signal = this.#signal;
+    if (signal.aborted) stop(signal.reason);
+    else signal.addEventListener("abort", () => stop(signal.reason));
+  }
+
+  async #start(addresses: Readonly<Record<Side, Address>>): Promise<void> {
+    const { clock, output, random, createFeed } = this.#deps;
+    const { patienceSeconds, deletesExtra, overwritten, skipsFunctions = false } = this.#options;
+    const [signal, stateFile] = [this.#signal, this.#stateFile];
+    const saved = readState(stateFile);
+    const patience = new SharedPatience(new Patience(patienceSeconds, { ...this.#deps, signal }));
+    const keyspaces: ServerKeyspaces = new ServerKeyspaces(addresses, {
+      clock,
+      pace: new ScanPace(this.#options.maxKeysPerSecond, { clock, signal, isLifted: () => this.#finish !== undefined }),
+      onStream: (key, database) => steps.noteStream(key, database),
+    });
+    this.#atEnd((reason) => keyspaces.close(reason));
+    await keyspaces.start();
+    const { ends, plan } = keyspaces.at(0);
+    if (plan.source.product === "Kvrocks" || plan.source.product === "Pika") {
+      const remedy = "stop the writes and import without --follow (docs/operations/migrate.md)";
+      throw new OperatingError("Unfit", `${plan.source.product} does not announce its changes: ${remedy}`);
+    }
+    await introduce(ends.source, plan.source, output);
+    await introduce(ends.target, plan.target, output);
+    if (plan.whyByType !== undefined) output.line(`copying by type: ${plan.whyByType}`);
+
+    await patience.insist(() => keyspaces.discover());
+    await patience.insist(() => keyspaces.addTargetDatabases());
+    const isResumed = saved?.isFinished === false;
+    const markerSalt = isResumed ? (saved.markerSalt ?? splitJob(saved.job).source) : addresses.source.label;
+    const scope = {
+      addresses,
+      plan,
+      databases: keyspaces.numbers,
+      skipsFunctions,
+      deletesExtra,
+      isResumed,
+      markerSalt,
+    };
+    const steps = createFinalSteps(scope, { clock });
+    this.#atEnd((reason) => steps.stop(reason));
+    const feed = createFeed?.(addresses.source) ?? createServerFeed(addresses.source, { clock, random });
+    this.#atEnd(() => feed.stop());
+    const parts = { clock, output, keyspaces, feed, steps, patience, signal, fail: this.#end };
+    const follower = new Follower({ maxBacklogBytes: MAX_BACKLOG_BYTES }, parts);
+    // The feed starts first, so that it notices a source that loses its data after the checks.
+    await patience.insist(() => feed.start(follower));
+    const job = `${addresses.source.label} to ${addresses.target.label}`;
+    const request = { job, stateFile, saved, markerSalt, deletesExtra, overwritten };
+    const start = await patience.insist(() => checkStart(request, keyspaces, { clock, random, signal }));
+    const { state, isTargetEmpty } = start;
+    if (!isTargetEmpty || this.#options.isDryRun) for (const line of describePlan(start.plan)) output.line(line);
+    if (this.#options.isDryRun) {
+      output.line(DRY_RUN_END);
+      this.#isComplete = true;
+      return this.#end(new OperatingError("Stopped", "the dry run has ended"));
+    }
+    await patience.insist(() => steps.start());
+    writeState(stateFile, state);
+
+    output.line(`following changes by ${feed.description}`);
+    for (const loss of keyspaces.losses) output.line(`not copied: ${loss}`);
+    follower.start({ reason: isResumed ? "the import was restarted" : "the first copy", skipsTarget: isTargetEmpty });
+    this.#following = { ...parts, follower, state };
+    const countKeys = () => keyspaces.sourceKeyCount;
+    this.#showStatus(new FollowStatus({ ...parts, follower, countKeys, stateFile: this.#options.stateFile }));
+  }
+
+  #showStatus(status: FollowStatus): void {
+    const ticker = every(this.#deps.clock, STATUS_MS, () => {
+      try {
+        this.#control.checkOwnership();
+        const text = status.update();
+        this.#deps.output.status(text);
+        this.#finish?.reply({ kind: "status", text });
+      } catch (error) {
+        this.#end(error);
+      }
+    });
+    this.#atEnd(() => ticker.cancel());
+  }
+
+  async #serveFinish(request: FinishRequest): Promise<void> {
+    const { output } = this.#deps;
+    const following = this.#following;
+    if (following === undefined || this.#finish !== undefined) {
+      const text = following ? "another finish is under way" : "the import has not begun to copy: see its output";
+      return request.reply({ kind: "failed", text });
+    }
+    const report = (text: string) => {
+      output.line(text);
+      request.reply({ kind: "line", text });
+    };
+    this.#finish = request;
+    try {
+      const signal = AbortSignal.any([this.#signal, request.signal]);
+      const result = await new Cutover({ ...following, signal, report }).run();
+      signal.throwIfAborted();
+      if (result.kind === "refused") {
+        output.line(`not finished: ${result.reason}`);
+        return request.reply({ kind: "failed", text: `${result.reason}; the import keeps following` });
+      }
+      await following.patience.insist(() => following.steps.end());
+      writeState(this.#stateFile, { ...following.state, isFinished: true });
+      this.#isComplete = isComplete(result.verdict);
+      const { extraCount } = following.follower;
+      output.status("");
+      if (extraCount > 0) report(`the import has deleted ${formatKeys(extraCount)} that only the target had`);
+      for (const line of describeVerdict(result.verdict)) report(line);
+      report(`finished: the target ${this.#isComplete ? "has all data of the source" : "lacks what is named above"}`);
+      request.reply({ kind: "finished", isComplete: this.#isComplete });
+      this.#end(new OperatingError("Stopped", "the import has finished"));
+    } catch (error) {
+      if (error === request.signal.reason) output.line("finish was cancelled; the import keeps following");
+      else this.#end(error);
+    } finally {
+      this.#finish = undefined;
+    }
+  }
+}

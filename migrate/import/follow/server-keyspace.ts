@@ -1,0 +1,163 @@
+/** One database of a real source and of a real target. */
+
+import { type Clock, delay } from "../../../node/base/clock.ts";
+import { codeOf, messageOf } from "../../../node/base/errors.ts";
+import type { Side } from "../../../operator/redis/address.ts";
+import { unlessRefused } from "../../../operator/redis/server.ts";
+import type { KeyTask } from "../../../operator/redis/writer/key-writer.ts";
+import { isCoreType, LENGTH_COMMANDS } from "../../../operator/redis/writer/values.ts";
+import { KeyComparer } from "../../compare/key-comparer.ts";
+import { KeyCopier } from "../key-copier.ts";
+import { type KeyPage, KeyPages, type ScanPosition } from "../key-pages.ts";
+import type { Ends, Plan } from "../preflight.ts";
+import type { ScanPace } from "../scan-pace.ts";
+import { LARGE_BYTES } from "./core/backlog.ts";
+import { type KeyShape, NO_KEY } from "./core/key-shape.ts";
+import type { CopyResult, Keyspace } from "./keyspaces.ts";
+
+export interface KeyspaceDeps {
+  readonly clock: Clock;
+  /** Also for the scan of the target, because each of its keys is looked up in the source. */
+  readonly pace: ScanPace;
+  readonly onStream: (key: Buffer) => void;
+  /** Whether an announced name may be meant for another database. */
+  readonly isAmbiguous: () => boolean;
+}
+
+/** A copy expires later than its original, by the time that it was in transit. */
+const EXPIRY_LAG_MS = 2000;
+/** After a write that took longer, the expiry is set again, at most MAX_CORRECTIONS times. */
+const LATE_WRITE_MS = 1000;
+const MAX_CORRECTIONS = 3;
+/** A server collects expired fields within this time. */
+const COLLECTION_MS = 200;
+const SHAPE_BYTES = 256;
+/** A pass has two pages in flight. The garbage collector's work for each key grows with the keys in flight. */
+const PAGE_KEYS = 500;
+
+export class ServerKeyspace implements Keyspace {
+  readonly ends: Ends;
+  readonly plan: Plan;
+  readonly #deps: KeyspaceDeps;
+  readonly #pages: Readonly<Record<Side, KeyPages>>;
+  readonly #copier: KeyCopier;
+  readonly #comparer: KeyComparer;
+  /** What the copier has reported about the copies in flight, by the buffer of their task. */
+  readonly #sizes = new Map<Buffer, number>();
+  readonly #lostParts = new Map<Buffer, string>();
+
+  constructor(ends: Ends, plan: Plan, deps: KeyspaceDeps) {
+    this.ends = ends;
+    this.plan = plan;
+    this.#deps = deps;
+    const limits = { pace: deps.pace, pageKeys: PAGE_KEYS };
+    this.#pages = {
+      source: new KeyPages(ends.source, plan.source, limits),
+      target: new KeyPages(ends.target, plan.target, limits),
+    };
+    this.#comparer = new KeyComparer(
+      { source: { server: ends.source, facts: plan.source }, target: { server: ends.target, facts: plan.target } },
+      { expiryToleranceMs: EXPIRY_LAG_MS, skipsGroups: true },
+    );
+    this.#copier = new KeyCopier(ends, plan, {
+      clock: deps.clock,
+      onStream: deps.onStream,
+      onCopied: (key, sizeBytes) => this.#sizes.set(key, sizeBytes),
+      onLoss: (key, part) => this.#lostParts.set(key, `the target lacks a part of it: ${part}`),
+    });
+  }
+
+  get isAmbiguous(): boolean {
+    return this.#deps.isAmbiguous();
+  }
+
+  readPage(side: Side, position: ScanPosition): Promise<KeyPage | undefined> {
+    return this.#pages[side].read(position);
+  }
+
+  async copy(task: KeyTask): Promise<CopyResult> {
+    const { key } = task;
+    try {
+      const startMs = this.#deps.clock.monotonicMs();
+      const isGone = (await this.#copier.copy(task)) === "gone";
+      const lateExpiry = isGone || this.#copier.hasExactExpiries ? undefined : await this.#correctExpiry(key, startMs);
+      const sizeBytes = this.#sizes.get(key) ?? 0;
+      const lifeMs = sizeBytes < LARGE_BYTES ? undefined : await this.#readLifeMs(key);
+      return { isGone, isWritten: !isGone, sizeBytes, lifeMs, failure: this.#lostParts.get(key) ?? lateExpiry };
+    } catch (error) {
+      if (!["Refused", "Changed", "TooLarge"].includes(codeOf(error) ?? "")) throw error;
+      // A large list that keeps changing never gets through, and must be delayed like any other large key.
+      const sizeBytes = Number(await unlessRefused(this.ends.source.call(["MEMORY", "USAGE", key]))) || 0;
+      return { isGone: false, isWritten: false, sizeBytes, failure: messageOf(error) };
+    } finally {
+      this.#sizes.delete(key);
+      this.#lostParts.delete(key);
+    }
+  }
+
+  async isInSource(key: Buffer): Promise<boolean> {
+    return (await this.ends.source.call(["EXISTS", key])) !== 0;
+  }
+
+  remove(key: Buffer): Promise<boolean> {
+    return this.#copier.remove(key);
+  }
+
+  async wasWritten(key: Buffer): Promise<boolean> {
+    const { source, target } = this.ends;
+    const [type, leftMs] = await Promise.all([
+      unlessRefused(source.call(["TYPE", key])).then(String),
+      unlessRefused(target.call(["PTTL", key])).then(Number),
+    ]);
+    if (type === "none") return leftMs === -1 || leftMs > EXPIRY_LAG_MS;
+    // The source also announces a hash whose fields expire, and a key of this name that expires in another database.
+    if (type !== "hash" && !this.isAmbiguous) return true;
+    if (!(await this.#differs(key))) return false;
+    // The source may not yet have collected a hash whose last field has expired.
+    await delay(this.#deps.clock, COLLECTION_MS);
+    return await this.#differs(key);
+  }
+
+  async readShape(side: Side, key: Buffer): Promise<KeyShape> {
+    const ask = (command: string, ...rest: number[]) => unlessRefused(this.ends[side].call([command, key, ...rest]));
+    const type = String(await ask("TYPE"));
+    const [length = 0, expiry, head] = await Promise.all([
+      isCoreType(type) ? ask(LENGTH_COMMANDS[type]) : undefined,
+      ask("PEXPIRETIME"),
+      type === "string" ? ask("GETRANGE", 0, SHAPE_BYTES) : undefined,
+    ]);
+    if (type === NO_KEY.type || expiry === -2) return NO_KEY;
+    return { type, length: Number(length), fingerprint: `${expiry} ${head}` };
+  }
+
+  /** A key that has expired during the comparison does not differ. */
+  async #differs(key: Buffer): Promise<boolean> {
+    if ((await this.#comparer.compare(key)).kind === "equal") return false;
+    return (await unlessRefused(this.isInSource(key))) !== false;
+  }
+
+  /** Undefined if the copy does not expire. */
+  async #readLifeMs(key: Buffer): Promise<number | undefined> {
+    const leftMs = Number((await unlessRefused(this.ends.target.call(["PTTL", key]))) ?? -1);
+    return leftMs === -1 ? undefined : Math.max(0, leftMs);
+  }
+
+  /** An expiry that is read as the time left is extended by any delay. Returns a failure if it stays late. */
+  async #correctExpiry(key: Buffer, copyStartMs: number): Promise<string | undefined> {
+    const { clock } = this.#deps;
+    let startMs = copyStartMs;
+    for (let count = 0; clock.monotonicMs() - startMs > LATE_WRITE_MS; count++) {
+      const lateMs = clock.monotonicMs() - startMs;
+      startMs = clock.monotonicMs();
+      const leftMs = Number(await unlessRefused(this.ends.source.call(["PTTL", key])));
+      // The source announces a key that has gone or lost its expiry since the copy.
+      if (!(leftMs > 0)) return undefined;
+      const correct = () =>
+        unlessRefused(this.ends.target.call(["PEXPIRE", key, Math.min(leftMs, Number.MAX_SAFE_INTEGER)]));
+      if (count === MAX_CORRECTIONS || (await correct()) === undefined) {
+        return `it expires up to ${Math.ceil(lateMs / 1000)} s later in the target`;
+      }
+    }
+    return undefined;
+  }
+}

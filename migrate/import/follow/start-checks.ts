@@ -1,0 +1,176 @@
+/**
+ * The plan of a following import, and whether it may begin. It deletes the keys that only the target has, so it refuses a target
+ * whose keys may be somebody else's, and a source that seems to have lost its data. Refusals are OperatingErrors `Unfit` or `StateFile`.
+ */
+
+import { OperatingError } from "../../../node/base/errors.ts";
+import { judgePlan, refuseMistake, type StepPlan } from "../../../node/meta/safety/step-plan.ts";
+import type { Side } from "../../../operator/redis/address.ts";
+import { unlessRefused } from "../../../operator/redis/server.ts";
+import { findMasters } from "../../../operator/redis/survey.ts";
+import { formatKeys } from "../../../operator/redis/writer/progress.ts";
+import { START_OF_PASS } from "../journal.ts";
+import type { ScanPosition } from "../key-pages.ts";
+import { hasMarker } from "../settle/target-markers.ts";
+import type { FollowState } from "./follow-state.ts";
+import type { ServerKeyspace } from "./server-keyspace.ts";
+import type { ServerKeyspaces } from "./server-keyspaces.ts";
+import { findTargetWrites, type TargetWritesDeps } from "./target-writes.ts";
+
+export interface StartRequest {
+  readonly job: string;
+  readonly stateFile: string;
+  readonly saved: FollowState | undefined;
+  readonly markerSalt: string;
+  readonly deletesExtra: boolean;
+  /** The value of `--overwrite`. */
+  readonly overwritten: string | undefined;
+}
+
+export interface Start {
+  readonly state: FollowState;
+  readonly plan: StepPlan;
+  readonly isTargetEmpty: boolean;
+}
+
+interface Sample {
+  /** The target's keys in the sample, and how many of them the source has. */
+  readonly targetCount: number;
+  readonly sharedCount: number;
+  readonly isSourceEmpty: boolean;
+  /** Whether a database of the target has keys, and not this import's marker. */
+  readonly lacksMarker: boolean;
+}
+
+const SAMPLE_KEYS = 500;
+
+export async function checkStart(
+  request: StartRequest,
+  keyspaces: ServerKeyspaces,
+  deps: TargetWritesDeps,
+): Promise<Start> {
+  const { job, stateFile, saved, markerSalt } = request;
+  const isResumed = saved !== undefined && !saved.isFinished;
+  // After a failover the source has another address.
+  if (isResumed && splitJob(saved.job).target !== splitJob(job).target) {
+    const remedy = "delete it, or pass another --state-file";
+    throw new OperatingError("StateFile", `${stateFile} belongs to another import (${saved.job}): ${remedy}`);
+  }
+  const state = { job, sourceIdentity: await identifySource(keyspaces.at(0)), markerSalt, isFinished: false };
+  const sample = await sampleEnds(keyspaces, markerSalt);
+  const isTargetEmpty = sample.targetCount === 0;
+  if (!isTargetEmpty) refuseEndedImport(request);
+  const { source, target } = splitJob(job);
+  // Some servers do not count their keys, and some users may not ask.
+  const counted = await keyspaces.countTargetKeys();
+  const keyCount = isTargetEmpty ? 0 : counted < sample.targetCount ? undefined : counted;
+  const victim = {
+    name: target,
+    keyCount,
+    writes: isTargetEmpty ? undefined : await findTargetWrites(keyspaces, deps),
+    replacement: isResumed && sample.lacksMarker ? "it has keys, and the import's marker is gone" : undefined,
+  };
+  const isUnwatched = !isTargetEmpty && victim.writes === undefined;
+  const problems = isUnwatched
+    ? ["the target announces no changes to this user, so other writers would go unnoticed"]
+    : [];
+  const plan: StepPlan = {
+    step: "mirror",
+    effect: describeEffect(sample, keyCount),
+    victim,
+    source: { name: source },
+    problems,
+  };
+  if (!isTargetEmpty && !isResumed && !request.deletesExtra) throw refuseExtraKeys(plan, sample);
+  refuseMistake(plan, request.overwritten);
+  const isSameSource = isResumed && state.sourceIdentity !== "" && state.sourceIdentity === saved.sourceIdentity;
+  if (!isTargetEmpty && !isSameSource) refuseLostSource(sample, { isResumed, stateFile });
+  return { state, plan, isTargetEmpty };
+}
+
+/** Both parts are URLs, which have no spaces. */
+export function splitJob(job: string): Readonly<Record<Side, string>> {
+  const [source = "", , target = ""] = job.split(" ");
+  return { source, target };
+}
+
+function describeEffect({ targetCount, sharedCount }: Sample, keyCount: number | undefined): string {
+  if (targetCount === 0) return "copy all keys into the empty target";
+  const extraCount = ((targetCount - sharedCount) * (keyCount ?? targetCount)) / targetCount;
+  const extra = `${keyCount === undefined ? "at least" : "about"} ${formatKeys(Math.ceil(extraCount))}`;
+  return `overwrite the target's keys, and delete those that the source lacks (${extra})`;
+}
+
+function refuseEndedImport({ job, stateFile, saved }: StartRequest): void {
+  if (saved?.isFinished && saved.job === job) {
+    throw unfit(
+      `this import has finished, and the target may be in use: to overwrite it, ${describeStartOver(stateFile)}`,
+    );
+  }
+  if (saved?.isFinished === false && saved.isSourceLost) {
+    const finding = "this import has stopped because the source lost data, and the target may have the only copy";
+    throw unfit(`${finding}: to make it equal to the source again, ${describeStartOver(stateFile)}`);
+  }
+}
+
+/** `--delete-extra` is advised only for a target that looks like an old copy of the source. */
+function refuseExtraKeys(plan: StepPlan, { targetCount, sharedCount }: Sample): OperatingError {
+  const writes = judgePlan(plan)?.evidence;
+  const remedy =
+    writes === undefined && 2 * sharedCount > targetCount
+      ? "If it is an old copy of the source, empty it or pass --delete-extra"
+      : "Check that the URLs are not swapped, and import into an empty target";
+  return unfit([`the target is not empty, and --follow would ${plan.effect}`, writes ?? [], remedy].flat().join(". "));
+}
+
+function refuseLostSource(
+  { targetCount, sharedCount, isSourceEmpty }: Sample,
+  { isResumed, stateFile }: { readonly isResumed: boolean; readonly stateFile: string },
+): void {
+  if (isSourceEmpty) {
+    throw unfit("the source is empty and the target is not: the source may have lost its data, so nothing was deleted");
+  }
+  if (isResumed && 2 * sharedCount < targetCount) {
+    const finding = `it has only ${sharedCount} of ${targetCount} sampled keys of the target`;
+    const remedy = `If that is right, ${describeStartOver(stateFile)}`;
+    throw unfit(`the source may have lost its data or be another server: ${finding}. ${remedy}`);
+  }
+}
+
+function describeStartOver(stateFile: string): string {
+  return `delete ${stateFile} and pass --delete-extra`;
+}
+
+/** A table keeps its identity when it loses data, so it has none here. */
+async function identifySource({ ends, plan }: ServerKeyspace): Promise<string> {
+  if (plan.source.product === "Pika cluster" || !plan.source.info.has("run_id")) return "";
+  const identities = (await findMasters(ends.source, plan.source)).map(({ identity }) => identity.trim());
+  return identities.sort().join();
+}
+
+async function sampleEnds(keyspaces: ServerKeyspaces, markerSalt: string): Promise<Sample> {
+  const sample = { targetCount: 0, sharedCount: 0, isSourceEmpty: true, lacksMarker: false };
+  for (const database of keyspaces.numbers) {
+    const keyspace = keyspaces.at(database);
+    const keys = await readFirstKeys(keyspace, "target");
+    const shared = await Promise.all(keys.map((key) => unlessRefused(keyspace.isInSource(key))));
+    sample.targetCount += keys.length;
+    sample.sharedCount += shared.filter(Boolean).length;
+    sample.isSourceEmpty &&= (await readFirstKeys(keyspace, "source")).length === 0;
+    sample.lacksMarker ||= keys.length > 0 && !(await hasMarker(keyspace.ends.target, markerSalt));
+  }
+  return sample;
+}
+
+/** Empty only if the database is, which the counts of some servers do not tell. */
+async function readFirstKeys(keyspace: ServerKeyspace, side: Side): Promise<readonly Buffer[]> {
+  for (let position: ScanPosition = START_OF_PASS; ; ) {
+    const page = await keyspace.readPage(side, position);
+    if (page === undefined || page.keys.length > 0) return page?.keys.slice(0, SAMPLE_KEYS) ?? [];
+    position = page.next;
+  }
+}
+
+function unfit(message: string): OperatingError {
+  return new OperatingError("Unfit", message);
+}

@@ -1,0 +1,153 @@
+/** The steps that an import from a server and an import from a file have in common, with the lines that they print. */
+
+import { every } from "../../node/base/clock.ts";
+import { describePlan } from "../../node/meta/safety/step-plan.ts";
+import { describeVerdict, isComplete, type Verdict } from "../../node/meta/safety/verdict.ts";
+import type { Address } from "../../operator/redis/address.ts";
+import { countKvrocksDatabases } from "../../operator/redis/kvrocks.ts";
+import type { ImportDeps, Printer } from "../../operator/redis/patience.ts";
+import { type Server, unlessRefused } from "../../operator/redis/server.ts";
+import { countKeys, hasStaleCounts, type ServerFacts } from "../../operator/redis/survey.ts";
+import { formatKeys, formatNumber, Progress, quote } from "../../operator/redis/writer/progress.ts";
+import type { FunctionsOutcome } from "./functions.ts";
+import type { Journal, Position } from "./journal.ts";
+import { type PassDeps, Passes } from "./passes.ts";
+
+/** The import of one database. */
+export interface DatabaseImport extends Omit<PassDeps, "clock"> {
+  readonly targetFacts: ServerFacts;
+  readonly journal: Journal;
+  readonly isReplacing: boolean;
+  readonly from: Position;
+  readonly totalKeys: number;
+  /** Follows the number of keys that were listed and then not copied because they no longer exist. */
+  readonly goneText: string;
+  /** Closes all connections, so that the import fails with this reason. */
+  readonly close: (reason: unknown) => void;
+}
+
+/** `values`: no key lacks a part. `rest`: evictions for a server, and for a file its damage, modules and later writes. */
+export type ImportVerdict = Verdict<"keys" | "values" | "functions" | "rest" | "databases">;
+
+const SAVE_MS = 1000;
+
+/** For 0 the address as it was given, which may name a database itself. */
+export function inDatabase(address: Address, database: number): Address {
+  return database === 0 ? address : { ...address, database, label: `${address.label}/${database}` };
+}
+
+/** Nothing else may use `target` meanwhile, whose database is 0. */
+export async function hasDatabase(target: Server, facts: ServerFacts, database: number): Promise<boolean> {
+  if (facts.product === "Kvrocks") return database < (await countKvrocksDatabases(target));
+  if ((await unlessRefused(target.call(["SELECT", database]))) === undefined) return false;
+  await target.call(["SELECT", 0]);
+  return true;
+}
+
+/** Prints what the server is. Returns the number of its keys. */
+export async function introduce(server: Server, facts: ServerFacts, output: Printer): Promise<number> {
+  const count = await countKeys(server, facts);
+  const product = `${facts.product}${facts.isSharded ? " Cluster" : ""} ${facts.version}`.trim();
+  const size = hasStaleCounts(facts) && count === 0 ? "keys not counted" : formatKeys(count);
+  const ranges = facts.distribution === undefined ? "" : ` in ${facts.distribution.ranges.all.length} ranges`;
+  output.line(`${server.address.side}: ${server.address.label}, ${product}, ${size}${ranges}`);
+  return count;
+}
+
+/** What an import without --follow is about to do with one database. */
+export interface DatabasePlan {
+  readonly source: string;
+  readonly target: Server;
+  /** As `introduce` has counted them. */
+  readonly keyCount: number;
+  readonly isReplacing: boolean;
+  readonly isDryRun?: boolean | undefined;
+}
+
+/** Prints the plan if the import overwrites keys, or is a dry run. */
+export function announce({ source, target, keyCount, isReplacing, isDryRun }: DatabasePlan, output: Printer): void {
+  if (!isDryRun && !(isReplacing && keyCount > 0)) return;
+  const effect = `copy all keys, and ${isReplacing ? "overwrite" : "keep"} those that the target already has`;
+  const victim = { name: target.address.label, keyCount };
+  for (const line of describePlan({ step: "overwrite", effect, victim, source: { name: source } })) output.line(line);
+}
+
+/** Prints how an import ended, and returns whether it is complete. */
+export function report(verdict: ImportVerdict, output: Printer): boolean {
+  for (const line of describeVerdict(verdict)) output.line(line);
+  return isComplete(verdict);
+}
+
+/** Makes the callback that saves which part of a key's value was not copied. */
+export function noteLossesIn(journal: Journal, database: number): (key: Buffer, part: string) => void {
+  const where = database === 0 ? "" : ` in database ${database}`;
+  return (key, part) => journal.noteLoss(`part of ${quote(key)}${where}: ${part}`);
+}
+
+/** Runs both passes and prints their result. Returns whether the target has all keys. */
+export async function importDatabase(job: DatabaseImport, deps: ImportDeps): Promise<boolean> {
+  const position = await runPasses(job, deps);
+  await conclude(job, position, deps.output);
+  return position.missing + position.stale === 0;
+}
+
+/** Prints how many libraries were copied. Returns what was not copied. */
+export function reportFunctions({ copiedCount, kept, failures }: FunctionsOutcome, output: Printer): readonly string[] {
+  if (copiedCount > 0) output.line(`copied ${copiedCount} function ${copiedCount === 1 ? "library" : "libraries"}`);
+  const why = "the target has other code under that name (--replace overwrites)";
+  return [...failures, ...kept.map((name) => `function library ${JSON.stringify(name)}: ${why}`)];
+}
+
+async function runPasses(job: DatabaseImport, { clock, output }: ImportDeps): Promise<Position> {
+  const { pages, copier, patience, target, journal, from } = job;
+  const passes = new Passes(from, job.isReplacing, { clock, pages, copier, patience, target });
+  journal.write(from);
+  const hideProgress = new Progress(clock, () => ({
+    phase: passes.position.pass === "copy" ? "copying" : "checking",
+    unit: "keys",
+    done: passes.position.seen + passes.doneOfPage,
+    total: job.totalKeys,
+    bytes: copier.sentBytes,
+  })).show(output);
+  const saving = every(clock, SAVE_MS, () => {
+    try {
+      journal.write(passes.safePosition);
+    } catch (error) {
+      job.close(error);
+    }
+  });
+  try {
+    await passes.run();
+    const { position, gapCount } = passes;
+    const unlistedCount = gapCount === 0 ? 0 : Math.max(0, job.totalKeys - position.seen - gapCount);
+    return { ...position, missing: position.missing + unlistedCount };
+  } catch (error) {
+    journal.write(passes.safePosition);
+    const { copied, late, database } = passes.position;
+    output.line(
+      `copied at least ${formatKeys(copied + late)}${database === 0 ? "" : ` of database ${database}`} so far`,
+    );
+    output.line(`not finished: run the same command again to resume from ${journal.path}`);
+    throw error;
+  } finally {
+    saving.cancel();
+    hideProgress();
+  }
+}
+
+async function conclude(job: DatabaseImport, position: Position, output: Printer): Promise<void> {
+  const { target, targetFacts, patience } = job;
+  const { copied, late, kept, gone, present, missing, stale, failures } = position;
+  const parts = [`copied ${formatKeys(copied + late)}`];
+  if (late > 0) parts.push(`${formatNumber(late)} of them found missing by the check`);
+  if (kept > 0) parts.push(`left ${formatNumber(kept)} as the target had them (--replace overwrites)`);
+  if (gone > 0) parts.push(`${formatNumber(gone)} ${job.goneText}`);
+  output.line(parts.join("; "));
+  const total = hasStaleCounts(targetFacts) ? undefined : await patience.insist(() => countKeys(target, targetFacts));
+  const inAll = total === undefined ? "" : `, and ${formatNumber(total)} in all`;
+  const inTarget = `the target has ${formatNumber(present)} of them${inAll}`;
+  output.line(`the source has ${formatKeys(present + missing)}; ${inTarget}`);
+  if (stale > 0) output.line(`not replaced: ${formatKeys(stale)}`);
+  for (const failure of failures) output.line(`not copied: ${failure}`);
+  if (missing + stale > failures.length) output.line(`and ${formatNumber(missing + stale - failures.length)} more`);
+}

@@ -1,0 +1,110 @@
+/** Lists the keys of the source page by page, one master after another, from a position that a journal can keep. */
+
+import { codeOf, OperatingError } from "../../node/base/errors.ts";
+import { scanKvrocks } from "../../operator/redis/kvrocks.ts";
+import { itemsOf, type Server, stringsOf } from "../../operator/redis/server.ts";
+import { findMasters, type Master, type ServerFacts } from "../../operator/redis/survey.ts";
+import type { ValueType } from "../../operator/redis/writer/values.ts";
+import { isWorkKey } from "../../operator/redis/writer/work-keys.ts";
+import { type SalvagedPage, scanAroundDamage } from "./damaged-scan.ts";
+import type { Position } from "./journal.ts";
+import { PikaKeys, typesToList } from "./pika-keys.ts";
+import type { ScanPace } from "./scan-pace.ts";
+
+export type ScanPosition = Pick<Position, "doneMasters" | "master" | "cursor">;
+
+export interface KeyPage {
+  /** Each once. */
+  readonly keys: readonly Buffer[];
+  readonly next: ScanPosition;
+  /** Describes damaged data of a table that were skipped before `next`. */
+  readonly gap?: string | undefined;
+}
+
+interface PageLimits {
+  readonly pace?: ScanPace;
+  /** About the most keys of a page. */
+  readonly pageKeys?: number;
+}
+
+/** Each type of a Pika counts as a master of its own. */
+interface Listing extends Master {
+  readonly type?: ValueType;
+}
+
+const PAGE_KEYS = 1000;
+/** Room for a page of the longest keys that a node takes. */
+const PAGE_BYTES = 128 * 1024 * 1024;
+
+export class KeyPages {
+  readonly #source: Server;
+  readonly #facts: ServerFacts;
+  readonly #pikaKeys: PikaKeys;
+  readonly #maxPageKeys: number;
+  readonly #pace: ScanPace | undefined;
+  #masters: readonly Listing[] = [];
+  #interruptionCount = -1;
+
+  constructor(source: Server, facts: ServerFacts, { pace, pageKeys = PAGE_KEYS }: PageLimits = {}) {
+    this.#maxPageKeys = pageKeys;
+    this.#pace = pace;
+    this.#source = source;
+    this.#facts = facts;
+    this.#pikaKeys = new PikaKeys(source, facts, { keyCount: this.#pageKeys, sizeBytes: PAGE_BYTES });
+  }
+
+  /** Undefined after the last page. A master that has restarted or was replaced is listed from its beginning. */
+  async read(position: ScanPosition): Promise<KeyPage | undefined> {
+    const source = this.#source;
+    const { doneMasters } = position;
+    await this.#pace?.waitForPage();
+    const findOpen = () => this.#masters.filter(({ identity }) => !doneMasters.includes(identity));
+    // A cluster may have got another master meanwhile, so the end is believed only of a fresh list.
+    if (this.#interruptionCount !== source.interruptionCount || findOpen().length === 0) {
+      this.#masters = await this.#findListings();
+      this.#interruptionCount = source.interruptionCount;
+    }
+    const open = findOpen();
+    const master = open.find(({ identity }) => identity === position.master) ?? open[0];
+    if (master === undefined) return undefined;
+    const from = master.identity === position.master ? position.cursor : "0";
+    const { names, cursor, gap } = await this.#readNames(master, from);
+    this.#pace?.notePage(names.length);
+    if (this.#interruptionCount !== source.interruptionCount) {
+      throw new OperatingError("Interrupted", "the connection to the source was broken");
+    }
+    const byName = new Map(names.map((key) => [key.toString("latin1"), key]));
+    const keys = [...byName].filter(([name]) => !isWorkKey(name)).map(([, key]) => key);
+    const done = cursor === "0" ? [...doneMasters, master.identity] : doneMasters;
+    return { keys, gap, next: { doneMasters: done, master: master.identity, cursor } };
+  }
+
+  get #pageKeys(): number {
+    return Math.min(this.#pace?.pageKeys ?? this.#maxPageKeys, this.#maxPageKeys);
+  }
+
+  async #findListings(): Promise<readonly Listing[]> {
+    const masters = await findMasters(this.#source, this.#facts);
+    const types = typesToList(this.#facts);
+    if (types.length === 0) return masters;
+    return masters.flatMap(({ node, identity }) => types.map((type) => ({ node, identity: identity + type, type })));
+  }
+
+  async #readNames({ node, type }: Listing, cursor: string): Promise<SalvagedPage> {
+    if (type !== undefined) return await this.#pikaKeys.read(type, cursor);
+    const pageKeys = this.#pageKeys;
+    const scan = async (from: Buffer | string, count = pageKeys) => {
+      const [next, names] = itemsOf(await this.#source.callAt(node, ["SCAN", from, "COUNT", count], PAGE_BYTES));
+      return { names: stringsOf(names), cursor: next as Buffer };
+    };
+    if (this.#facts.product === "Kvrocks") return await scanKvrocks(cursor, this.#facts, scan);
+    const scanFrom = async (from: string | number, count: number) => {
+      const page = await scan(String(from), count);
+      return { names: page.names, cursor: String(page.cursor) };
+    };
+    return await scanFrom(cursor, pageKeys).catch((refusal: unknown) => {
+      if (this.#facts.product !== "Pika cluster" || codeOf(refusal) !== "Refused") throw refusal;
+      return scanAroundDamage(scanFrom, { cursor: Number(cursor), count: pageKeys, refusal });
+    });
+  }
+}

@@ -1,0 +1,206 @@
+/**
+ * What is found out before anything is copied: whether both ends are fit, and how values can go from one to the other.
+ * No probe here changes either end. Refusals are OperatingErrors `Unfit` that say what is wrong and where.
+ */
+
+import { randomUUID } from "node:crypto";
+import { RdbWriter, readRdbVersion } from "../../node/base/bytes/rdb-payload.ts";
+import { codeOf, messageOf, OperatingError } from "../../node/base/errors.ts";
+import { refuseMistake } from "../../node/meta/safety/step-plan.ts";
+import type { Side } from "../../operator/redis/address.ts";
+import { countKvrocksDatabases } from "../../operator/redis/kvrocks.ts";
+import { errorReplyOf, itemsOf, type Server, stringsOf, unlessRefused } from "../../operator/redis/server.ts";
+import {
+  clusterCommandOf,
+  findMasters,
+  identify,
+  isAtLeast,
+  isReplica,
+  readInfo,
+  type ServerFacts,
+} from "../../operator/redis/survey.ts";
+import { ASK_RANGES } from "../../operator/redis/table-ranges.ts";
+import type { TargetPlan } from "../../operator/redis/writer/values.ts";
+
+export interface Ends {
+  readonly source: Server;
+  readonly target: Server;
+}
+
+export interface Plan extends TargetPlan {
+  readonly source: ServerFacts;
+  /** Why values are not copied by DUMP; undefined where they are. */
+  readonly whyByType: string | undefined;
+  /** Whether the source answers PEXPIRETIME. */
+  readonly hasExpiryTimes: boolean;
+}
+
+type Facts = Pick<Plan, Side>;
+
+/** That of Redis 2.6, which every server with RESTORE takes. */
+export const OLDEST_RDB_VERSION = 6;
+
+/** MEMORY USAGE is exact up to this many elements. */
+export const MEMORY_SAMPLES = 1000;
+
+/** Random, so that neither end has a key of this name. */
+const PROBE_KEY = Buffer.from(`pika-import:probe:${randomUUID()}`);
+/** The user may run the command, but not on that key. */
+const KEY_DENIED = /^NOPERM .*to access .*key/;
+/** No version has this type, so a server that takes the version says "Bad data format" and stores nothing. */
+const NO_TYPE = 99;
+const SAMPLE_KEYS = 20;
+const SAMPLE_BYTES = 1024 * 1024;
+
+export async function preflight({ source, target }: Ends): Promise<Plan> {
+  const facts = { source: await identify(source), target: await identify(target) };
+  if (facts.source.product === "Redis" && facts.source.version !== "" && !isAtLeast(facts.source, 2, 8)) {
+    throw unfit(`the source is Redis ${facts.source.version}, which has no SCAN: 2.8 or later is needed`);
+  }
+  await refuseSameData({ source, target }, facts);
+  await refuseUnknownDatabase(source, facts.source);
+  await refuseUnknownDatabase(target, facts.target);
+  const sample = await sampleKeys(source, facts.source);
+  const { canRestore, canRename } = await probeTarget(target, facts.target);
+  const whyByType = canRestore
+    ? await findWhyByType({ source, target }, facts.source, sample)
+    : "the target has no RESTORE";
+  const mayHaveTimes = facts.source.product === "Pika cluster" || isAtLeast(facts.source, 7);
+  const expiryTime = mayHaveTimes ? await source.call(["PEXPIRETIME", PROBE_KEY]).catch(refusal) : "";
+  const hasExpiryTimes = typeof expiryTime === "number" || KEY_DENIED.test(String(expiryTime));
+  return { ...facts, whyByType, hasExpiryTimes, canRestore, canRename };
+}
+
+/** For a source that is no server. */
+export async function preflightTarget(target: Server): Promise<TargetPlan> {
+  const facts = await identify(target);
+  await refuseUnknownDatabase(target, facts);
+  return await probeTarget(target, facts);
+}
+
+async function probeTarget(target: Server, facts: ServerFacts): Promise<TargetPlan> {
+  const canRestore = await checkTarget(target, facts);
+  const canRename = /no such key/i.test(await target.call(["RENAMENX", PROBE_KEY, PROBE_KEY]).then(String, refusal));
+  return { target: facts, canRestore, canRename: canRename && !(await hidesRanges(target, facts)) };
+}
+
+/** A table that does not tell this user its ranges may have some. No work key is then known to lie in the right slot. */
+async function hidesRanges(target: Server, { product, distribution }: ServerFacts): Promise<boolean> {
+  if (product !== "Pika cluster" || distribution !== undefined) return false;
+  return (await target.call(ASK_RANGES).then(String, refusal)).startsWith("NOPERM");
+}
+
+export async function refuseUnknownDatabase(server: Server, { product }: ServerFacts): Promise<void> {
+  const { side, database = 0 } = server.address;
+  if (product === "Kvrocks" && database > 0 && database >= (await countKvrocksDatabases(server))) {
+    throw unfit(
+      `the ${side} has no database ${database}: a namespace of Kvrocks is chosen by its token as the password`,
+    );
+  }
+}
+
+/** An import from a replica into its own master would overwrite newer writes too. */
+async function refuseSameData(ends: Ends, facts: Facts): Promise<void> {
+  const identities = await identifyEnds(ends, facts);
+  if (facts.source.product !== "Pika cluster" && !facts.source.isSharded && (await isReplica(ends.source))) {
+    for (const side of ["source", "target"] as const) {
+      const history = (await readInfo(ends[side], ends[side].entry, "replication")).get("master_replid");
+      if (history !== undefined) identities[side] = `${history} ${ends[side].address.database ?? 0}`;
+    }
+  }
+  const describe = (side: Side) => ({ name: ends[side].address.label, identity: identities[side] });
+  refuseMistake({ step: "overwrite", effect: "copy keys", victim: describe("target"), source: describe("source") });
+}
+
+export async function isSamePlace(ends: Ends, facts: Facts): Promise<boolean> {
+  const { source, target } = await identifyEnds(ends, facts);
+  return source === target;
+}
+
+async function identifyEnds(ends: Ends, facts: Facts): Promise<Record<Side, string>> {
+  const hasTableIds = facts.source.info.has("table_id") && facts.target.info.has("table_id");
+  const identifyEnd = async (side: Side): Promise<string> => {
+    const server = hasTableIds ? facts[side].info.get("table_id") : await nameServer(ends[side], facts[side]);
+    return `${server} ${ends[side].address.database ?? 0}`;
+  };
+  return { source: await identifyEnd("source"), target: await identifyEnd("target") };
+}
+
+/** Nodes before 0.5.0 show no `table_id`, so their table is known by its nodes and its name. */
+async function nameServer(server: Server, { info, product }: ServerFacts): Promise<string> {
+  const { address, otherNodes } = server;
+  const ids = otherNodes.map(({ id }) => id).sort();
+  const name = ids.join() || info.get("run_id") || `${address.host}:${address.port}`;
+  if (product !== "Pika cluster") return name;
+  const table = / table=(\S+)/.exec(String(await unlessRefused(server.call(["CLIENT", "INFO"]))))?.[1];
+  return `${name} ${table ?? (["", "admin"].includes(address.user) ? "default" : address.user)}`;
+}
+
+/** A few keys. That also shows that each master answers SCAN. */
+async function sampleKeys(source: Server, facts: ServerFacts): Promise<readonly Buffer[]> {
+  const keys: Buffer[] = [];
+  for (const { node } of await findMasters(source, facts)) {
+    const page = await source.callAt(node, ["SCAN", 0, "COUNT", SAMPLE_KEYS], 16 * SAMPLE_BYTES);
+    keys.push(...stringsOf(itemsOf(page)[1]));
+  }
+  return keys.slice(0, SAMPLE_KEYS);
+}
+
+/** Answers whether the target has RESTORE. */
+async function checkTarget(target: Server, facts: ServerFacts): Promise<boolean> {
+  const isCluster = facts.isSharded || facts.product === "Pika cluster";
+  const askState = async () => String(await unlessRefused(target.call([clusterCommandOf(facts), "INFO"])));
+  if (facts.distribution?.leaders.includes(undefined) || (isCluster && /^cluster_state:fail/m.test(await askState()))) {
+    throw unfit("the target is not ready: some of its slots have no leader (cluster_state:fail)");
+  }
+  if (!isCluster && (await isReplica(target))) throw unfit("the target is a replica: give the address of its master");
+  const answer = await probeRestore(target, OLDEST_RDB_VERSION);
+  if (answer.includes("Bad data format") || KEY_DENIED.test(answer)) return true;
+  if (facts.product !== "Pika cluster") {
+    await target.call(["DEL", PROBE_KEY]).catch((error: unknown) => {
+      if (!KEY_DENIED.test(errorReplyOf(error))) throw error;
+    });
+    return false;
+  }
+  if (answer.includes("payload version")) {
+    throw unfit("a node of the target runs 0.1.0, which cannot RESTORE Redis's DUMP format: upgrade it first");
+  }
+  throw unfit(`the target is not ready: ${answer}`);
+}
+
+async function findWhyByType(
+  { source, target }: Ends,
+  facts: ServerFacts,
+  sample: readonly Buffer[],
+): Promise<string | undefined> {
+  if (facts.product === "Kvrocks") return "Kvrocks cannot tell which values are too large for DUMP";
+  if ((await unlessRefused(source.call(["DUMP", PROBE_KEY]))) === undefined) return "the source refuses DUMP";
+  // A DUMP of a huge value would stop the source for seconds, and could fill its memory.
+  const sizes = await Promise.all(
+    [PROBE_KEY, ...sample].map((key) =>
+      unlessRefused(source.call(["MEMORY", "USAGE", key, "SAMPLES", MEMORY_SAMPLES])),
+    ),
+  );
+  if (sizes[0] === undefined) return "the source refuses MEMORY USAGE, so values too large for DUMP cannot be detected";
+  const key = sample.find((_, index) => Number(sizes[index + 1] ?? SAMPLE_BYTES) < SAMPLE_BYTES / 16);
+  const payload = key && (await source.call(["DUMP", key], SAMPLE_BYTES).catch(refusal));
+  if (!Buffer.isBuffer(payload)) return undefined;
+  const version = readRdbVersion(payload, 0, payload.length);
+  if (version === undefined) return "the source's DUMP is not in the format of Redis";
+  const isTaken = (await probeRestore(target, version)).includes("Bad data format");
+  return isTaken ? undefined : `the target does not take the source's RDB version ${version}`;
+}
+
+function probeRestore(target: Server, version: number): Promise<string> {
+  return target.call(["RESTORE", PROBE_KEY, 0, new RdbWriter(NO_TYPE).finish(version)]).then(String, refusal);
+}
+
+/** The text of an error reply that is the answer to a probe. Any other failure goes on. */
+function refusal(error: unknown): string {
+  if (codeOf(error) === "Refused" || codeOf(error) === "TooLarge") return errorReplyOf(error) || messageOf(error);
+  throw error;
+}
+
+function unfit(message: string): OperatingError {
+  return new OperatingError("Unfit", message);
+}

@@ -1,0 +1,166 @@
+/** `pika import`: checks both ends, runs the passes with a journal and a line of progress, and says how it ended. */
+
+import { OperatingError } from "../../node/base/errors.ts";
+import { DRY_RUN_END } from "../../node/meta/safety/step-plan.ts";
+import { checkNone, checkThat } from "../../node/meta/safety/verdict.ts";
+import type { ImportOptions } from "../../operator/cli/import-verb.ts";
+import { readAddress } from "../../operator/redis/address.ts";
+import { findNamespaces } from "../../operator/redis/kvrocks.ts";
+import { type ImportDeps, Patience, type Printer } from "../../operator/redis/patience.ts";
+import { Server } from "../../operator/redis/server.ts";
+import { findDatabases } from "../../operator/redis/survey.ts";
+import { formatKeys } from "../../operator/redis/writer/progress.ts";
+import { RoomWatch } from "../../operator/redis/writer/target-room.ts";
+import { copyFunctions } from "./functions.ts";
+import {
+  announce,
+  hasDatabase,
+  importDatabase,
+  inDatabase,
+  introduce,
+  noteLossesIn,
+  report,
+  reportFunctions,
+} from "./import-steps.ts";
+import { findStart, Journal, type Position } from "./journal.ts";
+import { KeyCopier } from "./key-copier.ts";
+import { KeyPages } from "./key-pages.ts";
+import { type Ends, type Plan, preflight } from "./preflight.ts";
+import { ScanPace } from "./scan-pace.ts";
+
+interface Job extends Ends {
+  readonly options: ImportOptions;
+  readonly plan: Plan;
+  readonly journal: Journal;
+  readonly patience: Patience;
+}
+
+/** The databases that an import copies, and the lines that name the others. */
+interface Databases {
+  readonly copied: readonly number[];
+  readonly leftOut: readonly string[];
+}
+
+/**
+ * Answers whether the target has all that the source has. Where neither URL names a database, each one goes to the
+ * target's of the same number, one after the other.
+ * @throws OperatingError where the import could not begin or go on, or the signal's reason.
+ */
+export async function runImport(options: ImportOptions, deps: ImportDeps): Promise<boolean> {
+  const { clock, output, signal } = deps;
+  signal.throwIfAborted();
+  const addresses = { source: readAddress("source", options.source), target: readAddress("target", options.target) };
+  const name = `${addresses.source.label} to ${addresses.target.label}${options.isReplacing ? ", replacing" : ""}`;
+  const journal = new Journal(name, options.stateFile);
+  const resumed = journal.read();
+  const servers: Server[] = [];
+  const close = (reason: unknown) => {
+    for (const server of servers) server.close(reason);
+  };
+  const patience = new Patience(options.patienceSeconds, deps);
+  const beginJob = async (database: number): Promise<Job> => {
+    signal.throwIfAborted();
+    const source = new Server(inDatabase(addresses.source, database), clock);
+    const target = new Server(inDatabase(addresses.target, database), clock);
+    servers.push(source, target);
+    return { source, target, options, plan: await preflight({ source, target }), journal, patience };
+  };
+  const room = new RoomWatch(addresses.target, clock);
+  const abort = () => {
+    close(signal.reason);
+    room.close(signal.reason);
+  };
+  signal.addEventListener("abort", abort);
+  try {
+    const first = await beginJob(0);
+    const { copied, leftOut } = await chooseDatabases(first);
+    await patience.insist(() => room.begin(resumed !== undefined));
+    let isIncomplete = resumed?.isIncomplete ?? false;
+    for (const database of copied) {
+      const job = database === 0 ? first : await beginJob(database);
+      const totalKeys = await introduceEnds(job, output);
+      if (database === 0) for (const line of leftOut) output.line(line);
+      if (resumed?.database === database) output.line(`resuming from ${journal.path}`);
+      const from = findStart(resumed, database, isIncomplete);
+      if (!options.isDryRun && !(await copyKeys(job, { from, totalKeys, close }, deps))) isIncomplete = true;
+      // Either end may have a limit on connections.
+      const done = new OperatingError("Stopped", "the database is copied");
+      if (job !== first) for (const server of [job.source, job.target]) server.close(done);
+    }
+    if (options.isDryRun) {
+      output.line(DRY_RUN_END);
+      return true;
+    }
+    const verdict = {
+      keys: checkThat(!isIncomplete),
+      values: checkNone(journal.losses),
+      functions: checkNone(options.skipsFunctions ? [] : await importFunctions(first, output)),
+      rest: checkNone(await patience.insist(() => room.findLosses())),
+      databases: checkThat(leftOut.length === 0 || addresses.source.database !== undefined),
+    };
+    const isComplete = report(verdict, output);
+    for (const line of leftOut) output.line(line);
+    journal.remove();
+    return isComplete;
+  } catch (error) {
+    throw await room.explain(error);
+  } finally {
+    signal.removeEventListener("abort", abort);
+    const ended = new OperatingError("Stopped", "the import has ended");
+    close(ended);
+    room.close(ended);
+  }
+}
+
+/** Answers the number of the source's keys. */
+async function introduceEnds({ source, target, plan, options }: Job, output: Printer): Promise<number> {
+  const count = await introduce(source, plan.source, output);
+  const keyCount = await introduce(target, plan.target, output);
+  if (plan.whyByType !== undefined) output.line(`copying by type: ${plan.whyByType}`);
+  announce({ ...options, source: source.address.label, target, keyCount }, output);
+  return count;
+}
+
+async function chooseDatabases({ source, target, plan, patience }: Job): Promise<Databases> {
+  const { database } = source.address;
+  const counts = await patience.insist(() => findDatabases(source, plan.source));
+  const others = [...counts].filter(([number]) => number !== (database ?? 0));
+  const isForAll = database === undefined && target.address.database === undefined;
+  const copied = [0];
+  const names: string[] = [];
+  for (const [number, count] of others.sort(([one], [other]) => one - other)) {
+    if (isForAll && (await patience.insist(() => hasDatabase(target, plan.target, number)))) copied.push(number);
+    else names.push(`${number}${count > 0 ? ` (${formatKeys(count)})` : ""}`);
+  }
+  const namespaces = plan.source.product === "Kvrocks" ? await describeNamespaces(source) : [];
+  if (names.length === 0) return { copied, leftOut: namespaces };
+  const why = isForAll ? ", which the target does not have" : "";
+  const remedy = "end the source's URL with /N to copy database N, or with /0 if only that one is wanted";
+  const line = `not copied: the source's database ${names.join(", ")}${why}`;
+  return { copied, leftOut: [database === undefined ? `${line}; ${remedy}` : line, ...namespaces] };
+}
+
+async function describeNamespaces(source: Server): Promise<readonly string[]> {
+  const names = (await findNamespaces(source)).map((name) => JSON.stringify(name));
+  const remedy = "copy each with its token as the password, and end the source's URL with /0 to accept that";
+  return names.length === 0 ? [] : [`not copied: the source's namespace ${names.join(", ")}; ${remedy}`];
+}
+
+/** Returns what was not copied. */
+async function importFunctions(job: Job, output: Printer): Promise<readonly string[]> {
+  const { plan, options, patience } = job;
+  return reportFunctions(await patience.insist(() => copyFunctions(job, plan, options.isReplacing)), output);
+}
+
+function copyKeys(
+  { source, target, plan, options, journal, patience }: Job,
+  run: { readonly from: Position; readonly totalKeys: number; readonly close: (reason: unknown) => void },
+  deps: ImportDeps,
+): Promise<boolean> {
+  const onLoss = noteLossesIn(journal, run.from.database);
+  const copier = new KeyCopier({ source, target }, plan, { clock: deps.clock, onLoss });
+  const pages = new KeyPages(source, plan.source, { pace: new ScanPace(options.maxKeysPerSecond, deps) });
+  const goneText = "expired or were deleted meanwhile";
+  const job = { target, targetFacts: plan.target, journal, patience, isReplacing: options.isReplacing };
+  return importDatabase({ ...job, ...run, copier, pages, goneText }, deps);
+}

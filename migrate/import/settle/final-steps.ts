@@ -1,0 +1,222 @@
+/**
+ * What a following import does beside copying the announced keys: it copies consumer groups and functions, and makes sure
+ * that the target still has what it has acknowledged. It has its own connections, because WAIT blocks one.
+ */
+
+import type { Clock } from "../../../node/base/clock.ts";
+import { codeOf, messageOf, OperatingError } from "../../../node/base/errors.ts";
+import type { Address } from "../../../operator/redis/address.ts";
+import { interrupted } from "../../../operator/redis/link.ts";
+import { Server } from "../../../operator/redis/server.ts";
+import { countLastingKeys, identify } from "../../../operator/redis/survey.ts";
+import { RoomWatch } from "../../../operator/redis/writer/target-room.ts";
+import type { FinalOutcome, FinalSteps } from "../follow/ports.ts";
+import { FunctionMirror } from "../functions.ts";
+import { inDatabase } from "../import-steps.ts";
+import type { Ends, Plan } from "../preflight.ts";
+import { compareRecent } from "./recent-comparison.ts";
+import { type KeyName, RecentNames } from "./recent-names.ts";
+import { StreamSettler } from "./stream-settler.ts";
+import { settleAll } from "./target-markers.ts";
+import { TargetWatch } from "./target-watch.ts";
+
+export interface FinalStepsOptions {
+  /** As the user gave them. */
+  readonly addresses: { readonly source: Address; readonly target: Address };
+  readonly plan: Plan;
+  /** 0 stands for the database of the address, and comes first. The caller may append more between calls. */
+  readonly databases: readonly number[];
+  readonly skipsFunctions: boolean;
+  /** The user has passed --delete-extra. */
+  readonly deletesExtra: boolean;
+  readonly isResumed: boolean;
+  /** Tells this import's markers from those of another import into the same target. Default: the source's URL. */
+  readonly markerSalt?: string;
+  /** The memory for the names of unconfirmed writes, and separately for the names of streams. */
+  readonly maxNameBytes?: number;
+}
+
+/** Its calls reject as the commands of a Server do, and may then be repeated. They must not overlap. */
+export interface OwnedFinalSteps extends FinalSteps {
+  /** Must precede the first write to the target. @throws OperatingError `Unfit` */
+  start(): Promise<void>;
+  /** Deletes the work keys in the target. Call it after the last `run`. */
+  end(): Promise<void>;
+  /** Closes the connections. Idempotent. */
+  stop(reason: unknown): void;
+}
+
+const NAME_BYTES = 32 * 1024 * 1024;
+/** The round trips that every `run` takes, and the comparison of recent keys. */
+const FIXED_MS = 300;
+/** Libraries are copied this often while following, so that a refusal is known before the pause. */
+const FUNCTIONS_MS = 60_000;
+const LACKS_OLD_KEYS = "the target has fewer keys than the source since a change of its leaders";
+
+export function createFinalSteps(options: FinalStepsOptions, deps: { readonly clock: Clock }): OwnedFinalSteps {
+  return new ServerFinalSteps(options, deps.clock);
+}
+
+class ServerFinalSteps implements OwnedFinalSteps {
+  readonly #options: FinalStepsOptions;
+  readonly #ends = new Map<number, Ends>();
+  readonly #targets: Server[] = [];
+  readonly #observer: Server;
+  readonly #recent: RecentNames;
+  readonly #streams: StreamSettler;
+  readonly #functions: FunctionMirror | undefined;
+  readonly #watch: TargetWatch;
+  readonly #room: RoomWatch;
+  readonly #clock: Clock;
+  /** Kept once found, because a failover or a restart of the target resets its count. */
+  #evictions: readonly string[] = [];
+  #functionLosses: readonly string[] = [];
+  #functionsDueMs = 0;
+  #isEnded = false;
+  #stoppedBy: unknown;
+
+  constructor(options: FinalStepsOptions, clock: Clock) {
+    const { addresses, plan, deletesExtra, isResumed, maxNameBytes = NAME_BYTES } = options;
+    this.#options = options;
+    this.#clock = clock;
+    this.#openDatabases();
+    this.#observer = new Server(addresses.target, clock);
+    this.#recent = new RecentNames(maxNameBytes);
+    this.#streams = new StreamSettler({ ends: this.#ends, plan, maxNameBytes }, clock);
+    // All databases share the libraries, so an import into one of them does not own those.
+    const ownsAll = deletesExtra && addresses.target.database === undefined;
+    this.#functions = options.skipsFunctions
+      ? undefined
+      : new FunctionMirror(this.#ends.get(0) as Ends, plan, { ownsAll, isResumed });
+    const watched = {
+      servers: this.#targets,
+      observer: this.#observer,
+      facts: plan.target,
+      salt: options.markerSalt ?? addresses.source.label,
+    };
+    this.#watch = new TargetWatch(watched, { names: this.#recent, clock });
+    this.#room = new RoomWatch(addresses.target, clock);
+  }
+
+  get expectedMs(): number {
+    return FIXED_MS + this.#streams.expectedMs;
+  }
+
+  noteStream(key: Buffer, database: number): void {
+    this.#streams.note({ key, database });
+  }
+
+  noteWritten(key: Buffer, database: number): void {
+    this.#recent.add(key, database);
+  }
+
+  async start(): Promise<void> {
+    this.#openDatabases();
+    // This teaches each client the other nodes of its cluster.
+    await settleAll(this.#listServers().map(identify));
+    await this.#room.begin(this.#options.isResumed);
+    await this.#functions?.begin();
+    await this.#watch.check(false).catch((error: unknown) => {
+      if (codeOf(error) !== "Refused") throw error;
+      const needs = "WAIT, INFO, CLUSTER INFO and CLUSTER SLOTS, and GET, SET and DEL on the keys pika-import:*";
+      const message = `${messageOf(error)}; to notice lost writes, --follow needs ${needs} in the target`;
+      throw new OperatingError("Unfit", message, { cause: error });
+    });
+  }
+
+  async maintain(): Promise<FinalOutcome> {
+    // A check would take the deleted markers for a flush, and write them again.
+    if (this.#isEnded) return { differing: [], resetReason: undefined, losses: [] };
+    this.#openDatabases();
+    await settleAll([this.#check(false), this.#findEvictions()]);
+    // The target must be watched even while the source is down.
+    await settleAll([this.#streams.survey(), this.#syncFunctionsIfDue()]).catch((error: unknown) => {
+      if (codeOf(error) !== "Interrupted") throw error;
+    });
+    const { differing, resetReason } = this.#watch.takeDoubts();
+    return { differing, resetReason, losses: [...this.#functionLosses, ...this.#evictions] };
+  }
+
+  async #syncFunctionsIfDue(): Promise<void> {
+    if (this.#clock.monotonicMs() < this.#functionsDueMs) return;
+    this.#functionLosses = (await this.#functions?.sync()) ?? [];
+    this.#functionsDueMs = this.#clock.monotonicMs() + FUNCTIONS_MS;
+  }
+
+  async run(): Promise<FinalOutcome> {
+    this.#openDatabases();
+    const losses: string[] = [];
+    let unequal: readonly KeyName[] = [];
+    const compare = async () => {
+      const found = await compareRecent(this.#recent, { ends: this.#ends, plan: this.#options.plan }, this.#clock);
+      unequal = found.differing;
+      losses.push(...found.losses, ...((await this.#functions?.sync()) ?? []));
+    };
+    const streams = await this.#streams.settle(() => settleAll([compare(), this.#findEvictions()]));
+    const lacksOldKeys = await this.#lacksOldKeys();
+    // This comes last, so that it covers the writes and the reads of the steps above.
+    await this.#check(true);
+    const doubts = this.#watch.takeDoubts();
+    const { isDisturbed } = doubts;
+    const resetReason = doubts.resetReason ?? (lacksOldKeys ? LACKS_OLD_KEYS : undefined);
+    // After a disturbed run, the next one counts again.
+    if (resetReason !== undefined || !isDisturbed) this.#watch.hasNewLeader = false;
+    const differing = [...doubts.differing, ...streams.differing, ...unequal];
+    losses.push(...streams.losses, ...this.#evictions);
+    if (!isDisturbed) return { differing, resetReason, losses, busyKeys: streams.busyKeys };
+    if (differing.length > 0 || resetReason !== undefined) return { differing, resetReason, losses: [] };
+    throw interrupted("the target may have failed over during the final steps");
+  }
+
+  end(): Promise<void> {
+    this.#isEnded = true;
+    return this.#watch.removeMarkers();
+  }
+
+  stop(reason: unknown): void {
+    this.#stoppedBy ??= reason;
+    for (const server of this.#listServers()) server.close(reason);
+    this.#room.close(reason);
+  }
+
+  #listServers(): Server[] {
+    return [...[...this.#ends.values()].flatMap(({ source, target }) => [source, target]), this.#observer];
+  }
+
+  #openDatabases(): void {
+    if (this.#stoppedBy !== undefined) throw this.#stoppedBy;
+    const { addresses, databases } = this.#options;
+    const [first] = this.#ends.values();
+    for (const database of databases.filter((number) => !this.#ends.has(number))) {
+      const [source, target] = (["source", "target"] as const).map((side) => {
+        const server = new Server(inDatabase(addresses[side], database), this.#clock);
+        server.otherNodes = first?.[side].otherNodes ?? [];
+        return server;
+      }) as [Server, Server];
+      this.#ends.set(database, { source, target });
+      this.#targets.push(target);
+    }
+  }
+
+  async #check(isFinal: boolean): Promise<void> {
+    await this.#watch.check(isFinal);
+    if (!this.#watch.isEmptied) return;
+    await this.#findEvictions();
+    // A full target evicts the markers too. Another pass would only evict more, and `run` reports the evictions.
+    if (this.#evictions.length > 0) this.#watch.isEmptied = false;
+  }
+
+  /** A forced failover, or a slot that starts again empty, loses writes that had been confirmed. */
+  async #lacksOldKeys(): Promise<boolean> {
+    if (!this.#watch.hasNewLeader) return false;
+    const { plan } = this.#options;
+    const lacks = async ({ source, target }: Ends) =>
+      (await countLastingKeys(target, plan.target)) < (await countLastingKeys(source, plan.source));
+    return (await settleAll([...this.#ends.values()].map(lacks))).includes(true);
+  }
+
+  async #findEvictions(): Promise<void> {
+    const found = await this.#room.findLosses();
+    if (found.length > 0) this.#evictions = found;
+  }
+}

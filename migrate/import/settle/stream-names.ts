@@ -1,0 +1,110 @@
+/** The names of the source's streams. If they outgrow their limit, they are dropped, and SCAN finds the streams instead. */
+
+import { interrupted } from "../../../operator/redis/link.ts";
+import { itemsOf, type Server, stringsOf } from "../../../operator/redis/server.ts";
+import { findMasters, type ServerFacts } from "../../../operator/redis/survey.ts";
+import { isWorkKey } from "../../../operator/redis/writer/work-keys.ts";
+import { idOf, type KeyName, nameOf } from "./recent-names.ts";
+
+export interface ListedStream extends KeyName {
+  /** Absent if SCAN has found the stream. */
+  readonly record?: StreamRecord;
+}
+
+interface StreamRecord {
+  /** False if the stream was copied after it was last listed. */
+  isListed: boolean;
+  pendingCount: number;
+}
+
+/** What a name takes in memory beside its bytes. */
+const RECORD_BYTES = 160;
+const SCAN_COUNT = 1000;
+const PAGE_BYTES = 128 * 1024 * 1024;
+
+export class StreamNames {
+  isOverflowed = false;
+  /** After an overflow, the number at that moment. */
+  count = 0;
+  /** The pending entries of all streams, as last reported. */
+  pendingCount = 0;
+  readonly #maxBytes: number;
+  readonly #records = new Map<string, StreamRecord>();
+  #sizeBytes = 0;
+  #rotation: Iterator<[string, StreamRecord]> | undefined;
+
+  constructor(maxBytes: number) {
+    this.#maxBytes = maxBytes;
+  }
+
+  add(name: KeyName): void {
+    if (this.isOverflowed) return;
+    const id = idOf(name);
+    const known = this.#records.get(id);
+    if (known !== undefined) {
+      known.isListed = false;
+      return;
+    }
+    this.count = this.#records.set(id, { isListed: false, pendingCount: 0 }).size;
+    this.#sizeBytes += RECORD_BYTES + id.length;
+    this.isOverflowed = this.#sizeBytes > this.#maxBytes;
+    if (this.isOverflowed) this.#records.clear();
+  }
+
+  /** Forgets a key that was found to be no stream, unless it was copied as one since it was listed. */
+  forget(stream: ListedStream): void {
+    const id = idOf(stream);
+    if (!stream.record?.isListed || !this.#records.delete(id)) return;
+    this.notePending(stream, 0);
+    this.#sizeBytes -= RECORD_BYTES + id.length;
+    this.count--;
+  }
+
+  notePending({ record }: ListedStream, count: number): void {
+    if (record === undefined) return;
+    this.pendingCount += count - record.pendingCount;
+    record.pendingCount = count;
+  }
+
+  /** Continues where the last call stopped, and begins again after the last name. */
+  listNext(maxCount: number): ListedStream[] {
+    const streams: ListedStream[] = [];
+    this.#rotation ??= this.#records.entries();
+    while (this.#rotation !== undefined && streams.length < maxCount) {
+      const next = this.#rotation.next();
+      if (next.done) this.#rotation = undefined;
+      else streams.push(toListed(next.value));
+    }
+    return streams;
+  }
+
+  /** Lists every stream at least once. @param sources a server for each database. */
+  async *listAll(sources: ReadonlyMap<number, Server>, facts: ServerFacts): AsyncGenerator<ListedStream> {
+    for (const entry of this.#records) yield toListed(entry);
+    if (!this.isOverflowed) return;
+    for (const [database, source] of sources) {
+      for await (const key of scanStreams(source, facts)) yield { key, database };
+    }
+  }
+}
+
+function toListed([id, record]: [string, StreamRecord]): ListedStream {
+  record.isListed = true;
+  return { ...nameOf(id), record };
+}
+
+async function* scanStreams(source: Server, facts: ServerFacts): AsyncGenerator<Buffer> {
+  const masters = await findMasters(source, facts);
+  const { interruptionCount } = source;
+  for (const { node } of masters) {
+    let cursor = "0";
+    do {
+      const scan = ["SCAN", cursor, "COUNT", SCAN_COUNT, "TYPE", "stream"];
+      const [next, keys] = itemsOf(await source.callAt(node, scan, PAGE_BYTES));
+      // A server that has restarted orders its keys differently.
+      if (source.interruptionCount !== interruptionCount) throw interrupted("the connection to the source was broken");
+      yield* stringsOf(keys).filter((key) => !isWorkKey(key.toString("latin1")));
+      cursor = String(next);
+    } while (cursor !== "0");
+  }
+}

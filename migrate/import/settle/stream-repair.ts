@@ -1,0 +1,239 @@
+/**
+ * Gives a stream in the target the source's last id, counters, groups, consumers and pending entries. It reads no entries
+ * except the first and the last, and writes only what differs. Idle times are not compared.
+ */
+
+import { createHash, type Hash } from "node:crypto";
+import { formatId, MAX_ID, type StreamId } from "../../../node/datatypes/stream/id.ts";
+import type { Command } from "../../../operator/redis/connection.ts";
+import type { Reply } from "../../../operator/redis/reply-parser.ts";
+import { fieldsOf } from "../../../operator/redis/server.ts";
+import {
+  type Claim,
+  GroupCommands,
+  type SourceStream,
+  takesCounters,
+} from "../../../operator/redis/writer/stream-builder.ts";
+import { type Group, readConsumers, readGroups, readPending, type StreamKey, toClaim, toId } from "../stream-reader.ts";
+import { LARGEST_REPLY_BYTES } from "../value-reader.ts";
+import { settleAll } from "./target-markers.ts";
+
+export interface Repair {
+  /** The entries differ, so the stream must be copied whole. */
+  readonly hasOtherEntries: boolean;
+  /** A digest of the changes that were needed. All are sent, except a release by XNACK. Empty if the stream was equal. */
+  readonly changes: string;
+  /** When a consumer of the source last read or claimed, in monotonic ms: no earlier than the first, no later than the second. */
+  readonly lastRead: readonly [earliestMs: number, latestMs: number];
+}
+
+interface Summary extends Pick<SourceStream, "lastId" | "counters"> {
+  /** The length, and the ids of the first and the last entry. */
+  readonly entries: string;
+  readonly groups: readonly Group[];
+}
+
+const BATCH_COMMANDS = 500;
+
+/** Rejects with `Refused` if the key is no stream at either end, or if a group disappears meanwhile. */
+export function repairStream(source: StreamKey, target: StreamKey): Promise<Repair> {
+  return new StreamRepair(source, target).run();
+}
+
+class StreamRepair {
+  readonly #source: StreamKey;
+  readonly #target: StreamKey;
+  readonly #commands: GroupCommands;
+  readonly #lastRead: [number, number] = [Number.NEGATIVE_INFINITY, Number.NEGATIVE_INFINITY];
+  #batch: Command[] = [];
+  #changes: Hash | undefined;
+  #hasReleased = false;
+
+  constructor(source: StreamKey, target: StreamKey) {
+    this.#source = source;
+    this.#target = target;
+    this.#commands = new GroupCommands(target.key, target.facts);
+  }
+
+  async run(): Promise<Repair> {
+    const [wanted, found] = (await settleAll([this.#source, this.#target].map(readSummary))) as [Summary, Summary];
+    const hasOtherEntries = wanted.entries !== found.entries;
+    if (!hasOtherEntries) {
+      await this.#repairIds(wanted, found);
+      const hasCounters = wanted.counters !== undefined && takesCounters(this.#target.facts);
+      const extra = new Map(found.groups.map((group) => [group.name.toString("latin1"), group]));
+      for (const group of wanted.groups) {
+        const name = group.name.toString("latin1");
+        await this.#repairGroup(group, extra.get(name), hasCounters);
+        extra.delete(name);
+      }
+      for (const { name } of extra.values()) await this.#add(this.#commands.destroyGroup(name));
+      await this.#flush();
+    }
+    return { hasOtherEntries, changes: this.#changes?.digest("base64") ?? "", lastRead: this.#lastRead };
+  }
+
+  /** This precedes the groups, because Redis 8 lowers a group's ENTRIESREAD to the stream's ENTRIESADDED. */
+  async #repairIds({ lastId, counters }: Summary, found: Summary): Promise<void> {
+    // XSETID refuses a largest deleted id above the last id, and cannot set it back to 0-0.
+    const deletedId = counters?.maxDeletedId ?? 0n;
+    const maxDeletedId = deletedId < lastId ? deletedId : lastId;
+    const hasDeletedId =
+      deletedId === 0n || [deletedId, maxDeletedId].includes(found.counters?.maxDeletedId ?? deletedId);
+    const hasCount = !counters || !found.counters || counters.entriesAdded === found.counters.entriesAdded;
+    if (lastId === found.lastId && hasDeletedId && hasCount) return;
+    await this.#add(this.#commands.setLastId(lastId, counters && { ...counters, maxDeletedId }));
+    await this.#flush();
+  }
+
+  async #repairGroup(wanted: Group, found: Group | undefined, hasCounters: boolean): Promise<void> {
+    const { name, lastId, entriesRead } = wanted;
+    const commands = this.#commands;
+    const place = commands.placeGroup(found ? "SETID" : "CREATE", { name, lastId, entriesRead });
+    if (found?.lastId !== lastId) {
+      await this.#add(place);
+      await this.#flush();
+    } else if (hasCounters && found.entriesRead !== entriesRead) {
+      // This counts as no change: a table and Redis 8 correct a counter that does not fit the entries, and so report another.
+      await this.#target.source.call(place);
+    }
+    const [consumers = [], present = []] = await settleAll([
+      this.#readSourceConsumers(wanted),
+      listConsumers(this.#target, found),
+    ]);
+    const extra = new Map(present.map((row) => [(row.get("name") as Buffer).toString("latin1"), row]));
+    for (const row of consumers) {
+      const consumer = row.get("name") as Buffer;
+      if (!extra.delete(consumer.toString("latin1"))) await this.#add(commands.createConsumer(name, consumer));
+    }
+    await this.#repairPending(wanted, found);
+    // A whole copy gives the entries that XNACK has released to a consumer without a name.
+    if (this.#hasReleased) extra.delete("");
+    // Deleting a consumer deletes its pending entries, so those that have another owner now are claimed first.
+    if (extra.size > 0) await this.#flush();
+    for (const row of extra.values()) await this.#add(commands.deleteConsumer(name, row.get("name") as Buffer));
+  }
+
+  async #readSourceConsumers(group: Group): ReturnType<typeof listConsumers> {
+    const { clock } = this.#source.source;
+    const askedMs = clock.monotonicMs();
+    const rows = await listConsumers(this.#source, group);
+    const idleMs = rows.reduce((least, row) => Math.min(least, Number(row.get("idle"))), Number.POSITIVE_INFINITY);
+    this.#lastRead[0] = Math.max(this.#lastRead[0], askedMs - idleMs);
+    this.#lastRead[1] = Math.max(this.#lastRead[1], clock.monotonicMs() - idleMs);
+    return rows;
+  }
+
+  /** Merges both lists by id. It changes only ids that the target's list has passed, so its later pages are not affected. */
+  async #repairPending(wantedGroup: Group, foundGroup: Group | undefined): Promise<void> {
+    const { name } = wantedGroup;
+    const wanted = new PendingCursor(this.#source, wantedGroup);
+    const found = new PendingCursor(this.#target, foundGroup);
+    for (;;) {
+      if (wanted.needsPage || found.needsPage) await settleAll([wanted.load(), found.load()]);
+      const [claim, old] = [wanted.head, found.head];
+      if (old !== undefined && (claim === undefined || old.id < claim.id)) {
+        found.advance();
+        await this.#add(this.#commands.acknowledge(name, old.id));
+        continue;
+      }
+      if (claim === undefined) return;
+      wanted.advance();
+      this.#hasReleased ||= claim.isReleased === true;
+      if (old?.id === claim.id) {
+        found.advance();
+        if (isSameClaim(old, claim)) continue;
+      }
+      // The idle time grows by itself, so it is no part of the digest.
+      const essence = [name, claim.consumer, `${claim.id} ${claim.deliveryCount}`];
+      if (claim.isReleased) this.#noteChange(essence);
+      else await this.#add(this.#commands.claim(name, claim), essence);
+    }
+  }
+
+  #noteChange(essence: Command): void {
+    this.#changes ??= createHash("sha256");
+    for (const part of essence) this.#changes.update(typeof part === "number" ? String(part) : part).update("\0");
+  }
+
+  #add(command: Command, essence = command): Promise<void> | undefined {
+    this.#noteChange(essence);
+    return this.#batch.push(command) >= BATCH_COMMANDS ? this.#flush() : undefined;
+  }
+
+  /** A redirection can reorder commands, so those of one batch do not depend on each other. */
+  async #flush(): Promise<void> {
+    const batch = this.#batch;
+    this.#batch = [];
+    await settleAll(batch.map((command) => this.#target.source.call(command)));
+  }
+}
+
+/** A group's pending entries by ascending id, with one page in memory. */
+class PendingCursor {
+  #pages: AsyncGenerator<Claim[]> | undefined;
+  #page: readonly Claim[] = [];
+  #index = 0;
+
+  constructor(stream: StreamKey, group: Group | undefined) {
+    if (group?.pendingCount) this.#pages = readPending(stream, { group: group.name, lastId: MAX_ID }, toClaim);
+  }
+
+  get needsPage(): boolean {
+    return this.#pages !== undefined && this.head === undefined;
+  }
+
+  /** Undefined at the end, or while it needs a page. */
+  get head(): Claim | undefined {
+    return this.#page[this.#index];
+  }
+
+  advance(): void {
+    this.#index++;
+  }
+
+  async load(): Promise<void> {
+    while (this.needsPage) {
+      const next = await this.#pages?.next();
+      if (next?.done) this.#pages = undefined;
+      this.#page = next?.value ?? [];
+      this.#index = 0;
+    }
+  }
+}
+
+function isSameClaim(one: Claim, other: Claim): boolean {
+  const isSameOwner = one.isReleased === other.isReleased && one.consumer.equals(other.consumer);
+  return isSameOwner && one.deliveryCount === other.deliveryCount;
+}
+
+async function listConsumers(stream: StreamKey, group: Group | undefined): ReturnType<typeof readConsumers> {
+  return group?.consumerCount ? await readConsumers(stream, group) : [];
+}
+
+async function readSummary(stream: StreamKey): Promise<Summary> {
+  const { groupCount, ...summary } = await readInfo(stream);
+  // Kvrocks does not report the number of groups.
+  return { ...summary, groups: groupCount > 0 || stream.facts.product === "Kvrocks" ? await readGroups(stream) : [] };
+}
+
+/** Keeps nothing of the reply, which has two entries of any size. */
+async function readInfo({ source, key }: StreamKey): Promise<Omit<Summary, "groups"> & { groupCount: number }> {
+  const info = fieldsOf(await source.call(["XINFO", "STREAM", key], LARGEST_REPLY_BYTES));
+  const ends = ["first-entry", "last-entry"].map((name) => formatId(idOfEntry(info.get(name))));
+  return {
+    entries: [info.get("length"), ...ends].join(),
+    lastId: toId(info.get("last-generated-id")),
+    counters: info.has("entries-added")
+      ? {
+          entriesAdded: BigInt(Number(info.get("entries-added"))),
+          maxDeletedId: toId(info.get("max-deleted-entry-id")),
+        }
+      : undefined,
+    groupCount: Number(info.get("groups")),
+  };
+}
+
+function idOfEntry(entry: Reply | undefined): StreamId {
+  return Array.isArray(entry) && entry.length > 0 ? toId(entry[0]) : 0n;
+}

@@ -1,0 +1,198 @@
+/**
+ * Makes the consumer groups of all streams equal, and finds consumers that still work. The source announces none of their
+ * commands, so a second walk follows the repair: it must find nothing to change, and no consumer that has read since the first.
+ */
+
+import { type Clock, delay } from "../../../node/base/clock.ts";
+import { codeOf, messageOf } from "../../../node/base/errors.ts";
+import { unlessRefused } from "../../../operator/redis/server.ts";
+import { countKeys } from "../../../operator/redis/survey.ts";
+import { quote } from "../../../operator/redis/writer/progress.ts";
+import type { Ends, Plan } from "../preflight.ts";
+import { readGroups, type StreamKey } from "../stream-reader.ts";
+import { idOf, type KeyName } from "./recent-names.ts";
+import { type ListedStream, StreamNames } from "./stream-names.ts";
+import { type Repair, repairStream } from "./stream-repair.ts";
+import { settleAll } from "./target-markers.ts";
+
+export interface StreamFindings {
+  /** Streams that must be copied whole. */
+  readonly differing: KeyName[];
+  /** Some of the streams whose consumers still work. */
+  readonly busyKeys: KeyName[];
+  readonly losses: string[];
+}
+
+interface Walk extends StreamFindings {
+  /** When the final steps began, in monotonic ms. */
+  readonly startMs: number;
+  /** The latest time at which a consumer may have read. */
+  lastReadMs: number;
+  /** The streams that the target cannot represent. */
+  readonly lostIds: Set<string>;
+}
+
+interface Attempt extends Repair {
+  readonly refusal?: string;
+}
+
+interface SettlerOptions {
+  readonly ends: ReadonlyMap<number, Ends>;
+  readonly plan: Plan;
+  readonly maxNameBytes: number;
+}
+
+const CONCURRENT_STREAMS = 256;
+/** A consumer that has not read for this long counts as stopped. */
+const QUIET_MS = 1000;
+/** Covers the rounding of idle times, and a server's cached clock. */
+const IDLE_TOLERANCE_MS = 20;
+/** A walk ends when it has found this many streams that differ or are lost. */
+const MAX_FINDINGS = 10_000;
+const NAMED_STREAMS = 20;
+const SURVEYED_STREAMS = 200;
+/** What both walks take together, for the expected pause. */
+const STREAM_MS = 0.5;
+const PENDING_ENTRY_MS = 0.03;
+const SCANNED_KEY_MS = 0.003;
+const NEVER: Repair["lastRead"] = [Number.NEGATIVE_INFINITY, Number.NEGATIVE_INFINITY];
+
+export class StreamSettler {
+  readonly #options: SettlerOptions;
+  readonly #clock: Clock;
+  readonly #names: StreamNames;
+  /** The streams that were returned as differing because a repair had no effect, with the digest of that repair. */
+  readonly #stuck = new Map<string, string>();
+  #hasConsumers = false;
+  #scannedKeyCount = 0;
+
+  constructor(options: SettlerOptions, clock: Clock) {
+    this.#options = options;
+    this.#clock = clock;
+    this.#names = new StreamNames(options.maxNameBytes);
+  }
+
+  get expectedMs(): number {
+    const { count, pendingCount } = this.#names;
+    const workMs = count * STREAM_MS + pendingCount * PENDING_ENTRY_MS + this.#scannedKeyCount * SCANNED_KEY_MS;
+    return workMs + (this.#hasConsumers ? QUIET_MS : 0);
+  }
+
+  note(name: KeyName): void {
+    this.#names.add(name);
+  }
+
+  /** Reads a few streams, to forget those that are gone and to keep `expectedMs` current. */
+  async survey(): Promise<void> {
+    const { ends, plan } = this.#options;
+    if (this.#names.isOverflowed) {
+      const counts = await settleAll([...ends.values()].map(({ source }) => countKeys(source, plan.source)));
+      this.#scannedKeyCount = counts.reduce((sum, count) => sum + count, 0);
+    }
+    const surveyOne = async (stream: ListedStream) => {
+      const [source] = this.#keysOf(stream);
+      const groups = await unlessRefused(readGroups(source));
+      if (groups === undefined && !(await isStream(source))) return this.#names.forget(stream);
+      const pendingCount = (groups ?? []).reduce((sum, group) => sum + group.pendingCount, 0);
+      this.#names.notePending(stream, pendingCount);
+      this.#hasConsumers ||= (groups ?? []).some(({ consumerCount }) => consumerCount > 0);
+    };
+    const streams = this.#names.listNext(SURVEYED_STREAMS).filter(({ database }) => ends.has(database));
+    await settleAll(streams.map(surveyOne));
+  }
+
+  /** @param meanwhile other work, which runs between the two walks and so shortens the wait for the consumers. */
+  async settle(meanwhile: () => Promise<unknown>): Promise<StreamFindings> {
+    const startMs = this.#clock.monotonicMs();
+    const findings = { differing: [], busyKeys: [], losses: [] };
+    const walk: Walk = { ...findings, startMs, lastReadMs: NEVER[1], lostIds: new Set() };
+    await this.#walk(walk, (stream) => this.#attempt(stream, walk));
+    if (walk.busyKeys.length > 0) return findings;
+    // A stream may never become equal, so one that differs must not keep the rest from being copied and checked.
+    await meanwhile();
+    if (walk.differing.length >= MAX_FINDINGS) return findings;
+    // The second walk finds them again.
+    walk.differing.length = 0;
+    const leftMs = Math.min(QUIET_MS, walk.lastReadMs + QUIET_MS - this.#clock.monotonicMs());
+    if (leftMs > 0) await delay(this.#clock, leftMs);
+    await this.#walk(walk, (stream) => this.#verify(stream, walk));
+    const unnamedCount = walk.lostIds.size - NAMED_STREAMS;
+    if (unnamedCount > 0) walk.losses.push(`the consumer groups of at least ${unnamedCount} more streams`);
+    return findings;
+  }
+
+  async #walk(walk: Walk, visit: (stream: ListedStream) => Promise<unknown>): Promise<void> {
+    const { ends, plan } = this.#options;
+    const sources = new Map([...ends].map(([database, { source }]) => [database, source]));
+    const streams = this.#names.listAll(sources, plan.source);
+    // The first worker that leaves its loop ends the listing for all.
+    const work = async () => {
+      for await (const stream of streams) {
+        if (walk.busyKeys.length > 0 || walk.differing.length + walk.lostIds.size >= MAX_FINDINGS) return;
+        await visit(stream);
+      }
+    };
+    await settleAll(Array.from({ length: CONCURRENT_STREAMS }, work));
+  }
+
+  /** The same changes twice mean that the target does not take them. Otherwise the source has changed since the repair. */
+  async #verify(stream: ListedStream, walk: Walk): Promise<void> {
+    const first = await this.#attempt(stream, walk);
+    if (!first?.changes) return;
+    const second = await this.#attempt(stream, walk);
+    if (second?.changes === first.changes) this.#noteStuck(stream, first, walk);
+    else noteBusy(stream, walk);
+  }
+
+  /** Undefined if the stream needs no further attempt: it is gone, or it was added to the findings. */
+  async #attempt(stream: ListedStream, walk: Walk): Promise<Attempt | undefined> {
+    const [source, target] = this.#keysOf(stream);
+    let attempt: Attempt;
+    try {
+      attempt = await repairStream(source, target);
+    } catch (error) {
+      if (codeOf(error) !== "Refused" && codeOf(error) !== "TooLarge") throw error;
+      // The feed announces that a stream was deleted or has expired.
+      if (!(await isStream(source))) return void this.#names.forget(stream);
+      const refusal = messageOf(error);
+      attempt = { hasOtherEntries: !(await isStream(target)), changes: refusal, refusal, lastRead: NEVER };
+    }
+    const [earliestMs, latestMs] = attempt.lastRead;
+    walk.lastReadMs = Math.max(walk.lastReadMs, latestMs);
+    if (earliestMs > walk.startMs + IDLE_TOLERANCE_MS) noteBusy(stream, walk);
+    else if (attempt.hasOtherEntries) walk.differing.push({ key: stream.key, database: stream.database });
+    else return attempt;
+    return undefined;
+  }
+
+  /** A whole copy can do more, such as keeping a pending entry that was deleted from the stream. It is tried once. */
+  #noteStuck({ key, database }: KeyName, { changes, refusal }: Attempt, walk: Walk): void {
+    const id = idOf({ key, database });
+    if (this.#stuck.get(id) !== changes && this.#stuck.size < MAX_FINDINGS) {
+      this.#stuck.set(id, changes);
+      walk.differing.push({ key, database });
+    } else if (walk.lostIds.add(id).size <= NAMED_STREAMS) {
+      const where = database === 0 ? "" : ` in database ${database}`;
+      const why = refusal ?? "the target does not keep them as the source has them";
+      walk.losses.push(`the consumer groups or the last id of ${quote(key)}${where}: ${why}`);
+    }
+  }
+
+  #keysOf({ key, database }: KeyName): readonly [source: StreamKey, target: StreamKey] {
+    const { ends, plan } = this.#options;
+    const { source, target } = ends.get(database) as Ends;
+    return [
+      { source, facts: plan.source, key },
+      { source: target, facts: plan.target, key },
+    ];
+  }
+}
+
+function noteBusy({ key, database }: KeyName, { busyKeys }: Walk): void {
+  if (busyKeys.length < NAMED_STREAMS) busyKeys.push({ key, database });
+}
+
+/** A key whose type the server refuses to tell counts as one. */
+async function isStream({ source, key }: StreamKey): Promise<boolean> {
+  return String((await unlessRefused(source.call(["TYPE", key]))) ?? "stream").startsWith("stream");
+}

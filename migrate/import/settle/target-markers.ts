@@ -1,0 +1,126 @@
+/**
+ * One work key in each imported database of the target, and in a Redis Cluster at each master. It holds the number of the
+ * last round. A marker that is missing shows a flush, and one with an earlier number shows how far the server went back.
+ */
+
+import { redisSlotOf } from "../../../node/meta/slot.ts";
+import { itemsOf, type Server, unlessRefused } from "../../../operator/redis/server.ts";
+import type { ServerFacts } from "../../../operator/redis/survey.ts";
+import { parseReplicas } from "../../../operator/redis/table-ranges.ts";
+import { workKeyOf } from "../../../operator/redis/writer/work-keys.ts";
+
+export interface Marker {
+  readonly server: Server;
+  readonly key: Buffer;
+}
+
+export interface MarkerListener {
+  onMissing(): void;
+  /** The writes that were acknowledged in this round or later may be lost. */
+  onRollback(round: number): void;
+}
+
+interface WrittenMarker extends Marker {
+  /** The last value that the target has acknowledged. Undefined until the marker is created. */
+  round: number | undefined;
+}
+
+interface MarkerOptions {
+  /** One for each database. The caller may append more between calls. */
+  readonly servers: readonly Server[];
+  readonly facts: ServerFacts;
+  /** Tells this import's markers from those of another import into the same target. */
+  readonly salt: string;
+}
+
+/** Room for CLUSTER SLOTS with a row for each slot. */
+export const SLOTS_BYTES = 64 * 1024 * 1024;
+
+/** A stopped import can be resumed for this long. */
+const MARKER_SECONDS = 30 * 24 * 60 * 60;
+/** Every database has the marker of this seed. */
+const FIRST_SEED = "0";
+
+/** Whether the server's database still has a marker of the import with this salt. */
+export async function hasMarker(server: Server, salt: string): Promise<boolean> {
+  return Buffer.isBuffer(await unlessRefused(server.call(["GET", nameMarker(server, FIRST_SEED, salt)])));
+}
+
+function nameMarker(server: Server, seed: string, salt: string): Buffer {
+  return workKeyOf(Buffer.from(seed), undefined, `${salt} ${server.address.database ?? 0}`).name;
+}
+
+export class TargetMarkers {
+  readonly #options: MarkerOptions;
+  readonly #listener: MarkerListener;
+  /** Markers with the same seed share a slot. There is at most one seed for each slot. */
+  readonly #bySeed = new Map<string, WrittenMarker[]>();
+  /** The last round in which all markers were written. */
+  #lastRound: number | undefined;
+
+  constructor(options: MarkerOptions, listener: MarkerListener) {
+    this.#options = options;
+    this.#listener = listener;
+  }
+
+  /** Checks all markers and sets them to `round`. Returns at least one for each master. */
+  async advance(round: number): Promise<readonly Marker[]> {
+    const { servers, facts, salt } = this.#options;
+    for (const seed of facts.isSharded ? await this.#findMissingSeeds() : [FIRST_SEED])
+      this.#bySeed.getOrInsert(seed, []);
+    for (const [seed, markers] of this.#bySeed) {
+      for (const server of servers.slice(markers.length)) {
+        markers.push({ server, key: nameMarker(server, seed, salt), round: undefined });
+      }
+    }
+    const groups = [...this.#bySeed.values()];
+    await settleAll(groups.flat().map((marker) => this.#advanceOne(marker, round)));
+    this.#lastRound = round;
+    return groups.map(([first]) => first as Marker);
+  }
+
+  async remove(): Promise<void> {
+    await settleAll([...this.#bySeed.values()].flat().map(({ server, key }) => server.call(["DEL", key])));
+  }
+
+  /** The read comes first, and the write creates no marker, so that a lost reply cannot erase what the marker showed. */
+  async #advanceOne(marker: WrittenMarker, round: number): Promise<void> {
+    const { server, key } = marker;
+    const write = ["SET", key, round, "EX", MARKER_SECONDS];
+    if (marker.round === undefined) {
+      // A new database or master had no marker for its first writes.
+      if (this.#lastRound !== undefined) this.#listener.onRollback(this.#lastRound);
+      await server.call(write);
+    } else {
+      const found = await server.call(["GET", key]);
+      if (found !== null && Number(found) < marker.round) this.#listener.onRollback(Number(found));
+      if ((await server.call([...write, "XX"])) === null) {
+        this.#listener.onMissing();
+        await server.call(write);
+      }
+    }
+    marker.round = round;
+  }
+
+  /** For each master without a marker, a key in one of its slots. */
+  async #findMissingSeeds(): Promise<string[]> {
+    const [server] = this.#options.servers as [Server];
+    const rows = itemsOf(await server.call(["CLUSTER", "SLOTS"], SLOTS_BYTES)).map(itemsOf);
+    const { leaders } = parseReplicas(rows);
+    const lacking = new Set(leaders);
+    const cover = (seed: string) => {
+      const slot = redisSlotOf(Buffer.from(seed), 0, seed.length);
+      return lacking.delete(leaders[rows.findIndex(([first, last]) => Number(first) <= slot && slot <= Number(last))]);
+    };
+    for (const seed of this.#bySeed.keys()) cover(seed);
+    const seeds: string[] = [];
+    for (let number = 0; lacking.size > 0; number++) if (cover(String(number))) seeds.push(String(number));
+    return seeds;
+  }
+}
+
+/** As `Promise.all`, but all work has ended when it rejects, so that the caller can start again. */
+export async function settleAll<Result>(work: readonly Promise<Result>[]): Promise<Result[]> {
+  await Promise.allSettled(work);
+  return await Promise.all(work);
+}

@@ -1,0 +1,255 @@
+/**
+ * Reads any value but a stream from the source with the commands of its type, whole or in pieces.
+ * What cannot be copied is an OperatingError `Refused`, and a value that changes under the reader one with `Changed`.
+ */
+
+import { assert } from "../../node/base/assert.ts";
+import { RDB_TYPE, RdbWriter } from "../../node/base/bytes/rdb-payload.ts";
+import { codeOf, OperatingError } from "../../node/base/errors.ts";
+import { MAX_DOCUMENT_BYTES } from "../../node/datatypes/json/limits.ts";
+import { FIELD_EXPIRY_RDB_VERSION, MAX_FIELD_EXPIRY_MS } from "../../node/meta/field-expiry.ts";
+import { BLOOM_TYPE_NAME, JSON_TYPE_NAME } from "../../node/meta/module-types.ts";
+import type { Command } from "../../operator/redis/connection.ts";
+import { elementCursorOf } from "../../operator/redis/kvrocks.ts";
+import type { Reply } from "../../operator/redis/reply-parser.ts";
+import { itemsOf, type Server, stringsOf, unlessRefused } from "../../operator/redis/server.ts";
+import { isPikaBefore4, type ServerFacts } from "../../operator/redis/survey.ts";
+import { DOCUMENT_TOO_LARGE, toDocumentPayload } from "../../operator/redis/writer/documents.ts";
+import { FieldExpiryReader } from "../../operator/redis/writer/field-expiries.ts";
+import { type FilterChunk, scanFilter } from "../../operator/redis/writer/filter-chunks.ts";
+import { type Elements, isCoreType, LENGTH_COMMANDS, type ValueType } from "../../operator/redis/writer/values.ts";
+import { OLDEST_RDB_VERSION } from "./preflight.ts";
+
+export interface SourceValue {
+  readonly key: Buffer;
+  readonly type: ValueType;
+  /** In elements, or in bytes for a string. 0 for a bitmap of Kvrocks. A document or a filter has an estimate in bytes, or 0. */
+  readonly length: number;
+}
+
+/** The limit of the reply that is one piece, unless a single element is larger. */
+export const PIECE_BYTES = 2 * 1024 * 1024;
+const MAX_PIECE_ELEMENTS = 1000;
+const FIRST_PIECE_ELEMENTS = 64;
+/** Redis takes no longer string, and a pair has two. */
+export const LARGEST_REPLY_BYTES = 1025 * 1024 * 1024;
+/** The reply with a document has some bytes around the text. */
+const DOCUMENT_REPLY_BYTES = MAX_DOCUMENT_BYTES + 1024;
+const SCAN_COMMANDS = { set: "SSCAN", hash: "HSCAN", zset: "ZSCAN" } as const;
+
+/** Finds out how many elements fit one piece, by trying. */
+export class Pacer {
+  count = FIRST_PIECE_ELEMENTS;
+  readonly #server: Server;
+  #ceiling = MAX_PIECE_ELEMENTS;
+
+  constructor(server: Server) {
+    this.#server = server;
+  }
+
+  /** Asks for a piece. `count` is what was asked for until the next call. */
+  async read(commandFor: (count: number) => Command): Promise<Reply> {
+    this.count = Math.min(2 * this.count, this.#ceiling);
+    // A few large elements must not slow down all that follow them.
+    this.#ceiling = Math.min(Math.ceil(1.02 * this.#ceiling), MAX_PIECE_ELEMENTS);
+    for (;;) {
+      try {
+        return await this.#server.call(commandFor(this.count), this.count > 1 ? PIECE_BYTES : LARGEST_REPLY_BYTES);
+      } catch (error) {
+        if (codeOf(error) !== "TooLarge" || this.count === 1) throw error;
+        this.count = this.#ceiling = Math.ceil(this.count / 4);
+      }
+    }
+  }
+}
+
+export class ValueReader {
+  readonly #source: Server;
+  readonly #facts: ServerFacts;
+  readonly #expiries: FieldExpiryReader;
+
+  constructor(source: Server, facts: ServerFacts) {
+    this.#source = source;
+    this.#facts = facts;
+    this.#expiries = new FieldExpiryReader(source, facts);
+  }
+
+  /** Undefined where the key is gone. */
+  async describe(key: Buffer): Promise<SourceValue | undefined> {
+    const type = await this.#readType(key);
+    if (type === "none") return undefined;
+    // Kvrocks has a type of its own for a bitmap, which GET converts and STRLEN refuses.
+    if (type === "bitmap") return { key, type: "string", length: 0 };
+    if (type === "hyperloglog")
+      throw new OperatingError("Refused", "Kvrocks has no command that exports a HyperLogLog");
+    if (type === JSON_TYPE_NAME) return { key, type: "document", length: await this.#estimateBytes(key) };
+    if (type === BLOOM_TYPE_NAME) {
+      const { product } = this.#facts;
+      if (product === "Pika cluster") return { key, type: "filter", length: await this.#estimateBytes(key) };
+      throw new OperatingError("Refused", `a Bloom filter of ${product} has a layout that only ${product} reads`);
+    }
+    if (!isCoreType(type)) throw new OperatingError("Refused", `the type '${type}' is not supported`);
+    return { key, type, length: Number(await this.#source.call([LENGTH_COMMANDS[type], key])) };
+  }
+
+  /** All elements at one moment, or none if the key is gone. Undefined above `maxBytes`, and for a stream or a filter. */
+  async readWhole({ key, type, length }: SourceValue, maxBytes: number): Promise<Elements | undefined> {
+    const isText = type === "string" || type === "document";
+    if (type === "stream" || type === "filter" || length > (isText ? maxBytes : MAX_PIECE_ELEMENTS)) return undefined;
+    const commands = {
+      string: ["GET", key],
+      document: ["JSON.GET", key],
+      list: ["LRANGE", key, 0, -1],
+      set: ["SMEMBERS", key],
+      hash: ["HGETALL", key],
+      zset: ["ZRANGE", key, 0, -1, "WITHSCORES"],
+    };
+    try {
+      if (type === "zset" && this.#facts.product === "Pika") return await this.#scanWhole(key, maxBytes);
+      const reply = await this.#source.call(commands[type], maxBytes);
+      const elements = reply === null ? [] : stringsOf(isText ? [reply] : reply);
+      return type === "hash" ? await this.#expiries.addTo(key, elements) : elements;
+    } catch (error) {
+      if (codeOf(error) === "TooLarge") return undefined;
+      throw error;
+    }
+  }
+
+  /** A scan may give an element twice. A document is one piece. */
+  async *readPieces(value: SourceValue): AsyncGenerator<Elements> {
+    const { key, type } = value;
+    if (type === "string" && this.#facts.product === "Kvrocks") return yield* this.#readAtOnce(key);
+    if (type === "document") {
+      const text = await this.readDocument(key);
+      if (text !== undefined) yield [text];
+      return;
+    }
+    if (type === "string" || type === "list") return yield* this.#readRanges({ ...value, type });
+    assert(type !== "stream" && type !== "filter", "a stream or a filter is not read as elements");
+    const pacer = new Pacer(this.#source);
+    let cursor: Buffer = Buffer.from("0");
+    do {
+      const [next, items] = itemsOf(await pacer.read((count) => [SCAN_COMMANDS[type], key, cursor, "COUNT", count]));
+      const elements = stringsOf(items);
+      const piece = type === "hash" ? await this.#expiries.addTo(key, elements) : elements;
+      if (piece.length > 0) yield piece;
+      const lastOfFullPage = elements[(pacer.count - 1) * (type === "set" ? 1 : 2)];
+      cursor = next as Buffer;
+      if (this.#facts.product === "Kvrocks" && lastOfFullPage) cursor = elementCursorOf(cursor, lastOfFullPage);
+    } while (String(cursor) !== "0");
+  }
+
+  /** Undefined if the key is gone. */
+  async readDocument(key: Buffer): Promise<Buffer | undefined> {
+    const text = await this.#source.call(["JSON.GET", key], DOCUMENT_REPLY_BYTES).catch((error: unknown) => {
+      throw codeOf(error) === "TooLarge" ? new OperatingError("Refused", DOCUMENT_TOO_LARGE) : error;
+    });
+    return text === null ? undefined : stringsOf([text])[0];
+  }
+
+  /** The chunks hold every item that the filter had at the start, unless it is replaced, which its count mostly shows. */
+  readChunks(key: Buffer): AsyncGenerator<FilterChunk> {
+    let itemCount = 0;
+    return scanFilter(key, async (command) => {
+      const [reply, count] = await Promise.all([
+        this.#source.call(command, PIECE_BYTES),
+        this.#source.call(["BF.CARD", key]),
+      ]);
+      if (Number(count) < itemCount) throw new OperatingError("Changed", "the filter was replaced while it was read");
+      itemCount = Number(count);
+      return reply;
+    });
+  }
+
+  /** 0 if the source cannot tell. */
+  async #estimateBytes(key: Buffer): Promise<number> {
+    if (this.#facts.product === "Kvrocks") return 0;
+    return Number((await unlessRefused(this.#source.call(["MEMORY", "USAGE", key]))) ?? 0);
+  }
+
+  /** Kvrocks reads the whole string for each GETRANGE, and has no GETRANGE for bitmaps. */
+  async *#readAtOnce(key: Buffer): AsyncGenerator<Elements> {
+    const value = await this.#source.call(["GET", key], LARGEST_REPLY_BYTES);
+    if (!Buffer.isBuffer(value)) return;
+    let at = 0;
+    do {
+      yield [value.subarray(at, at + PIECE_BYTES / 2)];
+      at += PIECE_BYTES / 2;
+    } while (at < value.length);
+  }
+
+  /** Pika's ZRANGE skips members whose score is -inf, and makes up the number with members of the next sorted set. */
+  async #scanWhole(key: Buffer, maxBytes: number): Promise<Elements | undefined> {
+    const [next, items] = itemsOf(await this.#source.call(["ZSCAN", key, 0, "COUNT", MAX_PIECE_ELEMENTS], maxBytes));
+    return String(next) === "0" ? stringsOf(items) : undefined;
+  }
+
+  /** Positions shift when a list is pushed or popped, which its length mostly shows. */
+  async *#readRanges({
+    key,
+    type,
+    length,
+  }: SourceValue & { readonly type: "string" | "list" }): AsyncGenerator<Elements> {
+    const pacer = new Pacer(this.#source);
+    for (let at = 0; at < length; at += type === "list" ? pacer.count : PIECE_BYTES / 2) {
+      const piece =
+        type === "list"
+          ? await pacer.read((count) => ["LRANGE", key, at, at + count - 1])
+          : [await this.#source.call(["GETRANGE", key, at, at + PIECE_BYTES / 2 - 1], PIECE_BYTES)];
+      if ((await this.#source.call([LENGTH_COMMANDS[type], key])) !== length || itemsOf(piece).length === 0) {
+        throw new OperatingError("Changed", `the ${type} changes faster than it can be copied in pieces`);
+      }
+      yield stringsOf(piece);
+    }
+  }
+
+  /** Before version 4, Pika lets one key have a value of each type. TYPE tells only the first, and never a stream. */
+  async #readType(key: Buffer): Promise<string> {
+    const told = String(await this.#source.call(["TYPE", key]));
+    // Pika 4 says it in the plural.
+    if (!isPikaBefore4(this.#facts)) return told === "streams" ? "stream" : told;
+    // A string is always the first, and may be empty.
+    const others = Object.entries(LENGTH_COMMANDS).filter(([type]) => type !== "string" && type !== told);
+    const lengths = await Promise.all(others.map(([, name]) => unlessRefused(this.#source.call([name, key]))));
+    const found = others.filter((_, index) => Number(lengths[index]) > 0).map(([type]) => type);
+    const types = told === "none" ? found : [told, ...found];
+    if (types.length > 1) throw new OperatingError("Refused", `it has several types at once: ${types.join(", ")}`);
+    return types[0] ?? "none";
+  }
+}
+
+/** The memory to reserve for reading a value in pieces. */
+export function pieceBudgetOf(type: ValueType): number {
+  return type === "document" ? 2 * MAX_DOCUMENT_BYTES : 4 * PIECE_BYTES;
+}
+
+/** A payload for RESTORE, which makes a key with its expiry in one step. Scores stay the texts that the source gave. */
+export function toPayload(type: ValueType, elements: Elements): Buffer {
+  if (type === "document") return toDocumentPayload(elements[0] as Buffer);
+  if (elements.expiries !== undefined) return toExpiringHash(elements, elements.expiries);
+  const writer = new RdbWriter(type === "zset" ? RDB_TYPE.zsetWithTexts : RDB_TYPE[type as "string"]);
+  if (type !== "string") writer.length(type === "hash" || type === "zset" ? elements.length / 2 : elements.length);
+  for (const [index, element] of elements.entries()) {
+    if (type !== "zset" || index % 2 === 0) writer.string(element);
+    else {
+      writer.bytes.u8(element.length);
+      writer.bytes.raw(element, 0, element.length);
+    }
+  }
+  return writer.finish(OLDEST_RDB_VERSION);
+}
+
+/** In the format of Redis 7.4, which older versions and Valkey refuse. */
+function toExpiringHash(pairs: Elements, expiries: readonly number[]): Buffer {
+  const writer = new RdbWriter(RDB_TYPE.hashWithExpiries);
+  const times = expiries.map((timeMs) => Math.min(timeMs, MAX_FIELD_EXPIRY_MS));
+  const firstMs = Math.min(...times.filter((timeMs) => timeMs !== 0));
+  writer.fixed(BigInt(firstMs));
+  writer.length(times.length);
+  for (const [index, timeMs] of times.entries()) {
+    writer.length(timeMs === 0 ? 0 : timeMs - firstMs + 1);
+    writer.string(pairs[2 * index] as Buffer);
+    writer.string(pairs[2 * index + 1] as Buffer);
+  }
+  return writer.finish(FIELD_EXPIRY_RDB_VERSION);
+}

@@ -1,0 +1,219 @@
+/**
+ * The keys of one database of an RDB file, for the passes of an import: it lists them page by page, and copies each by the
+ * first way that works. A cursor is the offset behind a key.
+ *
+ * A table gets a small value's own bytes by RESTORE, and checks them itself. Other targets get decoded values only, because
+ * Redis by default trusts the packs in a payload, and its versions disagree about some of them.
+ */
+
+import { present } from "../../node/base/assert.ts";
+import { crc64 } from "../../node/base/bytes/crc64.ts";
+import { RDB_FOOTER_BYTES } from "../../node/base/bytes/rdb-payload.ts";
+import { type Clock, nextTurn } from "../../node/base/clock.ts";
+import { OperatingError } from "../../node/base/errors.ts";
+import { RefusedPayload } from "../../node/datatypes/dump/rdb-reader.ts";
+import { REDIS_8_8_VERSION, VALKEY_VERSION } from "../../node/datatypes/dump/rdb-versions.ts";
+import type { Server } from "../../operator/redis/server.ts";
+import { sharedChannel } from "../../operator/redis/writer/channel.ts";
+import { withoutExpired } from "../../operator/redis/writer/field-expiries.ts";
+import { type CopyOutcome, type KeyTask, KeyWriter } from "../../operator/redis/writer/key-writer.ts";
+import type { PieceWriter } from "../../operator/redis/writer/piece-writer.ts";
+import { buildStream } from "../../operator/redis/writer/stream-builder.ts";
+import {
+  type Elements,
+  type Expiry,
+  type TargetPlan,
+  takesPayload,
+  type ValueType,
+} from "../../operator/redis/writer/values.ts";
+import { isWorkKey } from "../../operator/redis/writer/work-keys.ts";
+import { ByteBudget } from "../import/byte-budget.ts";
+import { WHOLE_BYTES } from "../import/dump-copier.ts";
+import type { KeyPage, ScanPosition } from "../import/key-pages.ts";
+import { toPayload } from "../import/value-reader.ts";
+import { DamagedFile, FileCursor } from "./file-cursor.ts";
+import { type KeyRecord, RecordReader } from "./file-records.ts";
+import type { FileSurvey } from "./file-survey.ts";
+import type { ImportedFile } from "./input-file.ts";
+import { readFileStream } from "./stream-reader.ts";
+import { readValuePieces } from "./value-pieces.ts";
+
+export interface FileDatabase {
+  readonly file: ImportedFile;
+  readonly survey: FileSurvey;
+  readonly database: number;
+}
+
+export interface FileKeysDeps {
+  readonly target: Server;
+  readonly plan: TargetPlan;
+  readonly clock: Clock;
+  readonly signal: AbortSignal;
+  /** Called for a part of a value that cannot be copied, before the rest of the value appears in the target. */
+  readonly onLoss: (key: Buffer, part: string) => void;
+}
+
+const PAGE_KEYS = 1000;
+const PAGE_KEY_BYTES = 8 * 1024 * 1024;
+/** What the values in flight may take together. */
+const BUDGET_BYTES = 32 * 1024 * 1024;
+/** A decoded element is an object, which is many times its size in the file. */
+const DECODED_GROWTH = 32;
+const DECODED_BYTES = 8 * 1024 * 1024;
+/** Parsed between two turns of the event loop. */
+const STEP_BYTES = 4 * 1024 * 1024;
+
+export class FileKeys {
+  /** The size of the values that the target has taken. */
+  sentBytes = 0;
+  readonly #source: FileDatabase;
+  readonly #deps: FileKeysDeps;
+  readonly #writer: KeyWriter;
+  readonly #budget = new ByteBudget(BUDGET_BYTES);
+  readonly #cursor: FileCursor;
+  /** The records of the last page, by the very buffers that it lists. */
+  #records = new Map<Buffer, KeyRecord>();
+
+  constructor(source: FileDatabase, deps: FileKeysDeps) {
+    this.#source = source;
+    this.#deps = deps;
+    const onSent = (sizeBytes: number) => {
+      this.sentBytes += sizeBytes;
+    };
+    this.#writer = new KeyWriter(sharedChannel(deps.target), deps.plan, { clock: deps.clock, onSent });
+    this.#cursor = new FileCursor(source.file, 0);
+  }
+
+  /** Undefined behind the last page. */
+  async read(position: ScanPosition): Promise<KeyPage | undefined> {
+    const { file, survey, database } = this.#source;
+    file.refuseChange();
+    const { start = 0, end = 0 } = survey.databases.get(database) ?? {};
+    let offset = Math.max(start, Number(position.cursor));
+    if (!(offset < end)) return undefined;
+    this.#cursor.offset = offset;
+    this.#records = new Map();
+    const names = new Set<string>();
+    let keyBytes = 0;
+    for await (const records of this.#readRecords(end)) {
+      for (const record of records) {
+        const name = record.key.toString("latin1");
+        // A key that a file has twice must not be written twice at once.
+        if (names.has(name) || keyBytes > PAGE_KEY_BYTES || names.size === PAGE_KEYS) return this.#pageUpTo(offset);
+        names.add(name);
+        keyBytes += name.length;
+        offset = record.end;
+        if (!isWorkKey(name)) this.#records.set(record.key, record);
+      }
+    }
+    return this.#pageUpTo(end);
+  }
+
+  /** @param task for a key of the last page. */
+  async copy(task: KeyTask): Promise<CopyOutcome> {
+    const record = present(this.#records.get(task.key), "a record for each key of the page");
+    const { layout, expiresAtMs, refusal, sizeBytes } = record;
+    if (expiresAtMs !== undefined && expiresAtMs <= this.#deps.clock.wallMs()) return "gone";
+    if (refusal !== undefined || layout.kind === "foreign") throw new OperatingError("Refused", refusal ?? "");
+    if (record.hasMetadata) this.#deps.onLoss(task.key, "the metadata that a module has attached to it");
+    const expiry = expiresAtMs === undefined ? undefined : { wallMs: expiresAtMs };
+    if (this.#deps.plan.target.product === "Pika cluster" && layout.kind !== "template" && sizeBytes <= WHOLE_BYTES) {
+      const outcome = await this.#budget.within(2 * sizeBytes, () =>
+        this.#writer.restore(task, this.#toPayload(record), expiry),
+      );
+      if (outcome !== undefined) return outcome;
+    }
+    // A document is one element, however large it is.
+    const decodedBytes = layout.kind === "module" ? 2 * sizeBytes : Math.min(DECODED_GROWTH * sizeBytes, DECODED_BYTES);
+    const work = () => this.#copyDecoded(task, record, { type: layout.type, expiry });
+    try {
+      return await this.#budget.within(Math.min(decodedBytes, BUDGET_BYTES), work);
+    } catch (error) {
+      if (!(error instanceof RefusedPayload || error instanceof DamagedFile)) throw error;
+      throw new OperatingError("Refused", `its value at offset ${record.valueStart} is damaged`);
+    }
+  }
+
+  isInTarget(key: Buffer): Promise<boolean> {
+    return this.#writer.isInTarget(key);
+  }
+
+  #pageUpTo(offset: number): KeyPage {
+    return { keys: [...this.#records.keys()], next: { doneMasters: [], master: "", cursor: String(offset) } };
+  }
+
+  /** The keys of this database from the cursor on, in rows between which the event loop runs. */
+  async *#readRecords(end: number): AsyncGenerator<Iterable<KeyRecord>> {
+    const { file, survey, database } = this.#source;
+    const cursor = this.#cursor;
+    const reader = new RecordReader(cursor, { ...survey, database });
+    let steps = reader.next();
+    let isDone = false;
+    function* readRow(): Generator<KeyRecord> {
+      for (const limit = cursor.offset + STEP_BYTES; !isDone && cursor.offset < limit; ) {
+        let step: ReturnType<typeof steps.next>;
+        try {
+          step = steps.next();
+        } catch (error) {
+          file.refuseChange();
+          throw error instanceof DamagedFile ? new OperatingError("DamagedFile", `the file ${error.message}`) : error;
+        }
+        if (!step.done) continue;
+        isDone = cursor.offset >= end;
+        steps = reader.next();
+        if (step.value.kind === "key" && step.value.database === database) yield step.value;
+      }
+    }
+    while (!isDone) {
+      yield readRow();
+      await nextTurn();
+      this.#deps.signal.throwIfAborted();
+    }
+  }
+
+  #toPayload({ type, valueStart, end }: KeyRecord): Buffer {
+    const { file, survey } = this.#source;
+    const footerStart = 1 + end - valueStart;
+    const payload = Buffer.allocUnsafe(footerStart + RDB_FOOTER_BYTES);
+    payload[0] = type;
+    file.read(payload.subarray(1, footerStart), valueStart);
+    // Not the file's own version: a table at any feature level takes these two.
+    const crcStart = payload.writeUInt16LE(survey.dialect.isValkey ? VALKEY_VERSION : REDIS_8_8_VERSION, footerStart);
+    payload.writeBigUInt64LE(crc64(payload, 0, crcStart), crcStart);
+    return payload;
+  }
+
+  async #copyDecoded(task: KeyTask, record: KeyRecord, { type, expiry }: { type: ValueType; expiry: Expiry }) {
+    if (type !== "stream" && takesPayload(this.#deps.plan, type) && record.sizeBytes <= WHOLE_BYTES) {
+      const [only, second] = this.#readPieces(record);
+      if (only === undefined) return "gone";
+      const outcome =
+        second === undefined ? await this.#writer.restore(task, toPayload(type, only), expiry) : undefined;
+      if (outcome !== undefined) return outcome;
+    }
+    return await this.#writer.writePieces(task, {
+      type,
+      fill: (writer) => this.#fill(writer, record),
+      readExpiry: () => expiry,
+    });
+  }
+
+  /** Without the fields that have expired. */
+  *#readPieces(record: KeyRecord): Generator<Elements> {
+    for (const elements of readValuePieces(this.#source.file, record, this.#source.survey.templates)) {
+      const live = withoutExpired(elements, this.#deps.clock.wallMs());
+      if (live.length > 0) yield live;
+    }
+  }
+
+  async #fill(writer: PieceWriter, record: KeyRecord): Promise<void> {
+    const { file } = this.#source;
+    const { key, layout, valueStart, end } = record;
+    if (layout.kind !== "stream") {
+      for (const elements of this.#readPieces(record)) await writer.addElements(elements);
+      return;
+    }
+    const stream = readFileStream(new FileCursor(file, valueStart, end - valueStart), layout.version);
+    await buildStream(writer, stream, (part) => this.#deps.onLoss(key, part));
+  }
+}

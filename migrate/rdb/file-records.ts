@@ -1,0 +1,255 @@
+/**
+ * Splits an RDB file into its records (docs/formats/rdb-file.md). Values are only measured: a key's record says where its
+ * value is. Memory does not depend on the size of the file or of a value. What is malformed is thrown as DamagedFile.
+ */
+
+import { RDB_TYPE } from "../../node/base/bytes/rdb-payload.ts";
+import { isPauseDue, type Steps } from "../../node/base/steps.ts";
+import { NEWEST_VERSIONS } from "../../node/datatypes/dump/rdb-versions.ts";
+import { quote } from "../../operator/redis/writer/progress.ts";
+import { AOF_REMEDY } from "./append-only.ts";
+import { DamagedFile, damageAt, FileCursor } from "./file-cursor.ts";
+import type { ByteSource } from "./input-file.ts";
+import { OPCODE } from "./opcodes.ts";
+import {
+  type Dialect,
+  type Layout,
+  layoutOf,
+  readModuleName,
+  skipItems,
+  skipModuleFields,
+  skipValue,
+  type Templates,
+} from "./value-layouts.ts";
+
+export interface KeyRecord {
+  readonly kind: "key";
+  readonly database: number;
+  readonly key: Buffer;
+  readonly type: number;
+  readonly layout: Layout;
+  /** Offsets: of the record with its expiry, of the value, and behind both. */
+  readonly start: number;
+  readonly valueStart: number;
+  readonly end: number;
+  /** The size of the value, with its strings unpacked. */
+  readonly sizeBytes: number;
+  /** Milliseconds since 1970. */
+  readonly expiresAtMs: number | undefined;
+  /** Whether a module has attached data to the key. */
+  readonly hasMetadata: boolean;
+  /** Why it cannot be imported, if that is known without decoding it. */
+  readonly refusal: string | undefined;
+}
+
+export type FileRecord =
+  | KeyRecord
+  | { readonly kind: "aux"; readonly name: string; readonly value: string }
+  | { readonly kind: "library"; readonly code: Buffer }
+  | { readonly kind: "moduleData"; readonly name: string }
+  /** Data that no import can copy. */
+  | { readonly kind: "loss"; readonly what: string }
+  | { readonly kind: "end" };
+
+export const HEADER_BYTES = 9;
+/** Sixteen times what a table takes. */
+const MAX_KEY_BYTES = 1024 * 1024;
+const MAX_AUX_BYTES = 256;
+const MAX_LIBRARY_BYTES = 64 * 1024 * 1024;
+const MAX_TEMPLATES = 1_000_000;
+/** Enough for the mark of a tar archive. */
+const SNIFFED_BYTES = 262;
+const unpackWith = (format: string, command: string) => `it is ${format}, so unpack it first with ${command}`;
+/** By their first bytes, in hex. */
+const OTHER_FILES: readonly (readonly [pattern: RegExp, advice: string])[] = [
+  [/^1f8b/, unpackWith("compressed with gzip twice", "gunzip")],
+  [/^28b52ffd/, unpackWith("compressed with Zstandard", "zstd -d")],
+  [/^fd377a58/, unpackWith("compressed with xz", "xz -d")],
+  [/^425a68/, unpackWith("compressed with bzip2", "bzip2 -d")],
+  [/^04224d18/, unpackWith("compressed with LZ4", "lz4 -d")],
+  [/^504b0304/, unpackWith("a ZIP archive", "unzip")],
+  [/^.{514}7573746172/, unpackWith("a tar archive", "tar -xf")],
+  [/^(2a3\d|2354533a)/, `it is an append-only file of commands. ${AOF_REMEDY}`],
+  [/^66696c6520/, `it is the manifest of an append-only file, and cannot be read. ${AOF_REMEDY}`],
+];
+
+/** Example: `REDIS0011`, `VALKEY080`. @throws DamagedFile */
+export function readDialect(file: ByteSource): Dialect {
+  const head = new FileCursor(file, 0).take(Math.min(SNIFFED_BYTES, file.sizeBytes));
+  const text = head.toString("latin1", 0, HEADER_BYTES);
+  const [, redis, valkey] = /^(?:REDIS(\d{4})|VALKEY(\d{3}))$/.exec(text) ?? [];
+  const version = Number(redis ?? valkey);
+  if (version > 0) return { isValkey: valkey !== undefined, version };
+  if (["REDIS00", "VALKEY0"].some((magic) => text.length < HEADER_BYTES && magic.startsWith(text.slice(0, 7)))) {
+    throw new DamagedFile(`is truncated: it ends at offset ${file.sizeBytes}, in its header`);
+  }
+  const advice = OTHER_FILES.find(([pattern]) => pattern.test(head.toString("hex")))?.[1];
+  throw new DamagedFile(`is not an RDB file: ${advice ?? "offset 0 has no header such as REDIS0011 or VALKEY080"}`);
+}
+
+export class RecordReader {
+  readonly cursor: FileCursor;
+  readonly #dialect: Dialect;
+  readonly #templates: Templates;
+  #database: number;
+  /** Belongs to the key whose expiry or other attributes have been read. */
+  #start = 0;
+  #expiresAtMs: number | undefined;
+  #hasMetadata = false;
+  #key: Buffer | undefined;
+
+  /** @param context.database the one that is selected at the cursor. Templates are added as they are found. */
+  constructor(cursor: FileCursor, context: { dialect: Dialect; templates: Templates; database: number }) {
+    this.cursor = cursor;
+    this.#dialect = context.dialect;
+    this.#templates = context.templates;
+    this.#database = context.database;
+  }
+
+  /** After the record `end`, the cursor stands before the checksum. @throws DamagedFile */
+  *next(): Steps<FileRecord> {
+    this.#start = this.cursor.offset;
+    this.#key = undefined;
+    try {
+      for (;;) {
+        const first = this.cursor.u8();
+        const layout = layoutOf(first, this.#dialect);
+        if (layout !== undefined) return yield* this.#readKey(first, layout);
+        const record = this.#passAttribute(first) ? undefined : yield* this.#readOther(first);
+        if (record !== undefined) return record;
+        if (isPauseDue()) yield;
+      }
+    } catch (error) {
+      if (!(error instanceof DamagedFile)) throw error;
+      if (this.#start === this.cursor.file.sizeBytes) throw new DamagedFile(`${error.message}, before its end mark`);
+      const what = this.#key === undefined ? "the record" : `the key ${quote(this.#key)}`;
+      throw new DamagedFile(`${error.message}, in ${what} that begins at offset ${this.#start}`);
+    }
+  }
+
+  *#readKey(type: number, layout: Layout): Steps<KeyRecord> {
+    const { cursor } = this;
+    const start = this.#start;
+    const name = cursor.stringUpTo(MAX_KEY_BYTES);
+    const key = name ?? Buffer.from(`(the key at offset ${start})`);
+    this.#key = key;
+    const { offset: valueStart, growthBytes } = cursor;
+    const refusal = yield* skipValue(cursor, layout, this.#templates);
+    const record: KeyRecord = {
+      kind: "key",
+      database: this.#database,
+      key,
+      type,
+      layout,
+      start,
+      valueStart,
+      end: cursor.offset,
+      sizeBytes: cursor.offset - valueStart + cursor.growthBytes - growthBytes,
+      expiresAtMs: this.#expiresAtMs,
+      hasMetadata: this.#hasMetadata,
+      refusal: name === undefined ? "its name is longer than 1 MiB" : refusal,
+    };
+    this.#expiresAtMs = undefined;
+    this.#hasMetadata = false;
+    return record;
+  }
+
+  /** False unless the opcode stands for something about the next key, or for a hint. */
+  #passAttribute(opcode: number): boolean {
+    const { cursor } = this;
+    if (opcode === OPCODE.expiryMs) {
+      const atMs = Number(cursor.i64());
+      this.#expiresAtMs = atMs === -1 ? undefined : atMs;
+    } else if (opcode === OPCODE.expirySeconds) this.#expiresAtMs = 1000 * cursor.i32();
+    else if (opcode === OPCODE.frequency) cursor.skip(1);
+    else if (opcode === OPCODE.idleTime || opcode === OPCODE.ramLru || opcode === OPCODE.slotNumber) cursor.length();
+    else if (opcode === OPCODE.databaseSize) cursor.skipLengths(2);
+    else if (opcode === OPCODE.slotInfo) cursor.skipLengths(3);
+    else if (opcode === OPCODE.database) this.#database = cursor.length();
+    else return opcode === OPCODE.noEviction && !this.#dialect.isValkey && this.#dialect.version > 14;
+    return true;
+  }
+
+  *#readOther(opcode: number): Steps<FileRecord | undefined> {
+    const { cursor } = this;
+    const { isValkey, version } = this.#dialect;
+    if (opcode === OPCODE.end) return { kind: "end" };
+    if (opcode === OPCODE.aux) return { kind: "aux", name: this.#text(), value: this.#text() };
+    if (opcode === OPCODE.library) {
+      const code = cursor.stringUpTo(MAX_LIBRARY_BYTES);
+      if (code !== undefined) return { kind: "library", code };
+      return { kind: "loss", what: `the function library at offset ${this.#start}: it is larger than 64 MiB` };
+    }
+    if (opcode === OPCODE.prereleaseLibrary) return this.#readPrereleaseLibrary();
+    if (opcode === OPCODE.moduleData) {
+      const name = readModuleName(cursor);
+      yield* skipModuleFields(cursor);
+      return { kind: "moduleData", name };
+    }
+    if (opcode === OPCODE.keyMetadata && isValkey) return yield* this.#readSlotImport();
+    if (opcode === OPCODE.keyMetadata && version >= 13) yield* this.#passKeyMetadata();
+    else if (opcode === OPCODE.hashTemplate && !isValkey && version >= 15) yield* this.#readTemplate();
+    else throw this.#unknown(opcode);
+    return undefined;
+  }
+
+  #text(): string {
+    return this.cursor.stringUpTo(MAX_AUX_BYTES)?.toString("latin1") ?? "";
+  }
+
+  /** Its name, its engine, a description if it has one, and its code. */
+  #readPrereleaseLibrary(): FileRecord {
+    const { cursor } = this;
+    const name = quote(Buffer.from(this.#text(), "latin1"));
+    cursor.skipString();
+    if (cursor.length() !== 0) cursor.skipString();
+    cursor.skipString();
+    return { kind: "loss", what: `function library ${name}: it has the format of a release candidate of Redis 7.0` };
+  }
+
+  /** The name of the migration, and ranges of slots. */
+  *#readSlotImport(): Steps<FileRecord> {
+    const { cursor } = this;
+    cursor.skipString();
+    let slotCount = 0;
+    yield* skipItems(cursor, cursor.length(), () => {
+      const first = cursor.length();
+      slotCount += cursor.length() - first + 1;
+    });
+    const what = `the rest of ${slotCount} slots that the server was still importing when it saved the file`;
+    return { kind: "loss", what };
+  }
+
+  *#passKeyMetadata(): Steps {
+    for (let classesLeft = this.cursor.length(); classesLeft > 0; classesLeft--) {
+      this.cursor.skip(4);
+      yield* skipModuleFields(this.cursor);
+      this.#hasMetadata = true;
+    }
+  }
+
+  *#readTemplate(): Steps {
+    const { cursor } = this;
+    if (this.#templates.size > MAX_TEMPLATES) throw damageAt(cursor.offset, "it has over a million hash templates");
+    const id = cursor.length();
+    const fieldCount = cursor.length();
+    const { offset } = cursor;
+    if ((this.#templates.get(id)?.offset ?? offset) !== offset)
+      throw damageAt(offset, "two hash templates have one id");
+    this.#templates.set(id, { offset, fieldCount });
+    yield* skipItems(cursor, fieldCount, () => cursor.skipString());
+  }
+
+  #unknown(type: number): DamagedFile {
+    const { isValkey, version } = this.#dialect;
+    const offset = this.cursor.offset - 1;
+    if (type === RDB_TYPE.oldModule && version === 8) {
+      return new DamagedFile(`cannot be read past offset ${offset}: only its module knows where this value ends`);
+    }
+    // Types never change their layout, so a newer file is read up to its first unknown type.
+    if (version <= NEWEST_VERSIONS[isValkey ? "valkey" : "redis"])
+      return damageAt(offset, `no record has the type ${type}`);
+    const remedy = "import from its running server instead";
+    return new DamagedFile(`has the type ${type} of the newer RDB version ${version} at offset ${offset} (${remedy})`);
+  }
+}

@@ -1,0 +1,145 @@
+/** Reads a stream from an RDB file (docs/formats/dump.md) in bounded memory. Damage is thrown as RefusedPayload or DamagedFile. */
+
+import { refuseUnless } from "../../node/datatypes/dump/rdb-reader.ts";
+import { RAW_ID_BYTES, readStreamNode } from "../../node/datatypes/dump/rdb-stream-reader.ts";
+import { makeId, type StreamId } from "../../node/datatypes/stream/id.ts";
+import type { Claim, SourceEntry, SourceGroup, SourceStream } from "../../operator/redis/writer/stream-builder.ts";
+import { createReader, FileCursor } from "./file-cursor.ts";
+import { TIME_BYTES } from "./value-layouts.ts";
+
+const MAX_INDEX_ENTRIES = 65_536;
+const MIN_INDEX_STRIDE = 16;
+const PENDING_WINDOW_BYTES = 4096;
+const NO_CONSUMER = Buffer.alloc(0);
+
+/** @param cursor stands before the value, and is used by the stream's walks. @param version the stream's encoding, from 1 to 5. */
+export function readFileStream(cursor: FileCursor, version: number): SourceStream {
+  const start = cursor.offset;
+  for (let stringsLeft = 2 * cursor.length(); stringsLeft > 0; stringsLeft--) cursor.skipString();
+  cursor.skipLengths(1);
+  const lastId = readId(cursor);
+  if (version > 1) readId(cursor);
+  const counters = version > 1 ? { maxDeletedId: readId(cursor), entriesAdded: cursor.exact() } : undefined;
+  const groups: SourceGroup[] = [];
+  for (let groupsLeft = cursor.length(); groupsLeft > 0; groupsLeft--) groups.push(readGroup(cursor, version));
+  if (version >= 4) cursor.skipLengths(2);
+  const hasProducers = version >= 4 && cursor.length() > 0;
+  return { isLive: false, lastId, counters, hasProducers, groups, entries: () => [readEntries(cursor, start)] };
+}
+
+function* readEntries(cursor: FileCursor, offset: number): Generator<SourceEntry> {
+  cursor.offset = offset;
+  for (let nodesLeft = cursor.length(); nodesLeft > 0; nodesLeft--) {
+    const start = cursor.offset;
+    cursor.skipString();
+    cursor.skipString();
+    yield* readStreamNode(createReader(cursor.since(start)));
+  }
+}
+
+/** Moves `cursor` behind the group. */
+function readGroup(cursor: FileCursor, version: number): SourceGroup {
+  const name = cursor.string();
+  const lastId = readId(cursor);
+  const entriesRead = version === 1 ? -1n : BigInt.asIntN(64, cursor.exact());
+  const pendingStart = cursor.offset;
+  let unownedCount = 0;
+  for (const _ of readPendingIds(cursor)) unownedCount++;
+  const ownersStart = cursor.offset;
+  /** Each consumer, and then the entries that XNACK has released. The cursor stands at the owner's ids meanwhile. */
+  function* readOwners(): Generator<{ readonly consumer: Buffer; readonly count: number }> {
+    cursor.offset = ownersStart;
+    for (let left = cursor.length(); left > (version >= 5 ? -1 : 0); left--) {
+      const consumer = left === 0 ? NO_CONSUMER : cursor.string();
+      if (left > 0) cursor.skip((version >= 3 ? 2 : 1) * TIME_BYTES);
+      const count = cursor.length();
+      const idsStart = cursor.offset;
+      yield { consumer, count };
+      cursor.offset = idsStart;
+      cursor.skip(count * RAW_ID_BYTES);
+    }
+  }
+  function* readClaims(): Generator<Claim> {
+    cursor.offset = pendingStart;
+    const index = new PendingIndex(cursor);
+    for (const { consumer, count } of readOwners()) {
+      const isReleased = consumer === NO_CONSUMER;
+      for (let left = count; left > 0; left--) yield { ...index.find(cursor.rawId()), consumer, isReleased };
+    }
+  }
+  for (const { count } of readOwners()) unownedCount -= count;
+  refuseUnless(unownedCount === 0);
+  const readNames = () => readOwners().map(({ consumer }) => consumer);
+  return {
+    name,
+    lastId,
+    entriesRead: () => entriesRead,
+    pendingIds: () => [
+      readPendingIds(
+        new FileCursor(cursor.file, pendingStart, Math.min(ownersStart - pendingStart, PENDING_WINDOW_BYTES)),
+      ),
+    ],
+    consumers: () => [readNames().filter((consumer) => consumer !== NO_CONSUMER)],
+    claims: () => [readClaims()],
+  };
+}
+
+function* readPendingIds(cursor: FileCursor): Generator<StreamId> {
+  for (let left = cursor.length(); left > 0; left--) {
+    const id = cursor.rawId();
+    cursor.skip(TIME_BYTES);
+    cursor.skipLengths(1);
+    yield id;
+  }
+}
+
+/**
+ * Finds a pending entry of a group in the file. The file has the time and the count of each delivery in one list, sorted by
+ * id, and later only the ids of each consumer. Memory holds the offset of every n-th entry.
+ */
+class PendingIndex {
+  readonly #cursor: FileCursor;
+  readonly #end: number;
+  readonly #marks: { readonly id: bigint; readonly offset: number }[] = [];
+
+  /** Moves `cursor` behind the list. */
+  constructor(cursor: FileCursor) {
+    const count = cursor.length();
+    const stride = Math.max(MIN_INDEX_STRIDE, Math.ceil(count / MAX_INDEX_ENTRIES));
+    for (let index = 0; index < count; index++) {
+      const { offset } = cursor;
+      const id = cursor.rawId();
+      if (index % stride === 0) this.#marks.push({ id, offset });
+      cursor.skip(TIME_BYTES);
+      cursor.length();
+    }
+    this.#end = cursor.offset;
+    this.#cursor = new FileCursor(cursor.file, this.#end, PENDING_WINDOW_BYTES);
+  }
+
+  /** @throws RefusedPayload if the list lacks the id. */
+  find(id: StreamId): Omit<Claim, "consumer"> {
+    const cursor = this.#cursor;
+    cursor.offset = this.#marks[this.#countMarksUpTo(id) - 1]?.offset ?? this.#end;
+    for (;;) {
+      refuseUnless(cursor.offset < this.#end);
+      const [found, deliveredMs, deliveryCount] = [cursor.rawId(), cursor.i64(), cursor.exact()];
+      if (found === id) return { id, delivery: ["TIME", String(deliveredMs)], deliveryCount };
+      refuseUnless(found < id);
+    }
+  }
+
+  #countMarksUpTo(id: bigint): number {
+    let low = 0;
+    for (let high = this.#marks.length; low < high; ) {
+      const middle = (low + high) >>> 1;
+      if ((this.#marks[middle]?.id as bigint) <= id) low = middle + 1;
+      else high = middle;
+    }
+    return low;
+  }
+}
+
+function readId(cursor: FileCursor): StreamId {
+  return makeId(cursor.exact(), cursor.exact());
+}

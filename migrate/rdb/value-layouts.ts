@@ -1,0 +1,278 @@
+/**
+ * The types of values in an RDB file, and how to find the end of a value without decoding it. A value has no length in
+ * front, so even a type that cannot be imported needs its layout here. docs/formats/rdb-file.md lists them.
+ */
+
+import { RDB_TYPE } from "../../node/base/bytes/rdb-payload.ts";
+import { isPauseDue, type Steps } from "../../node/base/steps.ts";
+import { decodeModuleId } from "../../node/datatypes/dump/rdb-modules.ts";
+import { RAW_ID_BYTES, STREAM_VERSIONS } from "../../node/datatypes/dump/rdb-stream-reader.ts";
+import { MAX_DOCUMENT_BYTES } from "../../node/datatypes/json/limits.ts";
+import { BLOOM_TYPE_NAME, JSON_TYPE_NAME } from "../../node/meta/module-types.ts";
+import { DOCUMENT_TOO_LARGE, isDocumentId } from "../../operator/redis/writer/documents.ts";
+import type { ValueType } from "../../operator/redis/writer/values.ts";
+import { damageAt, type FileCursor } from "./file-cursor.ts";
+
+/** What the header says. */
+export interface Dialect {
+  readonly isValkey: boolean;
+  readonly version: number;
+}
+
+/** Where the field names of each hash template are, by its id. */
+export type Templates = Map<number, { readonly offset: number; readonly fieldCount: number }>;
+
+export interface CollectionLayout {
+  readonly kind: "collection";
+  readonly type: ValueType;
+  /** The type whose decoder reads it, if that is another. */
+  readonly decodeAs?: number;
+  /** Whether the time of the first expiry of a field comes first. */
+  readonly hasTime?: boolean;
+  /** Passes one of the items that follow a count. Without it, the value is one pack. */
+  readonly skipItem?: (cursor: FileCursor) => void;
+}
+
+/** A hash of Redis 8.10 whose values are stored apart from the names of its fields. */
+export interface TemplateLayout {
+  readonly kind: "template";
+  readonly type: "hash";
+  /** Whether the values are in a listpack, after the template's id. */
+  readonly isPacked: boolean;
+  /** Whether the names come first, instead of being those of a template of the file. */
+  readonly hasNames: boolean;
+}
+
+export type Layout =
+  | CollectionLayout
+  | TemplateLayout
+  | { readonly kind: "string"; readonly type: "string" }
+  | { readonly kind: "stream"; readonly type: "stream"; readonly version: number }
+  /** `skipValue` refuses every module's value that is no JSON document. */
+  | { readonly kind: "module"; readonly type: "document" }
+  /** `skip` returns why it is not imported. */
+  | { readonly kind: "foreign"; readonly skip: (cursor: FileCursor) => Steps<string> };
+
+export const TIME_BYTES = 8;
+/** This size of a score's text and the two above it stand for NaN and the infinities. */
+const SCORE_WITHOUT_TEXT = 253;
+const MODULE_STRING_TAG = 5;
+/** The name of Valkey's type of Bloom filters. */
+const VALKEY_BLOOM_TYPE_NAME = "bloomfltr";
+
+/** A field is a string, a length, or so many bytes. */
+type Field = "string" | "length" | number;
+
+function skipper(...fields: readonly Field[]): (cursor: FileCursor) => void {
+  return (cursor) => {
+    for (const field of fields) {
+      if (field === "string") cursor.skipString();
+      else if (field === "length") cursor.length();
+      else cursor.skip(field);
+    }
+  };
+}
+
+const skipString = skipper("string");
+const skipPair = skipper("string", "string");
+const skipId = skipper(RAW_ID_BYTES);
+const skipFieldBehindExpiry = skipper("length", "string", "string");
+
+function skipScoredByText(cursor: FileCursor): void {
+  cursor.skipString();
+  const size = cursor.u8();
+  if (size < SCORE_WITHOUT_TEXT) cursor.skip(size);
+}
+
+export function* skipItems(cursor: FileCursor, count: number, skipItem: (cursor: FileCursor) => unknown): Steps {
+  for (let left = count; left > 0; left--) {
+    skipItem(cursor);
+    if (isPauseDue()) yield;
+  }
+}
+
+function collection(type: ValueType, rest: Partial<CollectionLayout> = {}): Layout {
+  return { kind: "collection", type, ...rest };
+}
+
+function foreign(what: string, skip: (cursor: FileCursor) => Steps): Layout {
+  return {
+    kind: "foreign",
+    *skip(cursor) {
+      yield* skip(cursor);
+      return `${what} not supported`;
+    },
+  };
+}
+
+const COMMON: Readonly<Record<number, Layout>> = {
+  [RDB_TYPE.string]: { kind: "string", type: "string" },
+  [RDB_TYPE.list]: collection("list", { skipItem: skipString }),
+  [RDB_TYPE.listZiplist]: collection("list"),
+  [RDB_TYPE.quicklist1]: collection("list", { skipItem: skipString }),
+  [RDB_TYPE.quicklist2]: collection("list", { skipItem: skipper("length", "string") }),
+  [RDB_TYPE.set]: collection("set", { skipItem: skipString }),
+  [RDB_TYPE.intset]: collection("set"),
+  [RDB_TYPE.setListpack]: collection("set"),
+  [RDB_TYPE.zsetWithTexts]: collection("zset", { skipItem: skipScoredByText }),
+  [RDB_TYPE.zset]: collection("zset", { skipItem: skipper("string", 8) }),
+  [RDB_TYPE.zsetZiplist]: collection("zset"),
+  [RDB_TYPE.zsetListpack]: collection("zset"),
+  [RDB_TYPE.hash]: collection("hash", { skipItem: skipPair }),
+  [RDB_TYPE.hashZipmap]: collection("hash"),
+  [RDB_TYPE.hashZiplist]: collection("hash"),
+  [RDB_TYPE.hashListpack]: collection("hash"),
+  [RDB_TYPE.module]: { kind: "module", type: "document" },
+};
+
+const OF_REDIS: Readonly<Record<number, Layout>> = {
+  // The release candidates of Redis 7.4 wrote these two.
+  22: collection("hash", { decodeAs: RDB_TYPE.hashWithExpiries, skipItem: skipFieldBehindExpiry }),
+  23: collection("hash", { decodeAs: RDB_TYPE.hashListpackWithExpiries }),
+  [RDB_TYPE.hashWithExpiries]: collection("hash", { hasTime: true, skipItem: skipFieldBehindExpiry }),
+  [RDB_TYPE.hashListpackWithExpiries]: collection("hash", { hasTime: true }),
+  28: foreign("the type 'array' is", skipArray),
+  [RDB_TYPE.templateHashListpack]: { kind: "template", type: "hash", isPacked: true, hasNames: true },
+  30: { kind: "template", type: "hash", isPacked: true, hasNames: false },
+  [RDB_TYPE.templateHash]: { kind: "template", type: "hash", isPacked: false, hasNames: true },
+  32: { kind: "template", type: "hash", isPacked: false, hasNames: false },
+  33: foreign("roaring bitmaps are", (cursor) => skipItems(cursor, 1, skipper("length", "string"))),
+  34: foreign("expiries of set members are", (cursor) => skipItems(cursor, 1, skipper(TIME_BYTES, "string"))),
+  35: foreign("expiries of set members are", (cursor) => {
+    cursor.skip(TIME_BYTES);
+    return skipItems(cursor, cursor.length(), skipper("length", "string"));
+  }),
+  36: foreign("rate limiters are", (cursor) => skipItems(cursor, 1, skipper("length"))),
+};
+
+const OF_VALKEY: Readonly<Record<number, Layout>> = {
+  [RDB_TYPE.valkeyHashWithExpiries]: collection("hash", { skipItem: skipper("string", "string", TIME_BYTES) }),
+  23: foreign("path hashes are", skipPathHash),
+};
+
+/** Undefined for a type that this dialect does not have. */
+export function layoutOf(type: number, { isValkey, version }: Dialect): Layout | undefined {
+  if (isValkey && type > RDB_TYPE.stream3) return OF_VALKEY[type];
+  const streamVersion = STREAM_VERSIONS[type];
+  if (streamVersion !== undefined) return { kind: "stream", type: "stream", version: streamVersion };
+  // Version 15 had the rate limiters under the number that bitmaps took later.
+  return COMMON[type] ?? OF_REDIS[type === 33 && version === 15 ? 36 : type];
+}
+
+/** Moves the cursor behind a value. Returns why it cannot be imported, if its type alone says so. */
+export function* skipValue(cursor: FileCursor, layout: Layout, templates: Templates): Steps<string | undefined> {
+  if (layout.kind === "foreign") return yield* layout.skip(cursor);
+  if (layout.kind === "module") return yield* skipModuleValue(cursor);
+  if (layout.kind === "string") cursor.skipString();
+  else if (layout.kind === "stream") yield* skipStream(cursor, layout.version);
+  else if (layout.kind === "template") yield* skipTemplateHash(cursor, layout, templates);
+  else {
+    if (layout.hasTime) cursor.skip(TIME_BYTES);
+    yield* skipItems(cursor, layout.skipItem ? cursor.length() : 1, layout.skipItem ?? skipString);
+  }
+  return undefined;
+}
+
+function* skipStream(cursor: FileCursor, version: number): Steps {
+  yield* skipItems(cursor, cursor.length(), skipPair);
+  cursor.skipLengths(version === 1 ? 3 : 8);
+  for (let groupsLeft = cursor.length(); groupsLeft > 0; groupsLeft--) {
+    cursor.skipString();
+    cursor.skipLengths(version === 1 ? 2 : 3);
+    yield* skipItems(cursor, cursor.length(), skipper(RAW_ID_BYTES, TIME_BYTES, "length"));
+    yield* skipItems(cursor, cursor.length(), () => {
+      cursor.skipString();
+      cursor.skip((version >= 3 ? 2 : 1) * TIME_BYTES);
+      cursor.skip(cursor.length() * RAW_ID_BYTES);
+    });
+    if (version >= 5) yield* skipItems(cursor, cursor.length(), skipId);
+    if (isPauseDue()) yield;
+  }
+  if (version < 4) return;
+  cursor.skipLengths(2);
+  for (let producersLeft = cursor.length(); producersLeft > 0; producersLeft--) {
+    cursor.skipString();
+    yield* skipItems(cursor, cursor.length(), skipper("string", "length", "length"));
+    if (isPauseDue()) yield;
+  }
+  cursor.skipLengths(2);
+}
+
+function* skipTemplateHash(cursor: FileCursor, layout: TemplateLayout, templates: Templates): Steps {
+  const start = cursor.offset;
+  let fieldCount: number | undefined;
+  if (!layout.hasNames) fieldCount = layout.isPacked ? 0 : templates.get(cursor.length())?.fieldCount;
+  else if (cursor.length() === 0) fieldCount = countPackedNames(cursor);
+  else {
+    fieldCount = cursor.length();
+    yield* skipItems(cursor, fieldCount, skipString);
+  }
+  if (fieldCount === undefined) throw damageAt(start, "a hash has no template");
+  yield* skipItems(cursor, layout.isPacked ? 1 : fieldCount, skipString);
+}
+
+/** By the header of their listpack. */
+function countPackedNames(cursor: FileCursor): number | undefined {
+  const pack = cursor.stringUpTo(64 * 1024 * 1024);
+  return pack !== undefined && pack.length > 6 ? pack.readUInt16LE(4) : undefined;
+}
+
+function* skipArray(cursor: FileCursor): Steps {
+  const count = cursor.length();
+  if (cursor.length() === 1) cursor.length();
+  yield* skipItems(cursor, count, () => {
+    cursor.length();
+    const tag = cursor.length();
+    if (tag > 3) throw damageAt(cursor.offset - 1, "an element of an array has an unknown type");
+    if (tag === 1 || tag === 2) cursor.skip(8);
+    else cursor.skipString();
+  });
+}
+
+function* skipPathHash(cursor: FileCursor): Steps {
+  for (let pathsLeft = cursor.length(); pathsLeft > 0; pathsLeft--) {
+    cursor.skipString();
+    yield* skipItems(cursor, cursor.length(), skipPair);
+    if (isPauseDue()) yield;
+  }
+}
+
+/** Returns why the value cannot be imported, unless it is the text of a JSON document. */
+function* skipModuleValue(cursor: FileCursor): Steps<string | undefined> {
+  const { name, version } = decodeModuleId(cursor.exact());
+  const start = cursor.offset;
+  if (isDocumentId({ name, version })) {
+    const sizeBytes = cursor.length() === MODULE_STRING_TAG ? cursor.skipString() : undefined;
+    if (sizeBytes !== undefined && cursor.length() === 0) {
+      return sizeBytes > MAX_DOCUMENT_BYTES ? DOCUMENT_TOO_LARGE : undefined;
+    }
+    cursor.offset = start;
+    yield* skipModuleFields(cursor);
+    return `its value at offset ${start} is damaged`;
+  }
+  yield* skipModuleFields(cursor);
+  if (name === JSON_TYPE_NAME) {
+    return `the JSON document has encoding version ${version}, and only 3 can be read: import it from a running server`;
+  }
+  if (name === BLOOM_TYPE_NAME || name === VALKEY_BLOOM_TYPE_NAME) {
+    return "a Bloom filter has a layout that only the server that saved it reads";
+  }
+  return `the type '${name}' of a module is not supported`;
+}
+
+export function readModuleName(cursor: FileCursor): string {
+  return decodeModuleId(cursor.exact()).name;
+}
+
+/** By their tags from 1 on: a signed and an unsigned number, a float, a double, a string. */
+const MODULE_FIELDS = [skipper("length"), skipper("length"), skipper(4), skipper(8), skipString];
+
+/** What a module saves is a row of tagged fields, up to the tag 0. */
+export function* skipModuleFields(cursor: FileCursor): Steps {
+  for (let tag = cursor.length(); tag !== 0; tag = cursor.length()) {
+    const skipField = MODULE_FIELDS[tag - 1];
+    if (skipField === undefined) throw damageAt(cursor.offset - 1, "a field of a module has an unknown type");
+    skipField(cursor);
+    if (isPauseDue()) yield;
+  }
+}

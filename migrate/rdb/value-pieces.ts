@@ -1,0 +1,148 @@
+/**
+ * Decodes any value but a stream of an RDB file in pieces. Memory holds one piece, and one pack or element
+ * if that is larger. The decoders are those of RESTORE, which are given a long value as a row of short ones.
+ */
+
+import { present } from "../../node/base/assert.ts";
+import { RdbWriter } from "../../node/base/bytes/rdb-payload.ts";
+import { ByteRange } from "../../node/datatypes/collections/collection.ts";
+import { COLLECTION_ENCODINGS, RdbElement } from "../../node/datatypes/dump/rdb-elements.ts";
+import { Listpack } from "../../node/datatypes/dump/rdb-packs.ts";
+import { refuseUnless } from "../../node/datatypes/dump/rdb-reader.ts";
+import { withExpiries } from "../../operator/redis/writer/field-expiries.ts";
+import type { Elements } from "../../operator/redis/writer/values.ts";
+import { createReader, FileCursor } from "./file-cursor.ts";
+import type { KeyRecord } from "./file-records.ts";
+import type { ByteSource } from "./input-file.ts";
+import { readStringPieces } from "./string-pieces.ts";
+import { type CollectionLayout, type TemplateLayout, type Templates, TIME_BYTES } from "./value-layouts.ts";
+
+const PIECE_PARTS = 2000;
+const PIECE_BYTES = 1024 * 1024;
+/** The size in the file of the items that are decoded together. */
+const BATCH_BYTES = 128 * 1024;
+const SMALL_TEMPLATE_BYTES = 512;
+
+/** A stream or a foreign value has no such pieces. @throws RefusedPayload where the value is damaged. */
+export function* readValuePieces(file: ByteSource, record: KeyRecord, templates: Templates): Generator<Elements> {
+  const { layout, valueStart, end } = record;
+  const cursor = new FileCursor(file, valueStart, end - valueStart);
+  if (layout.kind === "string") for (const piece of readStringPieces(cursor)) yield [piece];
+  else if (layout.kind === "collection") yield* gather(readElements(cursor, layout, record.type));
+  else if (layout.kind === "template") yield* gather(readTemplateHash(cursor, layout, templates));
+  else if (layout.kind === "module") {
+    // The module's id and the tag of the document's text.
+    cursor.skipLengths(2);
+    yield [cursor.string()];
+  }
+}
+
+function* gather(elements: Iterable<Elements>): Generator<Elements> {
+  let piece: Buffer[] = [];
+  let expiries: number[] = [];
+  const finish = () => (expiries.some(Boolean) ? withExpiries(piece, expiries) : piece);
+  let sizeBytes = 0;
+  for (const parts of elements) {
+    const partsBytes = parts.reduce((sum, part) => sum + part.length, 0);
+    if (piece.length >= PIECE_PARTS || (piece.length > 0 && sizeBytes + partsBytes > PIECE_BYTES)) {
+      yield finish();
+      piece = [];
+      expiries = [];
+      sizeBytes = 0;
+    }
+    piece.push(...parts);
+    expiries.push(parts.expiries?.[0] ?? 0);
+    sizeBytes += partsBytes;
+  }
+  if (piece.length > 0) yield finish();
+}
+
+/** One element at a time. */
+function* readElements(cursor: FileCursor, layout: CollectionLayout, type: number): Generator<Elements> {
+  const { walk } = present(COLLECTION_ENCODINGS[layout.decodeAs ?? type], "a decoder for each collection");
+  const element = new RdbElement();
+  const found: Elements[] = [];
+  const visit = () => {
+    const name = viewOf(element.name);
+    if (element.expireAtMs !== 0) found.push(withExpiries([name, viewOf(element.value)], [element.expireAtMs]));
+    else if (layout.type === "hash") found.push([name, viewOf(element.value)]);
+    else found.push(layout.type === "zset" ? [name, spellScore(element.score)] : [name]);
+  };
+  for (const batch of readBatches(cursor, layout)) {
+    const steps = walk(createReader(batch), element, visit);
+    for (let isDone = false; !isDone; ) {
+      isDone = steps.next().done === true;
+      yield* found.splice(0);
+    }
+  }
+}
+
+/** Each is a whole value of the same encoding. */
+function* readBatches(cursor: FileCursor, { hasTime, decodeAs, skipItem }: CollectionLayout): Generator<Buffer> {
+  // The release candidates of Redis 7.4 wrote absolute times, which are the distances from 1.
+  const time = Buffer.alloc(TIME_BYTES);
+  time[0] = 1;
+  if (hasTime) {
+    cursor.file.read(time, cursor.offset);
+    cursor.skip(TIME_BYTES);
+  }
+  for (let left = skipItem ? cursor.length() : 1; left > 0; ) {
+    const start = cursor.offset;
+    let count = 0;
+    for (; count < left && cursor.offset - start < BATCH_BYTES; count++) {
+      if (skipItem) skipItem(cursor);
+      else cursor.skipString();
+    }
+    left -= count;
+    const head = new RdbWriter();
+    if (hasTime || decodeAs !== undefined) head.bytes.raw(time, 0, TIME_BYTES);
+    if (skipItem) head.length(count);
+    const batch = Buffer.allocUnsafe(head.bytes.length + cursor.offset - start);
+    cursor.file.read(batch.subarray(head.bytes.written().copy(batch)), start);
+    yield batch;
+  }
+}
+
+function* readTemplateHash(cursor: FileCursor, layout: TemplateLayout, templates: Templates): Generator<Elements> {
+  const ownNames = layout.hasNames ? readOwnNames(cursor) : undefined;
+  const packed = layout.isPacked ? readPack(cursor.string()) : undefined;
+  const id = packed ? Number(packed.next().value?.toString()) : ownNames ? undefined : cursor.length();
+  const template = id === undefined ? undefined : templates.get(id);
+  const names =
+    ownNames ??
+    (template && readStrings(new FileCursor(cursor.file, template.offset, SMALL_TEMPLATE_BYTES), template.fieldCount));
+  refuseUnless(names !== undefined);
+  for (const name of names) {
+    const value = packed ? packed.next().value : cursor.string();
+    refuseUnless(value !== undefined);
+    yield [name, value];
+  }
+  refuseUnless(packed?.next().done !== false);
+}
+
+/** Moves the cursor behind them at once. They are a listpack after a 0, or a count and strings. */
+function readOwnNames(cursor: FileCursor): Iterable<Buffer> {
+  if (cursor.length() === 0) return readPack(cursor.string());
+  const count = cursor.length();
+  const names = readStrings(new FileCursor(cursor.file, cursor.offset, SMALL_TEMPLATE_BYTES), count);
+  for (let left = count; left > 0; left--) cursor.skipString();
+  return names;
+}
+
+function* readStrings(cursor: FileCursor, count: number): Generator<Buffer> {
+  for (let left = count; left > 0; left--) yield cursor.string();
+}
+
+function* readPack(bytes: Buffer): Generator<Buffer, undefined> {
+  const range = new ByteRange();
+  range.set(bytes, 0, bytes.length);
+  for (const pack = new Listpack(range); pack.next(range); ) yield viewOf(range);
+}
+
+function viewOf({ buf, start, end }: ByteRange): Buffer {
+  return buf.subarray(start, end);
+}
+
+function spellScore(score: number): Buffer {
+  return Buffer.from(Object.is(score, -0) ? "-0" : String(score).replace("Infinity", "inf"));
+}

@@ -1,0 +1,61 @@
+/** How the writer's commands reach the target, and whether they are confirmed against a failover at once. */
+
+import { OperatingError } from "../../../node/base/errors.ts";
+import type { Command } from "../connection.ts";
+import type { Reply } from "../reply-parser.ts";
+import { type Lane, REPLY_BYTES, type Result } from "../routed-server.ts";
+import type { Server } from "../server.ts";
+
+export interface Channel {
+  /** Whether `reads` run after a follower has the writes. If not, the caller must look for lost keys later. */
+  readonly isConfirming: boolean;
+  /**
+   * Sends `writes` and then `reads` to the node that has `key`, and returns a result for each. It repeats nothing that
+   * may have been executed, and rejects for any failure other than a refused command.
+   */
+  send(key: Buffer, writes: readonly Command[], reads?: readonly Command[]): Promise<Result[]>;
+}
+
+/** For any server. Concurrent writers share its connections, and commands follow MOVED and ASK. */
+export function sharedChannel(target: Server): Channel {
+  return {
+    isConfirming: false,
+    send(key, writes, reads = []) {
+      const node = target.nodeOf(key);
+      const sent = [...writes, ...reads].map((command) => target.callAt(node, command, REPLY_BYTES));
+      // An import sends one command for most keys, and that needs no bookkeeping.
+      if (sent.length === 1)
+        return (sent[0] as Promise<Reply>).then(
+          (reply) => [reply],
+          (error) => [toRefusal(error)],
+        );
+      // All commands must have ended before the caller retries.
+      return Promise.allSettled(sent).then((all) =>
+        all.map((one) => ("value" in one ? one.value : toRefusal(one.reason))),
+      );
+    },
+  };
+}
+
+/** Valid within `lane.attempt`. @param permit resolves while this process may write. */
+export function confirmingChannel(lane: Lane, database: number, permit: () => Promise<void>): Channel {
+  return {
+    isConfirming: true,
+    async send(key, writes, reads = []) {
+      await permit();
+      return await lane.replicate(lane.target.leaderOf(key), { writes, reads }, database);
+    },
+  };
+}
+
+/** Sends one command. Rejects if it is refused. */
+export async function call(channel: Channel, command: readonly [string, Buffer, ...Command]): Promise<Reply> {
+  const [result = null] = await channel.send(command[1], [command]);
+  if (result instanceof OperatingError) throw result;
+  return result;
+}
+
+function toRefusal(error: unknown): OperatingError {
+  if (error instanceof OperatingError && error.code === "Refused") return error;
+  throw error;
+}

@@ -1,0 +1,139 @@
+/**
+ * The expiries of hash fields in an import or an export. They travel as times since 1970, as they do in a payload of DUMP,
+ * so the clocks of source and target must agree.
+ */
+
+import { OperatingError } from "../../../node/base/errors.ts";
+import { MAX_COMMAND_EXPIRY_MS } from "../../../node/meta/field-expiry.ts";
+import type { Command } from "../connection.ts";
+import type { Reply } from "../reply-parser.ts";
+import { errorReplyOf, itemsOf, type Server } from "../server.ts";
+import { isAtLeast, type ServerFacts } from "../survey.ts";
+import type { Elements } from "./values.ts";
+
+const PROBE_NAME = Buffer.from("pika-import:probe");
+const NO_EXPIRY = -1;
+const NO_FIELD = -2;
+/** What a server without field expiries answers, and a cluster that has not reached their feature level. */
+const UNSUPPORTED = /unknown command|needs feature level/i;
+/** The target's clock may be ahead of this machine's by so much. */
+const CLOCK_MARGIN_MS = 10_000;
+/** Fields that expire later than this outlive any copy of their hash. */
+const LONGEST_COPY_MS = 24 * 60 * 60 * 1000;
+const MAX_WITNESS_BYTES = 1024;
+/** More than a number in a reply counts for. */
+const REPLY_BYTES_A_FIELD = 1024;
+const WITNESSES_A_CALL = 1000;
+
+/** The pairs with these expiries, without the fields for which `isGone`. */
+export function withExpiries(
+  pairs: readonly Buffer[],
+  expiries: readonly number[],
+  isGone = (_timeMs: number): boolean => false,
+): Elements {
+  const kept = pairs.filter((_, index) => !isGone(expiries[index >>> 1] as number));
+  const times = expiries.filter((timeMs) => !isGone(timeMs)).map((timeMs) => Math.max(0, timeMs));
+  return times.some((timeMs) => timeMs !== 0) ? Object.assign(kept, { expiries: times }) : kept;
+}
+
+export function withoutExpired(piece: Elements, nowMs: number): Elements {
+  return piece.expiries ? withExpiries(piece, piece.expiries, (timeMs) => timeMs !== 0 && timeMs <= nowMs) : piece;
+}
+
+/** Asks the source for the expiries of fields, because no command that lists fields shows them. */
+export class FieldExpiryReader {
+  readonly #source: Server;
+  /** Where the version does not tell, this is true until the source refuses the command. */
+  #mayHaveAny: boolean;
+  readonly #isUncertain: boolean;
+  #needsProbe: boolean;
+
+  constructor(source: Server, facts: ServerFacts) {
+    const { product } = facts;
+    this.#source = source;
+    this.#isUncertain = product === "Kvrocks" || product === "Pika cluster";
+    // Kvrocks repeats the arguments of an unknown command in its error. A line break in a field would break the protocol.
+    this.#needsProbe = product === "Kvrocks";
+    this.#mayHaveAny =
+      this.#isUncertain || (product === "Valkey" ? isAtLeast(facts, 9) : product === "Redis" && isAtLeast(facts, 7, 4));
+  }
+
+  /** Leaves out the fields that have gone since they were listed: they may have had an expiry. */
+  async addTo(key: Buffer, pairs: readonly Buffer[]): Promise<Elements> {
+    if (!this.#mayHaveAny || pairs.length === 0) return pairs;
+    const fields = pairs.filter((_, index) => index % 2 === 0);
+    try {
+      if (this.#needsProbe) await this.#source.call(askExpiries(PROBE_NAME, [PROBE_NAME]));
+      this.#needsProbe = false;
+      const reply = await this.#source.call(askExpiries(key, fields), REPLY_BYTES_A_FIELD * (fields.length + 1));
+      return withExpiries(pairs, itemsOf(reply).map(Number), (timeMs) => timeMs === NO_FIELD);
+    } catch (error) {
+      if (!this.#isUncertain || !UNSUPPORTED.test(errorReplyOf(error))) throw error;
+      // A cluster's feature level may rise during the import.
+      if (!/feature level/.test(errorReplyOf(error))) this.#mayHaveAny = false;
+      return pairs;
+    }
+  }
+}
+
+/** Builds the commands that give the fields of one growing hash their expiries, and the checks that the target has kept them. */
+export class FieldExpiryWriter {
+  readonly #key: Buffer;
+  readonly #nowMs: () => number;
+  /** How many fields expire in each second, as far as a copy can last. */
+  readonly #countsBySecond = new Map<number, number>();
+  /** For each piece, the field that got its expiry last. */
+  readonly #witnesses: Buffer[] = [];
+
+  constructor(key: Buffer, nowMs: () => number) {
+    this.#key = key;
+    this.#nowMs = nowMs;
+  }
+
+  /** The commands must follow the one that writes the piece. */
+  commandsFor(piece: Elements): Command[] {
+    const nowMs = this.#nowMs();
+    const timed = (piece.expiries ?? []).flatMap((timeMs, index) =>
+      timeMs === 0 ? [] : [{ timeMs: Math.min(timeMs, MAX_COMMAND_EXPIRY_MS), field: piece[2 * index] as Buffer }],
+    );
+    timed.sort((one, other) => one.timeMs - other.timeMs);
+    for (const { timeMs } of timed.filter(({ timeMs }) => timeMs < nowMs + LONGEST_COPY_MS)) {
+      const second = Math.floor(Math.max(timeMs, nowMs) / 1000);
+      this.#countsBySecond.set(second, (this.#countsBySecond.get(second) ?? 0) + 1);
+    }
+    const witness = timed.findLast(({ field }) => field.length <= MAX_WITNESS_BYTES);
+    if (witness !== undefined) this.#witnesses.push(Buffer.from(witness.field));
+    return [...Map.groupBy(timed, ({ timeMs }) => timeMs)].map(
+      ([timeMs, group]): Command => ["HPEXPIREAT", this.#key, timeMs, "FIELDS", group.length, ...group.map(fieldOf)],
+    );
+  }
+
+  /** At most this many fields have expired in the target. */
+  countExpired(): number {
+    const lastSecond = (this.#nowMs() + CLOCK_MARGIN_MS) / 1000;
+    return this.#countsBySecond.entries().reduce((sum, [second, count]) => sum + (second <= lastSecond ? count : 0), 0);
+  }
+
+  /** A check fails if a failover has lost the expiries of a piece and kept its fields. */
+  *listChecks(): Generator<{ readonly command: Command; readonly isRight: (reply: Reply) => boolean }> {
+    for (let at = 0; at < this.#witnesses.length; at += WITNESSES_A_CALL) {
+      const command = askExpiries(this.#key, this.#witnesses.slice(at, at + WITNESSES_A_CALL));
+      yield { command, isRight: (reply) => !itemsOf(reply).includes(NO_EXPIRY) };
+    }
+  }
+}
+
+/** The refusal of a command, with a clearer message if the target has no field expiries. */
+export function explainRefusal(command: Command | undefined, refusal: unknown): unknown {
+  if (command?.[0] !== "HPEXPIREAT" || !UNSUPPORTED.test(errorReplyOf(refusal))) return refusal;
+  const needed = "Redis 7.4, Valkey 9 or feature level 3";
+  return new OperatingError("Refused", `its fields have expiries, which need ${needed} in the target`);
+}
+
+function askExpiries(key: Buffer, fields: readonly Buffer[]): Command {
+  return ["HPEXPIRETIME", key, "FIELDS", fields.length, ...fields];
+}
+
+function fieldOf({ field }: { readonly field: Buffer }): Buffer {
+  return field;
+}

@@ -1,0 +1,59 @@
+/** Moves a table's Bloom filter in the chunks of BF.SCANDUMP and BF.LOADCHUNK. Memory holds one batch of chunks. */
+
+import { createHash, hash } from "node:crypto";
+import type { Command } from "../connection.ts";
+import type { Reply } from "../reply-parser.ts";
+import { itemsOf } from "../server.ts";
+import { lostPieces, type PieceWriter } from "./piece-writer.ts";
+
+export interface FilterChunk {
+  /** What BF.LOADCHUNK takes with the data, and BF.SCANDUMP for the next chunk. */
+  readonly iterator: number;
+  readonly data: Buffer;
+}
+
+/** @param ask sends a command to the server that has the key. */
+export async function* scanFilter(key: Buffer, ask: (command: Command) => Promise<Reply>): AsyncGenerator<FilterChunk> {
+  let chunk = toChunk(await ask(["BF.SCANDUMP", key, 0]));
+  while (chunk !== undefined) {
+    yield chunk;
+    chunk = toChunk(await ask(["BF.SCANDUMP", key, chunk.iterator]));
+  }
+}
+
+/**
+ * A chunk that a failover drops leaves zeros, and the filter would then deny items that it has. So the filter is read back.
+ * A later failover can only drop the latest writes, which the final check of the last chunk detects.
+ */
+export async function buildFilter(
+  writer: PieceWriter,
+  chunks: AsyncIterable<FilterChunk> | Iterable<FilterChunk>,
+): Promise<void> {
+  const { into } = writer;
+  const sent = createHash("sha256");
+  const last = { after: 0, iterator: 0, digest: "" };
+  for await (const chunk of chunks) {
+    Object.assign(last, { after: last.iterator, iterator: chunk.iterator, digest: digestOf(chunk) });
+    sent.update(last.digest);
+    await writer.add(["BF.LOADCHUNK", into, chunk.iterator, chunk.data]);
+  }
+  await writer.flush();
+  const found = createHash("sha256");
+  const ask = async (command: Command) => (await writer.flush([command]))[0] ?? null;
+  for await (const chunk of scanFilter(into, ask)) found.update(digestOf(chunk));
+  if (!sent.digest().equals(found.digest())) throw lostPieces();
+  writer.expect(["BF.SCANDUMP", into, last.after], (reply) => {
+    const chunk = toChunk(reply);
+    return chunk !== undefined && digestOf(chunk) === last.digest;
+  });
+}
+
+/** Undefined at the end of the filter. */
+function toChunk(reply: Reply): FilterChunk | undefined {
+  const [iterator, data] = itemsOf(reply);
+  return Number(iterator) !== 0 && Buffer.isBuffer(data) ? { iterator: Number(iterator), data } : undefined;
+}
+
+function digestOf({ iterator, data }: FilterChunk): string {
+  return `${iterator} ${hash("sha256", data, "base64")}`;
+}

@@ -1,0 +1,353 @@
+/**
+ * Writes keys to a target for an import, an RDB file or a restore: small values whole and in batches, and large ones in
+ * pieces. Any write may be repeated after any failure. The caller decides when to retry, and what a refused key means.
+ *
+ * Calls reject with an OperatingError: `Interrupted` if another try may succeed, `Refused` if the target does not take a
+ * value, and `Changed` if it has lost pieces of one.
+ */
+
+import type { Clock } from "../../../node/base/clock.ts";
+import { codeOf, OperatingError } from "../../../node/base/errors.ts";
+import type { Command } from "../connection.ts";
+import { interrupted } from "../link.ts";
+import { type Result, repliesOf } from "../routed-server.ts";
+import { errorReplyOf, unlessRefused } from "../server.ts";
+import { cutsKeysAtZero, isAtLeast, isPikaBefore4 } from "../survey.ts";
+import { type Channel, call } from "./channel.ts";
+import { type FailedWrite, OversizedPieces, WHOLE } from "./oversized-pieces.ts";
+import { EXPIRY_MARGIN_MS, PieceWriter, placeValue } from "./piece-writer.ts";
+import { formatNumber } from "./progress.ts";
+import type { Expiry, TargetPlan, ValueType } from "./values.ts";
+
+/** `kept`: the target had the key already. `gone`: it has expired or was deleted since it was listed. */
+export type CopyOutcome = "copied" | "kept" | "gone";
+
+/** One key through all tries to copy it. */
+export interface KeyTask {
+  readonly key: Buffer;
+  readonly isReplacing: boolean;
+  /** An earlier try may have created the key, although its reply was lost. */
+  mayBeWritten: boolean;
+}
+
+/** A value that one command creates together with its expiry. */
+export interface WholeValue {
+  readonly key: Buffer;
+  /** A payload for RESTORE, or with `isString` the string itself. */
+  readonly data: Buffer;
+  readonly isString?: boolean;
+  readonly expiry: Expiry;
+  /** For a hash that disappears with its last field: that time, in ms since 1970. */
+  readonly endMs?: number;
+}
+
+export interface PiecewiseValue {
+  readonly type: ValueType;
+  /** Adds all pieces, from the first one at each call. A value without any counts as gone. */
+  fill(writer: PieceWriter): Promise<void>;
+  /** Called after the last piece. */
+  readExpiry(): Expiry | Promise<Expiry>;
+  /** Called with the size of each batch of pieces that the target has taken. */
+  onSent?(sizeBytes: number): void;
+}
+
+export interface KeyWriterDeps {
+  /** Its wall time must be the target's. */
+  readonly clock: Pick<Clock, "wallMs" | "monotonicMs">;
+  /** Called with the size of the data that the target has taken. */
+  readonly onSent: (sizeBytes: number) => void;
+  /** For a caller that creates a writer for each try. */
+  readonly oversized?: OversizedPieces;
+}
+
+/** Both stay below what a node treats as an expensive command. */
+const MSET_ARGUMENTS = 800;
+const MSET_BYTES = 40 * 1024;
+/** The longest key of a table (docs/reference/limits.md#commands). */
+const MAX_USER_KEY_BYTES = 65_535;
+/** Redis 2.8 has no error code for it. */
+const KEY_EXISTS = /^BUSYKEY|key name is busy/;
+/** Pika 3 keeps an expiry as seconds in 32 bits. */
+const PIKA_3_LAST_END_MS = (2 ** 31 - 2) * 1000;
+
+export class KeyWriter {
+  readonly #channel: Channel;
+  readonly #plan: TargetPlan;
+  readonly #deps: KeyWriterDeps;
+  readonly #oversized: OversizedPieces;
+  readonly #takesWallTimes: boolean;
+
+  constructor(channel: Channel, plan: TargetPlan, deps: KeyWriterDeps) {
+    this.#channel = channel;
+    this.#plan = plan;
+    this.#deps = deps;
+    this.#oversized = deps.oversized ?? new OversizedPieces();
+    const { product } = plan.target;
+    this.#takesWallTimes =
+      product === "Pika cluster" || (["Redis", "Valkey"].includes(product) && isAtLeast(plan.target, 5));
+  }
+
+  /** Whether the target has the key, and all of it. */
+  async isInTarget(key: Buffer): Promise<boolean> {
+    if (this.#isTooLong(key)) return false;
+    const channel = this.#channel;
+    const [count] = repliesOf(await channel.send(key, [["EXISTS", key]]));
+    if (count === 0) {
+      const isStream =
+        isPikaBefore4(this.#plan.target) && Number(await unlessRefused(call(channel, ["XLEN", key]))) > 0;
+      if (!isStream) return false;
+    }
+    return !(await this.#isUnfinished(key));
+  }
+
+  /** Deletes the key, and the pieces that an interrupted copy has left of it. Returns whether the target had the key. */
+  async remove(key: Buffer): Promise<boolean> {
+    if (this.#isTooLong(key)) return false;
+    const count = await call(this.#channel, ["DEL", key]);
+    await this.removePieces(key);
+    return count !== 0;
+  }
+
+  /** Deletes the key's work key. The key itself must be whole or missing, because the work key may mark it as unfinished. */
+  async removePieces(key: Buffer): Promise<void> {
+    const { into, marker = into } = placeValue(key, this.#plan);
+    // A user who may not delete the work key cannot have written it.
+    if (marker !== key) await unlessRefused(call(this.#channel, ["DEL", marker]));
+  }
+
+  /**
+   * Writes values of one node in one pipeline, and returns the outcome or the refusal of each. Strings that share an MSET
+   * share its refusal. The check for an existing key is part of each command, and so is atomic.
+   */
+  async writeBatch(values: readonly WholeValue[], isReplacing: boolean): Promise<(CopyOutcome | OperatingError)[]> {
+    const { writes, writeOf } = this.#toCommands(values, isReplacing);
+    const [first] = values;
+    if (first === undefined || writes.length === 0) return values.map(() => "gone");
+    const lasting = this.#channel.isConfirming ? this.#findLasting(values) : [];
+    const results = await this.#channel.send(first.key, writes, countKeys(lasting));
+    const outcomes = writeOf.map((index) => (index < 0 ? "gone" : outcomeOf(results[index] as Result)));
+    const copied = values.filter((_, index) => outcomes[index] === "copied");
+    if (lasting.length > 0) {
+      // A key that was kept or refused must neither look lost nor hide a lost one.
+      const due = copied.length === values.length ? lasting : this.#findLasting(copied);
+      const [count = 0] = due === lasting ? results.slice(-1) : await this.#channel.send(first.key, [], countKeys(due));
+      if (count instanceof OperatingError) throw count;
+      if (count !== due.length) throw interrupted("the target has lost keys that it had acknowledged");
+    }
+    this.#deps.onSent(copied.reduce((sum, { data }) => sum + data.length, 0));
+    return outcomes;
+  }
+
+  /** Writes one payload. Undefined means that the value must be written in another way. */
+  async restore(task: KeyTask, payload: Buffer, expiry: Expiry): Promise<CopyOutcome | undefined> {
+    const { key, isReplacing } = task;
+    if (this.#needsPieces(key)) return undefined;
+    let outcome: CopyOutcome | OperatingError | undefined;
+    try {
+      [outcome] = await this.writeBatch([{ key, data: payload, expiry }], isReplacing);
+    } catch (error) {
+      return await this.#failWhole(task, payload.length, error);
+    }
+    if (outcome instanceof OperatingError) return undefined;
+    return outcome === "kept" ? await this.#checkKept(task) : outcome;
+  }
+
+  /**
+   * The first half of `restore`, for a caller that sends many values in a pipeline of its own. Undefined means that the value
+   * must be written in another way.
+   */
+  prepare({ key, isReplacing }: KeyTask, payload: Buffer, expiry: Expiry): Command | "gone" | undefined {
+    return this.#needsPieces(key)
+      ? undefined
+      : (this.#toCommand({ key, data: payload, expiry }, isReplacing) ?? "gone");
+  }
+
+  /** The second half, with the reply to the prepared command or its failure. The usual outcome needs no promise. */
+  conclude(
+    task: KeyTask,
+    sizeBytes: number,
+    result: Result,
+  ): CopyOutcome | undefined | Promise<CopyOutcome | undefined> {
+    if (result instanceof OperatingError && result.code !== "Refused") return this.#failWhole(task, sizeBytes, result);
+    const outcome = outcomeOf(result);
+    if (outcome instanceof OperatingError) return undefined;
+    if (outcome === "kept") return this.#checkKept(task);
+    this.#deps.onSent(sizeBytes);
+    return outcome;
+  }
+
+  writePieces(task: KeyTask, value: PiecewiseValue): Promise<CopyOutcome> {
+    const write = () => this.#writePieces(task, value);
+    return this.#oversized.isSuspect(task.key) ? this.#oversized.tryAlone(write) : write();
+  }
+
+  /** Writes all pieces of a value, and leaves it unverified where the plan lets it grow. */
+  async build(key: Buffer, value: PiecewiseValue): Promise<PieceWriter> {
+    const { clock } = this.#deps;
+    const onSent = (sizeBytes: number) => {
+      this.#deps.onSent(sizeBytes);
+      value.onSent?.(sizeBytes);
+    };
+    const onFailure = (write: FailedWrite) => this.#oversized.note(key, write);
+    const growing = { key, type: value.type, onSent, onFailure, nowMs: () => clock.wallMs() };
+    const writer = new PieceWriter(this.#channel, this.#plan, growing);
+    await writer.begin();
+    return await discardingOnFailure(writer, async () => {
+      if (this.#oversized.isSuspect(key)) await writer.probe();
+      const refusal = this.#oversized.refusalOf(key);
+      if (refusal !== undefined) throw refusal;
+      await value.fill(writer);
+      await writer.flush();
+      return writer;
+    });
+  }
+
+  #needsPieces(key: Buffer): boolean {
+    return this.#isTooLong(key) || this.#oversized.needsPieces(key);
+  }
+
+  /** Rejects with the error, unless the value may still fit in pieces. */
+  #failWhole(task: KeyTask, sizeBytes: number, error: unknown): Promise<undefined> {
+    if (errorReplyOf(error).startsWith("OOM")) return Promise.resolve(undefined);
+    if (codeOf(error) === "Interrupted") task.mayBeWritten = true;
+    this.#oversized.note(task.key, { batch: WHOLE, sizeBytes, error });
+    return Promise.reject(error);
+  }
+
+  /** The key that the target has may be the work of an earlier try, finished or not. */
+  async #checkKept({ key, mayBeWritten }: KeyTask): Promise<CopyOutcome | undefined> {
+    if (await this.#isUnfinished(key)) return undefined;
+    return mayBeWritten ? "copied" : "kept";
+  }
+
+  async #writePieces(task: KeyTask, value: PiecewiseValue): Promise<CopyOutcome> {
+    const { key, isReplacing } = task;
+    if (this.#isTooLong(key)) {
+      throw new OperatingError("Refused", `a table takes names of up to ${formatNumber(MAX_USER_KEY_BYTES)} bytes`);
+    }
+    if (cutsKeysAtZero(this.#plan.target) && key.includes(0) && key.at(-1) !== 0) {
+      throw new OperatingError("Refused", "this Pika would lose what follows the key's last zero byte");
+    }
+    if (!isReplacing && (await this.isInTarget(key))) return task.mayBeWritten ? "copied" : "kept";
+    const writer = await this.build(key, value);
+    return await discardingOnFailure(writer, async () => {
+      const expiry = await value.readExpiry();
+      const leftMs = this.#leftMs(expiry);
+      if (leftMs === 0 || (await writer.isGone())) {
+        await writer.discard();
+        return "gone";
+      }
+      if (leftMs !== undefined) this.#refuseUnkeptExpiry(leftMs, value.type);
+      const onNaming = () => {
+        task.mayBeWritten = true;
+      };
+      return (await writer.finish({ leftMs, atMs: this.#wallMs(expiry), isReplacing, onNaming })) ? "copied" : "kept";
+    });
+  }
+
+  /** `writeOf` has the index of each value's command, or -1 if it has expired. An MSET costs the target half of its SETs. */
+  #toCommands(values: readonly WholeValue[], isReplacing: boolean): { writes: Command[]; writeOf: number[] } {
+    const writes: Command[] = [];
+    let mset: (string | Buffer)[] = [];
+    let msetIndex = -1;
+    let msetBytes = MSET_BYTES;
+    const writeOf = values.map((value) => {
+      const { key, data, isString, expiry } = value;
+      if (isString && isReplacing && expiry === undefined) {
+        if (msetBytes >= MSET_BYTES || mset.length >= MSET_ARGUMENTS) {
+          mset = ["MSET"];
+          msetIndex = writes.push(mset) - 1;
+          msetBytes = 0;
+        }
+        mset.push(key, data);
+        msetBytes += key.length + data.length;
+        return msetIndex;
+      }
+      const command = this.#toCommand(value, isReplacing);
+      return command === undefined ? -1 : writes.push(command) - 1;
+    });
+    return { writes, writeOf };
+  }
+
+  /** Undefined if the value has expired. */
+  #toCommand({ key, data, isString, expiry }: WholeValue, isReplacing: boolean): Command | undefined {
+    const leftMs = this.#leftMs(expiry);
+    const atMs = this.#wallMs(expiry);
+    if (leftMs === 0) return undefined;
+    const command = isString ? ["SET", key, data] : ["RESTORE", key, atMs ?? leftMs ?? 0, data];
+    if (isString) {
+      if (leftMs !== undefined) command.push(atMs === undefined ? "PX" : "PXAT", atMs ?? leftMs);
+      if (!isReplacing) command.push("NX");
+    } else {
+      if (isReplacing) command.push("REPLACE");
+      if (atMs !== undefined) command.push("ABSTTL");
+    }
+    return command;
+  }
+
+  /** The keys that cannot expire before they are read back. */
+  #findLasting(values: readonly WholeValue[]): Buffer[] {
+    const untilMs = this.#deps.clock.wallMs() + EXPIRY_MARGIN_MS;
+    const isLasting = ({ expiry, endMs }: WholeValue) =>
+      (!endMs || endMs > untilMs) && (this.#leftMs(expiry) ?? Number.POSITIVE_INFINITY) > EXPIRY_MARGIN_MS;
+    return values.filter(isLasting).map(({ key }) => key);
+  }
+
+  /** Whether an earlier try has left a part of the value under its own name. */
+  #isUnfinished(key: Buffer): Promise<boolean> | false {
+    if (this.#plan.canRename && this.#plan.target.distribution === undefined) return false;
+    const { marker } = placeValue(key, this.#plan);
+    // A user who may not read the marker cannot have written it.
+    return marker !== undefined && unlessRefused(call(this.#channel, ["EXISTS", marker])).then((count) => count === 1);
+  }
+
+  /** Such a name is never sent, because the target may close the connection for it. */
+  #isTooLong(key: Buffer): boolean {
+    return key.length > MAX_USER_KEY_BYTES && this.#plan.target.product === "Pika cluster";
+  }
+
+  /** Pika would accept these expiries, and then lose the expiry or the key. */
+  #refuseUnkeptExpiry(leftMs: number, type: ValueType): void {
+    const { target } = this.#plan;
+    if (target.product === "Pika" && type === "stream") {
+      throw new OperatingError("Refused", "a stream of Pika cannot expire");
+    }
+    if (isPikaBefore4(target) && this.#deps.clock.wallMs() + leftMs > PIKA_3_LAST_END_MS) {
+      throw new OperatingError("Refused", "this Pika keeps no expiry that ends after January 2038");
+    }
+  }
+
+  /** 0 if the expiry has passed, and undefined if there is none. */
+  #leftMs(expiry: Expiry): number | undefined {
+    if (expiry === undefined) return undefined;
+    const { clock } = this.#deps;
+    const leftMs = "wallMs" in expiry ? expiry.wallMs - clock.wallMs() : expiry.monotonicMs - clock.monotonicMs();
+    return Math.min(Math.max(0, Math.ceil(leftMs)), Number.MAX_SAFE_INTEGER);
+  }
+
+  /** Undefined unless the expiry is sent as a time since 1970. */
+  #wallMs(expiry: Expiry): number | undefined {
+    if (expiry === undefined || !("wallMs" in expiry) || !this.#takesWallTimes) return undefined;
+    return Math.min(expiry.wallMs, Number.MAX_SAFE_INTEGER);
+  }
+}
+
+/** After an interruption the pieces stay, because the target may be out of reach. The next try deletes them. */
+async function discardingOnFailure<Result>(writer: PieceWriter, work: () => Promise<Result>): Promise<Result> {
+  try {
+    return await work();
+  } catch (error) {
+    if (codeOf(error) !== "Interrupted") await writer.discard();
+    throw error;
+  }
+}
+
+/** @param result of a SET, an MSET or a RESTORE. */
+function outcomeOf(result: Result): "copied" | "kept" | OperatingError {
+  if (result instanceof OperatingError) return KEY_EXISTS.test(errorReplyOf(result)) ? "kept" : result;
+  return result === null ? "kept" : "copied";
+}
+
+function countKeys(keys: readonly Buffer[]): Command[] {
+  return keys.length === 0 ? [] : [["EXISTS", ...keys]];
+}

@@ -1,0 +1,269 @@
+/**
+ * Builds one value in the target from pieces. It grows under a work key in the same slot and is renamed last, so no client
+ * sees half of it. If that is impossible, it grows under its own name, and the work key marks it as unfinished.
+ *
+ * No piece is ever sent twice: after a failure the whole value starts again. A failover may drop acknowledged pieces, so the
+ * length and the reader's own checks are verified at the end.
+ */
+
+import { OperatingError } from "../../../node/base/errors.ts";
+import type { Command } from "../connection.ts";
+import type { Reply } from "../reply-parser.ts";
+import { type Result, repliesOf } from "../routed-server.ts";
+import { errorReplyOf } from "../server.ts";
+import { isAtLeast } from "../survey.ts";
+import { type Channel, call } from "./channel.ts";
+import { explainRefusal, FieldExpiryWriter } from "./field-expiries.ts";
+import type { FailedWrite } from "./oversized-pieces.ts";
+import { type Elements, isCoreType, LENGTH_COMMANDS, type TargetPlan, type ValueType } from "./values.ts";
+import { workKeyOf } from "./work-keys.ts";
+
+/** Data that expires within this time may be missing when it is read back. */
+export const EXPIRY_MARGIN_MS = 2000;
+/** The work key of a run that is never resumed expires after this time. */
+const WORK_KEY_SECONDS = 24 * 60 * 60;
+const BATCH_COMMANDS = 1000;
+const BATCH_BYTES = 512 * 1024;
+/** Each argument is an object in memory, so a batch of tiny elements needs a limit too. */
+const BATCH_ARGUMENTS = 32 * 1024;
+
+interface Placement {
+  /** The key under which the value grows. */
+  readonly into: Buffer;
+  /** A key that exists while the value is unfinished under its own name. */
+  readonly marker?: Buffer;
+}
+
+interface GrowingValue {
+  readonly key: Buffer;
+  readonly type: ValueType;
+  readonly onSent: (sizeBytes: number) => void;
+  readonly onFailure: (write: FailedWrite) => void;
+  /** The target's time, in ms since 1970. */
+  readonly nowMs: () => number;
+}
+
+interface Check {
+  readonly command: Command;
+  /** @param untilMs data that expires before this time may be missing. */
+  readonly isRight: (reply: Reply, untilMs: number) => boolean;
+}
+
+interface Finish {
+  /** Undefined for no expiry. */
+  readonly leftMs: number | undefined;
+  /** The same expiry as a time since 1970, which is then sent instead. */
+  readonly atMs: number | undefined;
+  readonly isReplacing: boolean;
+  /** Called before the value may appear under its name. */
+  readonly onNaming: () => void;
+}
+
+export function placeValue(key: Buffer, plan: TargetPlan): Placement {
+  if (plan.workKey !== undefined) return { into: plan.workKey };
+  if (plan.isClosed) return { into: key };
+  const { name, isInSlot } = workKeyOf(key, plan.target.distribution?.ranges);
+  return plan.canRename && isInSlot ? { into: name } : { into: key, marker: name };
+}
+
+export function isBatchFull(commandCount: number, sizeBytes: number): boolean {
+  return commandCount >= BATCH_COMMANDS || sizeBytes >= BATCH_BYTES;
+}
+
+export function lostPieces(): OperatingError {
+  return new OperatingError("Changed", "the target has lost pieces of it");
+}
+
+export class PieceWriter {
+  /** The key that pieces must be written to. */
+  readonly into: Buffer;
+  readonly plan: TargetPlan;
+  /** A reader that knows the final length sets it. Otherwise the length is added up from commands and replies. */
+  expectedLength: number | undefined;
+  readonly #channel: Channel;
+  readonly #value: GrowingValue;
+  readonly #marker: Buffer | undefined;
+  readonly #expiries: FieldExpiryWriter;
+  readonly #checks: Check[] = [];
+  #batch: { readonly commands: Command[]; sizeBytes: number; argumentCount: number };
+  /** NaN if the replies do not tell. */
+  #length = 0;
+  #isEmpty = true;
+  #batchCount = 0;
+
+  constructor(channel: Channel, plan: TargetPlan, value: GrowingValue) {
+    const { into, marker } = placeValue(value.key, plan);
+    this.into = into;
+    this.plan = plan;
+    this.#channel = channel;
+    this.#value = value;
+    if (!isCoreType(value.type)) this.expectedLength = 1;
+    this.#marker = marker;
+    this.#expiries = new FieldExpiryWriter(into, value.nowMs);
+    this.#batch = { commands: [["DEL", into]], sizeBytes: 0, argumentCount: 0 };
+  }
+
+  async begin(): Promise<void> {
+    if (this.#marker) await call(this.#channel, ["SET", this.#marker, "unfinished"]);
+  }
+
+  /** Rejects unless the target takes a small write. It must precede the first piece. */
+  async probe(): Promise<void> {
+    await call(this.#channel, ["SETEX", this.into, WORK_KEY_SECONDS, ""]);
+  }
+
+  async addElements(elements: Elements): Promise<void> {
+    const { target } = this.plan;
+    const { type } = this.#value;
+    if (type === "document") return void (await this.add(["JSON.SET", this.into, "$", ...elements]));
+    const hasLongHset = target.product === "Pika cluster" || (target.product !== "Pika" && isAtLeast(target, 4));
+    // The replicas of a Pika get an empty string for an APPEND that creates the key.
+    const string = target.product === "Pika" && this.#isEmpty ? "SET" : "APPEND";
+    const names = { string, list: "RPUSH", set: "SADD", hash: hasLongHset ? "HSET" : "HMSET", zset: "ZADD" };
+    const parts = type === "zset" ? elements.map((_, index) => elements[index ^ 1] as Buffer) : elements;
+    await this.add([names[type as keyof typeof names], this.into, ...parts]);
+    if (elements.expiries) for (const command of this.#expiries.commandsFor(elements)) await this.add(command);
+  }
+
+  /** Queues a command, and sends the batch if it is full. The caller must wait for that, and must not change the command. */
+  add(command: Command): Promise<unknown> | undefined {
+    const batch = this.#batch;
+    this.#isEmpty = false;
+    batch.commands.push(command);
+    batch.argumentCount += command.length;
+    batch.sizeBytes += this.#sizeOf(command);
+    const isFull = isBatchFull(batch.commands.length, batch.sizeBytes) || batch.argumentCount >= BATCH_ARGUMENTS;
+    return isFull ? this.flush() : undefined;
+  }
+
+  /** Adds a check that the finished value must pass. */
+  expect(command: Command, isRight: Check["isRight"]): void {
+    this.#checks.push({ command, isRight });
+  }
+
+  /** Sends the queued commands, and returns the replies to `reads`, which run after them. */
+  async flush(reads: readonly Command[] = []): Promise<Reply[]> {
+    const { commands, sizeBytes } = this.#batch;
+    if (commands.length + reads.length === 0) return [];
+    this.#batch = { commands: [], sizeBytes: 0, argumentCount: 0 };
+    // The work key gets its expiry directly after the DEL and the first piece, so that a broken batch does not leave it forever.
+    if (this.#hasWorkKey) commands.splice(2, 0, ["EXPIRE", this.into, WORK_KEY_SECONDS]);
+    const batch = this.#batchCount++;
+    const results = await this.#channel.send(this.into, commands, reads).catch((error: unknown) => {
+      this.#value.onFailure({ batch, sizeBytes: Math.max(...commands.map((one) => this.#sizeOf(one))), error });
+      throw error;
+    });
+    const refused = results.findIndex((result) => result instanceof OperatingError);
+    if (refused >= 0) throw this.#explain(commands[refused], results[refused]);
+    for (const [index, command] of commands.entries()) this.#length += growthBy(command, results[index] as Reply);
+    this.#value.onSent(sizeBytes);
+    return results.slice(commands.length) as Reply[];
+  }
+
+  /** Whether the value got no piece, or is a hash all of whose fields have expired. */
+  async isGone(): Promise<boolean> {
+    const expiredCount = this.#expiries.countExpired();
+    const mayBeGone = expiredCount > 0 && expiredCount >= this.#length;
+    return this.#isEmpty || (mayBeGone && (await call(this.#channel, ["EXISTS", this.into])) === 0);
+  }
+
+  /** Verifies the flushed value, and gives it its expiry and its name. False if the key exists and may not be replaced. */
+  async finish({ leftMs, atMs, isReplacing, onNaming }: Finish): Promise<boolean> {
+    const { into } = this;
+    const { key, type } = this.#value;
+    const send = async (writes: Command[], reads?: Command[]) =>
+      repliesOf(await this.#channel.send(into, writes, reads));
+    const checks = this.#listChecks();
+    // The length is read first, because a short expiry may delete the key.
+    const ending = [this.#toLengthCommand(), this.#toExpiryCommand(leftMs, atMs)];
+    const reads = leftMs === undefined ? [] : [["PTTL", into]];
+    const replies = await send([...checks.map(({ command }) => command), ...ending], reads);
+    if (!this.#passes(checks, replies) || replies[checks.length + 2] === -1) throw lostPieces();
+    onNaming();
+    if (this.#marker) await call(this.#channel, ["DEL", this.#marker]);
+    if (!this.#hasWorkKey) return true;
+    // The leader may have changed since, so the ending is sent again together with the renaming.
+    // A filter has no length that would show a lost chunk, so its check is repeated too.
+    const lastChecks = type === "filter" ? checks : [];
+    const renaming = [isReplacing ? "RENAME" : "RENAMENX", into, key];
+    const lastReplies = await send([...lastChecks.map(({ command }) => command), ...ending, renaming]);
+    const renamed = lastReplies.at(-1);
+    if (renamed === 0) await this.discard();
+    else if (!this.#passes(lastChecks, lastReplies)) {
+      await call(this.#channel, ["DEL", key]);
+      throw lostPieces();
+    }
+    return renamed !== 0;
+  }
+
+  /** Verifies the flushed value, for a caller that gives it its expiry and its name itself. */
+  async verify(send: (reads: readonly Command[]) => Promise<Result[]>): Promise<void> {
+    const checks = this.#listChecks();
+    const reads = [...checks.map(({ command }) => command), this.#toLengthCommand()];
+    if (!this.#passes(checks, repliesOf(await send(reads)))) throw lostPieces();
+  }
+
+  async discard(): Promise<void> {
+    await call(this.#channel, ["DEL", this.into]);
+    if (this.#marker) await call(this.#channel, ["DEL", this.#marker]);
+  }
+
+  get #hasWorkKey(): boolean {
+    return this.into !== this.#value.key;
+  }
+
+  /** A document or a filter counts as 1. */
+  #toLengthCommand(): Command {
+    const { type } = this.#value;
+    return [isCoreType(type) ? LENGTH_COMMANDS[type] : "EXISTS", this.into];
+  }
+
+  #listChecks(): Check[] {
+    return [...this.#checks, ...this.#expiries.listChecks()];
+  }
+
+  /** @param replies those to the checks, and then the value's length. */
+  #passes(checks: readonly Check[], replies: readonly Reply[]): boolean {
+    const untilMs = this.#value.nowMs() + EXPIRY_MARGIN_MS;
+    const isRight = (check: Check, index: number) => check.isRight(replies[index] as Reply, untilMs);
+    return this.#isWhole(replies[checks.length]) && checks.every(isRight);
+  }
+
+  #explain(command: Command | undefined, refusal: unknown): unknown {
+    const isUnknown = errorReplyOf(refusal).startsWith("ERR unknown command");
+    if (isUnknown && command?.[0] === "JSON.SET") {
+      return new OperatingError("Refused", "it is a JSON document, and the target has no JSON.SET");
+    }
+    return explainRefusal(command, refusal);
+  }
+
+  /** The bytes of the value that a command carries. */
+  #sizeOf(command: Command): number {
+    let sizeBytes = 0;
+    for (const part of command) if (typeof part === "object" && part !== this.into) sizeBytes += part.length;
+    return sizeBytes;
+  }
+
+  #isWhole(length: Reply | undefined): boolean {
+    const expected = this.expectedLength ?? this.#length;
+    const missingCount = expected - Number(length);
+    return Number.isNaN(expected) || (missingCount >= 0 && missingCount <= this.#expiries.countExpired());
+  }
+
+  /** Pika 3 rounds a PEXPIRE down to seconds, which may delete the key, and the replicas of Pika 4.0 always delete it. */
+  #toExpiryCommand(leftMs: number | undefined, atMs: number | undefined): Command {
+    if (leftMs === undefined) return ["PERSIST", this.into];
+    if (atMs !== undefined) return ["PEXPIREAT", this.into, atMs];
+    const isInSeconds = this.plan.target.product === "Pika";
+    return isInSeconds ? ["EXPIRE", this.into, Math.ceil(leftMs / 1000)] : ["PEXPIRE", this.into, leftMs];
+  }
+}
+
+/** By how much a command has made the value longer. NaN if that is unknown. */
+function growthBy(command: Command, reply: Reply): number {
+  const [name] = command;
+  if (name === "APPEND" || name === "SET") return (command[2] as Buffer).length;
+  if (name === "RPUSH") return command.length - 2;
+  if (name === "SADD" || name === "HSET" || name === "ZADD") return Number(reply);
+  return name === "DEL" || name === "EXPIRE" || name === "HPEXPIREAT" ? 0 : Number.NaN;
+}

@@ -1,0 +1,284 @@
+/**
+ * Rebuilds a stream by commands, from a reader of a server, an RDB file or an archive. No command sets the time at which a
+ * consumer was last seen, so its idle time restarts at 0. Memory grows with the groups, not with the entries.
+ *
+ * XCLAIM takes only ids that the stream has. A pending id whose entry was deleted or trimmed therefore gets a placeholder
+ * entry, which is removed after the claims.
+ */
+
+import { OperatingError } from "../../../node/base/errors.ts";
+import { formatId, MAX_ID, type StreamId } from "../../../node/datatypes/stream/id.ts";
+import type { Command } from "../connection.ts";
+import { fieldsOf, itemsOf } from "../server.ts";
+import { isAtLeast, type ServerFacts } from "../survey.ts";
+import { lostPieces, type PieceWriter } from "./piece-writer.ts";
+import { quote } from "./progress.ts";
+
+/** Items in pages, so that a reader waits once for each page and not for each item. */
+export type Pages<Item> = AsyncIterable<Iterable<Item>> | Iterable<Iterable<Item>>;
+
+export interface SourceStream {
+  /** The stream may change while it is read, so a second walk may find other entries. */
+  readonly isLive: boolean;
+  readonly lastId: StreamId;
+  /** Undefined if the source is older than Redis 7.0. */
+  readonly counters: { readonly entriesAdded: bigint; readonly maxDeletedId: StreamId } | undefined;
+  /** The idempotent producers of Redis 8, which no command can rebuild. */
+  readonly hasProducers: boolean;
+  readonly groups: readonly SourceGroup[];
+  /** By ascending id. */
+  entries(): Pages<SourceEntry>;
+}
+
+export interface SourceEntry {
+  readonly id: StreamId;
+  readonly fields: readonly Buffer[];
+}
+
+export interface SourceGroup {
+  readonly name: Buffer;
+  readonly lastId: StreamId;
+  /** -1 if it is unknown. Called after the entries were read. */
+  entriesRead(): bigint;
+  /** Ascending. All groups are walked at once, so a walk should hold little memory. */
+  pendingIds(): Pages<StreamId>;
+  consumers(): Pages<Buffer>;
+  /** The pending entries, in any order. */
+  claims(): Pages<Claim>;
+}
+
+export interface Claim {
+  readonly id: StreamId;
+  readonly consumer: Buffer;
+  /** The last delivery, as the time since 1970 or the time since then, in ms. */
+  readonly delivery: readonly ["TIME" | "IDLE", number | string];
+  readonly deliveryCount: number | bigint;
+  /** XNACK of Redis 8 has taken it from its consumer. */
+  readonly isReleased?: boolean;
+}
+
+interface BuiltEntries {
+  /** Without the placeholders. */
+  length: number;
+  /** The ids of the first entry and of the last entry or placeholder. */
+  firstId: StreamId;
+  topId: StreamId;
+  /** The placeholders that XTRIM removes, and those that XDEL removes. */
+  trimmedCount: number;
+  deletedCount: number;
+  /** The ids of the latter, if the source is live. */
+  readonly deletedIds: StreamId[];
+}
+
+const PAST_ALL_IDS = MAX_ID + 1n;
+/** Limits `deletedIds`. Further pending entries without an entry are reported as lost. */
+const MAX_REMEMBERED_IDS = 100_000;
+const TEMPORARY_GROUP = "pika-import";
+
+/** @param onLoss called for each part of the stream that the target will lack. */
+export async function buildStream(
+  writer: PieceWriter,
+  stream: SourceStream,
+  onLoss: (part: string) => void,
+): Promise<void> {
+  const { into } = writer;
+  const { lastId, groups } = stream;
+  const isForPika = writer.plan.target.product === "Pika";
+  if (isForPika && groups.length > 0)
+    throw new OperatingError("Refused", "a stream of Pika cannot have consumer groups");
+  const built = await addEntries(writer, stream);
+  const placeholderCount = built.trimmedCount + built.deletedCount;
+  writer.expectedLength = built.length;
+  if (built.length + placeholderCount === 0) {
+    if (isForPika) throw new OperatingError("Refused", "a stream of Pika cannot be empty");
+    await writer.add(["XGROUP", "CREATE", into, TEMPORARY_GROUP, 0, "MKSTREAM"]);
+    await writer.add(["XGROUP", "DESTROY", into, TEMPORARY_GROUP]);
+  }
+  if (stream.hasProducers) onLoss("its idempotent producers");
+  if (isForPika) {
+    if (built.topId !== lastId) onLoss(`its last id ${formatId(lastId)}, because Pika has no XSETID`);
+    return;
+  }
+  const added = max(stream.counters?.entriesAdded ?? 0n, BigInt(built.length));
+  const deletedId = min(stream.counters?.maxDeletedId ?? 0n, lastId);
+  const commands = new GroupCommands(into, writer.plan.target);
+  const setId = (id: StreamId, entriesAdded: bigint) =>
+    writer.add(commands.setLastId(id, { entriesAdded, maxDeletedId: deletedId }));
+  // This comes before the groups, because Redis 8 lowers a group's ENTRIESREAD to the stream's ENTRIESADDED.
+  await setId(max(lastId, built.topId), max(added, BigInt(built.length + placeholderCount)));
+  const counts: GroupCounts[] = [];
+  for (const group of groups) counts.push(await addGroup(writer, commands, group));
+  if (placeholderCount > 0) {
+    await removePlaceholders(writer, stream, built);
+    await setId(lastId, added);
+  }
+  writer.expect(["XINFO", "STREAM", into], (reply) => {
+    const info = fieldsOf(reply);
+    const hasId = (name: string, id: StreamId) => String(info.get(name)) === formatId(id);
+    const hasCounters =
+      info.get("entries-added") === Number(added) && (deletedId === 0n || hasId("max-deleted-entry-id", deletedId));
+    return hasId("last-generated-id", lastId) && (hasCounters || !takesCounters(writer.plan.target));
+  });
+  if (groups.length > 0) await verifyGroups(writer, counts, { isLive: stream.isLive, onLoss });
+}
+
+/** Whether the target has the counters of Redis 7.0, and with them XTRIM MINID and XGROUP CREATECONSUMER. */
+export function takesCounters(target: ServerFacts): boolean {
+  return target.product === "Pika cluster" || target.product === "Kvrocks" || isAtLeast(target, 7);
+}
+
+/** The commands that set the state of one stream beside its entries, in the form that the target takes. */
+export class GroupCommands {
+  readonly #key: Buffer;
+  readonly #isModern: boolean;
+
+  constructor(key: Buffer, target: ServerFacts) {
+    this.#key = key;
+    this.#isModern = takesCounters(target);
+  }
+
+  setLastId(id: StreamId, counters: SourceStream["counters"]): Command {
+    const command = ["XSETID", this.#key, formatId(id)];
+    if (counters === undefined || !this.#isModern) return command;
+    return [...command, "ENTRIESADDED", String(counters.entriesAdded), "MAXDELETEDID", formatId(counters.maxDeletedId)];
+  }
+
+  placeGroup(
+    action: "CREATE" | "SETID",
+    group: { readonly name: Buffer; readonly lastId: StreamId; readonly entriesRead: bigint | number },
+  ): Command {
+    const entriesRead = this.#isModern ? ["ENTRIESREAD", String(group.entriesRead)] : [];
+    return ["XGROUP", action, this.#key, group.name, formatId(group.lastId), ...entriesRead];
+  }
+
+  destroyGroup(group: Buffer): Command {
+    return ["XGROUP", "DESTROY", this.#key, group];
+  }
+
+  /** An older server creates a consumer when its pending entries are read. It has none yet. */
+  createConsumer(group: Buffer, consumer: Buffer): Command {
+    if (this.#isModern) return ["XGROUP", "CREATECONSUMER", this.#key, group, consumer];
+    return ["XREADGROUP", "GROUP", group, consumer, "STREAMS", this.#key, 0];
+  }
+
+  deleteConsumer(group: Buffer, consumer: Buffer): Command {
+    return ["XGROUP", "DELCONSUMER", this.#key, group, consumer];
+  }
+
+  claim(group: Buffer, { id, consumer, delivery, deliveryCount }: Claim): Command {
+    const options = [...delivery, "RETRYCOUNT", String(deliveryCount), "FORCE", "JUSTID"];
+    return ["XCLAIM", this.#key, group, consumer, 0, formatId(id), ...options];
+  }
+
+  acknowledge(group: Buffer, id: StreamId): Command {
+    return ["XACK", this.#key, group, formatId(id)];
+  }
+}
+
+async function addEntries(writer: PieceWriter, stream: SourceStream): Promise<BuiltEntries> {
+  const built: BuiltEntries = { length: 0, firstId: 0n, topId: 0n, trimmedCount: 0, deletedCount: 0, deletedIds: [] };
+  await walkIds(stream, (id, fields) => {
+    if (fields !== undefined) {
+      if (built.length++ === 0) built.firstId = id;
+    } else if (built.length === 0 && takesCounters(writer.plan.target)) built.trimmedCount++;
+    else if (built.deletedIds.length === MAX_REMEMBERED_IDS) return undefined;
+    else {
+      built.deletedCount++;
+      if (stream.isLive) built.deletedIds.push(id);
+    }
+    built.topId = id;
+    return writer.add(["XADD", writer.into, formatId(id), ...(fields ?? ["", ""])]);
+  });
+  return built;
+}
+
+async function removePlaceholders(writer: PieceWriter, stream: SourceStream, built: BuiltEntries): Promise<void> {
+  const { length, firstId, trimmedCount } = built;
+  // Unlike XDEL, trimming leaves the largest deleted id at 0-0, to which XSETID cannot set it back.
+  if (trimmedCount > 0) {
+    await writer.add(["XTRIM", writer.into, ...(length === 0 ? ["MAXLEN", 0] : ["MINID", formatId(firstId)])]);
+  }
+  const remove = (id: StreamId) => writer.add(["XDEL", writer.into, formatId(id)]);
+  for (const id of built.deletedIds) await remove(id);
+  if (stream.isLive || built.deletedCount === 0) return;
+  await walkIds(stream, (id, fields) => (fields || (trimmedCount > 0 && id < firstId) ? undefined : remove(id)));
+}
+
+/** Visits the entries and the pending ids without an entry, each once and by ascending id. */
+async function walkIds(
+  stream: SourceStream,
+  visit: (id: StreamId, fields?: readonly Buffer[]) => Promise<unknown> | undefined,
+): Promise<void> {
+  let heads = stream.groups.map((group) => ({ ids: flatten(group.pendingIds()), id: -1n }));
+  let pendingId = -1n;
+  const advance = async () => {
+    for (const head of heads) if (head.id === pendingId) head.id = (await head.ids.next()).value ?? PAST_ALL_IDS;
+    heads = heads.filter(({ id }) => id !== PAST_ALL_IDS);
+    pendingId = heads.reduce((least, { id }) => min(least, id), PAST_ALL_IDS);
+  };
+  await advance();
+  for await (const page of stream.entries()) {
+    for (const { id, fields } of page) {
+      for (; pendingId <= id; await advance()) if (pendingId < id) await visit(pendingId);
+      const sending = visit(id, fields);
+      if (sending) await sending;
+    }
+  }
+  for (; pendingId < PAST_ALL_IDS; await advance()) await visit(pendingId);
+}
+
+async function* flatten<Item>(pages: Pages<Item>): AsyncGenerator<Item, undefined> {
+  for await (const page of pages) for (const item of page) yield item;
+}
+
+interface GroupCounts {
+  readonly name: Buffer;
+  consumers: number;
+  pending: number;
+  released: number;
+}
+
+async function addGroup(writer: PieceWriter, commands: GroupCommands, group: SourceGroup): Promise<GroupCounts> {
+  const { name } = group;
+  const counts = { name, consumers: 0, pending: 0, released: 0 };
+  await writer.add(commands.placeGroup("CREATE", { name, lastId: group.lastId, entriesRead: group.entriesRead() }));
+  for await (const consumer of flatten(group.consumers())) {
+    counts.consumers++;
+    await writer.add(commands.createConsumer(name, consumer));
+  }
+  for await (const page of group.claims()) {
+    for (const claim of page) {
+      counts.pending++;
+      if (claim.isReleased) counts.released++;
+      await writer.add(commands.claim(name, claim));
+    }
+  }
+  return counts;
+}
+
+async function verifyGroups(
+  writer: PieceWriter,
+  groups: readonly GroupCounts[],
+  { isLive, onLoss }: { readonly isLive: boolean; readonly onLoss: (part: string) => void },
+): Promise<void> {
+  const [reply] = await writer.flush([["XINFO", "GROUPS", writer.into]]);
+  const rows = itemsOf(reply).map(fieldsOf);
+  const byName = new Map(rows.map((row) => [(row.get("name") as Buffer).toString("latin1"), row]));
+  for (const { name, consumers, pending, released } of groups) {
+    const row = byName.get(name.toString("latin1"));
+    // XCLAIM creates a consumer that was not listed. It ignores an entry that a live source deleted without a placeholder.
+    const lostCount = pending - Number(row?.get("pending"));
+    if (!(Number(row?.get("consumers")) >= consumers) || (lostCount !== 0 && !isLive)) throw lostPieces();
+    const of = `of the ${pending} pending entries of group ${quote(name)}`;
+    if (lostCount > 0) onLoss(`${lostCount} ${of}, which were deleted or trimmed from the stream`);
+    if (released > 0) onLoss(`the release by XNACK of ${released} ${of}`);
+  }
+}
+
+function min(one: bigint, other: bigint): bigint {
+  return one < other ? one : other;
+}
+
+function max(one: bigint, other: bigint): bigint {
+  return one > other ? one : other;
+}

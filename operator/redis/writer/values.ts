@@ -1,0 +1,50 @@
+/** The shapes in which the readers of servers, files and archives hand values to the writer. */
+
+import type { ServerFacts } from "../survey.ts";
+
+/** The command that returns the length of each of Redis's own types, by the reply to TYPE. */
+export const LENGTH_COMMANDS = {
+  string: "STRLEN",
+  list: "LLEN",
+  set: "SCARD",
+  hash: "HLEN",
+  zset: "ZCARD",
+  stream: "XLEN",
+} as const;
+
+export type CoreType = keyof typeof LENGTH_COMMANDS;
+
+/** A JSON document is one element, its text. A Bloom filter has no elements, and moves in chunks (filter-chunks.ts). */
+export type ValueType = CoreType | "document" | "filter";
+
+export function isCoreType(type: string): type is CoreType {
+  return Object.hasOwn(LENGTH_COMMANDS, type);
+}
+
+/** Elements in the order of the type's replies: a field before its value, a member before its score. */
+export interface Elements extends ReadonlyArray<Buffer> {
+  /** Each hash field's expiry in ms since 1970, or 0 for never. Absent if no field has one. */
+  readonly expiries?: readonly number[];
+}
+
+/**
+ * When a key expires; undefined for never. A time on this process's monotonic clock is sent as the remaining time, so the
+ * clocks of source and target need not agree. A time since 1970 is sent as it is, if the target supports that.
+ */
+export type Expiry = { readonly monotonicMs: number } | { readonly wallMs: number } | undefined;
+
+/** What the writer knows about its target. */
+export interface TargetPlan {
+  readonly target: ServerFacts;
+  readonly canRestore: boolean;
+  readonly canRename: boolean;
+  /** No client reads the target, and a resumed run replaces every unfinished key. Large values then need no work key. */
+  readonly isClosed?: boolean;
+  /** The key under which a large value grows, if the caller chooses it. */
+  readonly workKey?: Buffer;
+}
+
+/** Only a table gets a document as a payload. An old Redis exits when it is sent the payload of a module that it lacks. */
+export function takesPayload({ target, canRestore }: TargetPlan, type: ValueType): boolean {
+  return canRestore && (isCoreType(type) || target.product === "Pika cluster");
+}

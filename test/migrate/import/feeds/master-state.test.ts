@@ -1,0 +1,46 @@
+import { expect, it } from "vitest";
+import { findChange, findLoss, type MasterState } from "../../../../migrate/import/feeds/master-state.ts";
+import { parseSlotMap } from "../../../../migrate/import/feeds/slot-map.ts";
+
+function master(id: string, slots: string, more: Partial<MasterState> = {}): MasterState {
+  const keyCount = more.keyCount ?? 1000;
+  return {
+    ...{ name: id, runId: id, replicationId: `history of ${id}`, formerReplicationId: "", hasStartedEmpty: false },
+    ...{ keyCount, lastingCount: keyCount, calls: new Map([["set", 5]]) },
+    slotMap: parseSlotMap(`${id} :1@2 myself,master - 0 0 1 connected ${slots}`, { host: id, port: 1 }),
+    ...more,
+  };
+}
+
+const [A, B, C] = [master("a", "0-99"), master("b", "100-199"), master("c", "200-299")];
+const calling = (command: string) => new Map([["set", 5]]).set(command, 1);
+
+it.each([
+  ["a master has come back empty", master("c2", "200-299", { keyCount: 0 }), true],
+  ["a master has come back from an old snapshot", master("c2", "200-299", { keyCount: 400 }), true],
+  ["a master has started empty and was refilled", master("c2", "200-299", { hasStartedEmpty: true }), true],
+  ["a reload has emptied a master", master("c", "200-299", { keyCount: 0, calls: calling("debug") }), true],
+  ["a master was flushed", master("c", "200-299", { keyCount: 0, calls: calling("flushall") }), false],
+  [
+    "a replica was promoted",
+    master("d", "200-299", { hasStartedEmpty: true, formerReplicationId: C.replicationId }),
+    false,
+  ],
+  ["the slots have moved to a new master", master("d", "200-298"), false],
+  ["the slots were given to a new master without their keys", master("d", "200-298", { keyCount: 9 }), true],
+])("%s", (_, third, isLost) => {
+  expect(findLoss([A, B, C], [A, B, third]) !== undefined).toBe(isLost);
+  expect(findChange([A, B, C], [A, B, third])).toBeDefined();
+});
+
+it("tells a master that was removed with its keys from one whose keys have moved", () => {
+  expect(findLoss([A, B, C], [A, master("b", "100-299")])).toMatchObject({ now: { keyCount: 2000 } });
+  expect(findLoss([A, B, C], [A, master("b", "100-299", { keyCount: 1990 })])).toBeUndefined();
+});
+
+it("takes deletions and expiries for no loss", () => {
+  const emptied = master("a", "0-99", { keyCount: 0 });
+  expect([findLoss([A], [emptied]), findChange([A], [emptied])]).toEqual([undefined, undefined]);
+  const sessions = master("a", "0-99", { keyCount: 9000, lastingCount: 1000 });
+  expect(findLoss([sessions], [master("a2", "0-99")])).toBeUndefined();
+});

@@ -1,0 +1,166 @@
+/** The follower and `finish` against a model: the target equals the source, or `finish` says that it does not. */
+
+import { expect, test } from "vitest";
+import { FollowStatus } from "../../../../migrate/import/follow/follow-status.ts";
+import { checkNone, PASSED } from "../../../../node/meta/safety/verdict.ts";
+import { seeds } from "../../../support/random-budget.ts";
+import { ModelEnds } from "./model-ends.ts";
+
+const FIRST = { reason: "the first copy" };
+const PASSED_CHECKS = { keys: PASSED, scans: PASSED, databases: PASSED, finalSteps: PASSED, writers: PASSED };
+const COMPLETE = { kind: "finished", verdict: PASSED_CHECKS };
+
+async function startFollowing(entries: Record<string, string>): Promise<ModelEnds> {
+  const ends = new ModelEnds(1);
+  for (const [name, value] of Object.entries(entries)) ends.source.set(name, value);
+  ends.follower.start(FIRST);
+  await ends.pass(3000);
+  return ends;
+}
+
+test.each(seeds({ first: 1, count: 24 }))(
+  "after random writes and failures the ends are equal, seed %i",
+  async (seed) => {
+    const ends = new ModelEnds(seed, seed % 4 === 0 ? 2500 : undefined);
+    const { random, follower } = ends;
+    const drawName = (databaseCount: number) => `${random.nextBelow(databaseCount)}:k${random.nextBelow(30)}`;
+    for (let count = 0; count < 20; count++) {
+      ends.source.set(drawName(1), "first");
+      ends.target.set(drawName(1), "extra");
+    }
+    ends.failureRate = seed % 2 === 0 ? 0.03 : 0;
+    follower.start(FIRST);
+    const restoreFeed = () => {
+      if (ends.isFeedDown) follower.onReset("the connection was lost");
+      ends.isFeedDown = false;
+    };
+    const stepCount = random.nextBelow(300);
+    for (let step = 0; step < stepCount; step++) {
+      const value = [undefined, undefined, `large ${step}`][random.nextBelow(10)];
+      ends.write(drawName(step < 150 ? 1 : 3), random.nextBelow(2) === 0 ? `value ${step}` : value);
+      if (random.nextBelow(200) === 0) ends.isFeedDown = true;
+      if (random.nextBelow(10) === 0) restoreFeed();
+      await ends.pass(random.nextBelow(15));
+    }
+    ends.clock.after(random.nextBelow(300), restoreFeed);
+    expect(await ends.finish()).toEqual(COMPLETE);
+    expect(ends.target).toEqual(ends.source);
+  },
+);
+
+test("finish names the keys that are still written, and a later one succeeds", async () => {
+  const ends = await startFollowing({ "0:quiet": "1" });
+  let count = 0;
+  const verdict = await ends.finish(() => ends.write("0:busy", `${++count}`));
+  expect(verdict).toEqual({ kind: "refused", reason: 'the source still takes writes: "busy"' });
+  await ends.pass(1000);
+  expect(ends.target).toEqual(ends.source);
+  expect(await ends.finish()).toEqual(COMPLETE);
+});
+
+test("keys that keep expiring do not keep finish from ending", async () => {
+  const names = Array.from({ length: 200 }, (_, index) => `0:k${index}`);
+  const ends = await startFollowing(Object.fromEntries(names.map((name) => [name, "expiring"])));
+  expect(await ends.finish(() => ends.write(names.pop() as string, undefined))).toEqual(COMPLETE);
+  expect(names.length).toBeGreaterThan(100);
+});
+
+test("a refused key is a loss unless a later copy succeeds", async () => {
+  const ends = await startFollowing({ "0:always": "refused", "0:once": "refused", "0:deleted": "refused" });
+  ends.write("0:once", "accepted");
+  ends.write("0:deleted", undefined);
+  const keys = checkNone(['"always": the target refuses it']);
+  expect(await ends.finish()).toEqual({ kind: "finished", verdict: { ...PASSED_CHECKS, keys } });
+});
+
+test("a key that can no longer be copied does not keep its old value", async () => {
+  const ends = await startFollowing({ "0:key": "old" });
+  ends.write("0:key", "refused");
+  expect(await ends.finish()).toMatchObject({ verdict: { keys: { result: "failed" } } });
+  expect([...ends.target]).toEqual([]);
+});
+
+test("finish names a queue that a worker keeps empty", async () => {
+  const ends = await startFollowing({ "0:quiet": "1" });
+  const result = await ends.finish(() => ends.write("0:queue", undefined));
+  expect(result).toEqual({ kind: "refused", reason: 'the source still takes writes: "queue"' });
+});
+
+test("an unannounced write during the final pass is a write", async () => {
+  const ends = await startFollowing({ "0:a": "1" });
+  Object.assign(ends.feed, { finalPassReason: "no events", silentWriteReason: "no events", changeCount: 0 });
+  const result = await ends.finish(() => {
+    if (ends.follower.needsPass) ends.feed.changeCount = 1;
+  });
+  expect(result).toEqual({ kind: "refused", reason: "the source still takes writes: it has counted 1 changes" });
+  ends.feed.changeCount = undefined;
+  expect(await ends.finish()).toMatchObject({ verdict: { writers: { result: "notMade" } } });
+});
+
+test("nothing is deleted while the feed cannot vouch for the source", async () => {
+  const ends = await startFollowing({ "0:a": "1", "0:b": "2" });
+  ends.write("0:a", "changed");
+  ends.isFeedDown = true;
+  ends.source.clear();
+  ends.follower.requestPass({ reason: "a test" });
+  await ends.pass(5000);
+  expect([...ends.target.keys()].sort()).toEqual(["0:a", "0:b"]);
+});
+
+test("a large key that changes all the time is delayed, named, and copied at finish", async () => {
+  const ends = await startFollowing({ "0:board": "large" });
+  const { clock, follower, lines } = ends;
+  const output = { line: (text: string) => void lines.push(text), status: () => {} };
+  const status = new FollowStatus({
+    keyspaces: { losses: [] },
+    clock,
+    output,
+    follower,
+    feed: {},
+    steps: { expectedMs: 2000 },
+    countKeys: () => 1,
+  });
+  for (let step = 0; step < 80; step++) {
+    ends.write("0:board", `large ${step}`);
+    await ends.pass(100);
+  }
+  expect(ends.copyCount).toBe(3);
+  expect(status.update()).toMatch(/^following: 1 changed keys waiting, 1 of them large, expected pause 2\.\d s$/);
+  expect(lines).toContainEqual(expect.stringMatching(/^large key "board": 8(\.0)? MiB/));
+  expect(await ends.finish()).toEqual(COMPLETE);
+  expect(ends.target).toEqual(ends.source);
+});
+
+test("a large key whose short expiry is renewed is copied again before its copy expires", async () => {
+  const ends = await startFollowing({ "0:session": "large renewed" });
+  for (let step = 0; step < 4; step++) {
+    ends.write("0:session", `large ${step} renewed`);
+    await ends.pass(1500);
+    expect(ends.target).toEqual(ends.source);
+  }
+});
+
+test("a key that is deleted and created all the time is not reported as failed", async () => {
+  const ends = await startFollowing({});
+  for (let step = 0; step < 300; step++) {
+    ends.write("0:lock", step % 2 === 0 ? "held" : undefined);
+    await ends.pass(11);
+    expect(ends.follower.sync.failures.reasons.size).toBe(0);
+  }
+});
+
+test("a feed that may miss changes makes finish run a full pass", async () => {
+  const ends = await startFollowing({ "0:deleted": "1" });
+  ends.feed.finalPassReason = "SWAPDB cannot be seen";
+  ends.source.clear();
+  ends.source.set("0:unannounced", "1");
+  expect(await ends.finish()).toEqual(COMPLETE);
+  expect(ends.target).toEqual(ends.source);
+});
+
+test("finish gives up on a feed that stays down", async () => {
+  const ends = await startFollowing({ "0:a": "1" });
+  ends.isFeedDown = true;
+  ends.feed.problem = "no route";
+  expect(await ends.finish()).toEqual({ kind: "refused", reason: expect.stringContaining("no route") });
+});

@@ -1,0 +1,173 @@
+/** A source, its feed and a target as maps on a virtual clock. Every step takes a random time, and may be interrupted. */
+
+import { NO_KEY } from "../../../../migrate/import/follow/core/key-shape.ts";
+import { Cutover, type CutoverResult } from "../../../../migrate/import/follow/cutover.ts";
+import { Follower, type FollowerDeps } from "../../../../migrate/import/follow/follower.ts";
+import type { Keyspace, Keyspaces } from "../../../../migrate/import/follow/keyspaces.ts";
+import type { ChangeFeed, FinalSteps } from "../../../../migrate/import/follow/ports.ts";
+import { SharedPatience } from "../../../../migrate/import/follow/shared-patience.ts";
+import { delay } from "../../../../node/base/clock.ts";
+import { OperatingError } from "../../../../node/base/errors.ts";
+import { Prng } from "../../../../node/base/prng.ts";
+import { Patience } from "../../../../operator/redis/patience.ts";
+import { VirtualClock } from "../../../support/clocks/virtual-clock.ts";
+
+const PAGE_KEYS = 7;
+const NOTHING = { differing: [], resetReason: undefined, losses: [] };
+
+/** Keys are written as `database:key`. A value that begins with `refused` is refused, and one with `large` has 8 MiB. One that ends with `renewed` has 2 s to live. */
+export class ModelEnds {
+  readonly clock = new VirtualClock();
+  readonly random: Prng;
+  readonly source = new Map<string, string>();
+  readonly target = new Map<string, string>();
+  readonly lines: string[] = [];
+  readonly follower: Follower;
+  /** The chance of each step to be interrupted. */
+  failureRate = 0;
+  /** While it is set, the feed announces nothing and its barrier waits. */
+  isFeedDown = false;
+  copyCount = 0;
+  readonly feed: { -readonly [Name in keyof ChangeFeed]: ChangeFeed[Name] };
+  readonly #deps: FollowerDeps;
+  readonly #ending = new AbortController();
+  readonly #announced: string[] = [];
+  readonly #copying = new Set<string>();
+
+  constructor(seed: number, maxBacklogBytes = 1_000_000) {
+    this.random = new Prng(seed);
+    const { clock } = this;
+    const { signal } = this.#ending;
+    const output = { line: (text: string) => void this.lines.push(text), status: () => {} };
+    const patience = new SharedPatience(new Patience(1000, { clock, output, signal, random: () => 0 }));
+    const steps: FinalSteps = {
+      ...{ expectedMs: 0, noteStream: () => {}, noteWritten: () => {} },
+      maintain: () => this.#step(() => NOTHING),
+      run: () => this.#step(() => NOTHING),
+    };
+    const feed: ChangeFeed = {
+      ...{ description: "a model", isIntact: true, start: async () => {}, stop: () => {} },
+      barrier: async () => {
+        do await this.#pause();
+        while (this.isFeedDown);
+        this.#deliver();
+      },
+    };
+    this.feed = feed;
+    const fail = (error: unknown) => this.#ending.abort(error);
+    this.#deps = { clock, output, keyspaces: this.#createKeyspaces(), feed, steps, patience, signal, fail };
+    this.follower = new Follower({ maxBacklogBytes }, this.#deps);
+  }
+
+  /** @param value undefined deletes the key. */
+  write(name: string, value: string | undefined): void {
+    if (value === undefined) this.source.delete(name);
+    else this.source.set(name, value);
+    if (this.isFeedDown) return;
+    this.#announced.push(name.slice(2));
+    this.clock.after(this.random.nextBelow(30), () => this.#deliver());
+  }
+
+  async pass(durationMs: number): Promise<void> {
+    await this.clock.advanceAsync(durationMs);
+    this.#ending.signal.throwIfAborted();
+  }
+
+  /** @param meanwhile is called every 50 ms. */
+  async finish(meanwhile: () => void = () => {}): Promise<CutoverResult> {
+    let verdict: CutoverResult | undefined;
+    new Cutover({ ...this.#deps, follower: this.follower, report: this.#deps.output.line }).run().then((result) => {
+      verdict = result;
+    }, this.#deps.fail);
+    for (let leftMs = 120_000; leftMs > 0; leftMs -= 50) {
+      meanwhile();
+      await this.pass(50);
+      if (verdict !== undefined) return verdict;
+    }
+    throw new Error("finish does not end");
+  }
+
+  #deliver(): void {
+    const keys = this.#announced.splice(0).map((key) => Buffer.from(key));
+    this.follower.onKeys(keys, undefined);
+  }
+
+  #pause(): Promise<void> {
+    return delay(this.clock, 5 * this.random.nextBelow(this.random.nextBelow(10) === 0 ? 20 : 3));
+  }
+
+  /** An interruption may come before or after the work. */
+  async #step<Result>(work: () => Result): Promise<Result> {
+    const mayFail = () => {
+      if (this.random.nextFloat() < this.failureRate) throw new OperatingError("Interrupted", "the connection broke");
+    };
+    await this.#pause();
+    mayFail();
+    const result = work();
+    await this.#pause();
+    mayFail();
+    return result;
+  }
+
+  #createKeyspaces(): Keyspaces {
+    const numbers = [0];
+    return {
+      numbers,
+      losses: [],
+      isWholeSource: true,
+      at: (database) => this.#createKeyspace(database),
+      affectedBy: () => numbers,
+      discover: async () => {
+        const used = await this.#step(() => new Set([...this.source.keys()].map((name) => Number(name[0]))));
+        const found = [...used].filter((database) => !numbers.includes(database));
+        numbers.push(...found);
+        return found;
+      },
+    };
+  }
+
+  #createKeyspace(database: number): Keyspace {
+    const nameOf = (key: Buffer) => `${database}:${key}`;
+    return {
+      isAmbiguous: false,
+      readShape: (side, key) =>
+        this.#step(() => {
+          const value = this[side].get(nameOf(key));
+          return value === undefined ? NO_KEY : { type: "string", length: value.length, fingerprint: value };
+        }),
+      readPage: (side, { cursor }) =>
+        this.#step(() => {
+          const rest = [...this[side].keys()].filter((name) => name.startsWith(`${database}:`) && name > cursor);
+          const names = rest.sort().slice(0, PAGE_KEYS);
+          const next = { doneMasters: [], master: "", cursor: names.at(-1) ?? "" };
+          return names.length === 0 ? undefined : { keys: names.map((name) => Buffer.from(name.slice(2))), next };
+        }),
+      copy: async ({ key }) => {
+        const name = nameOf(key);
+        if (this.#copying.has(name)) throw new Error(`${name} is in flight twice`);
+        this.#copying.add(name);
+        this.copyCount++;
+        try {
+          const value = await this.#step(() => this.source.get(name));
+          const failure = value?.startsWith("refused") ? "the target refuses it" : undefined;
+          const lifeMs = value?.endsWith("renewed") ? 2000 : undefined;
+          const isWritten = value !== undefined && failure === undefined;
+          if (isWritten) await this.#step(() => this.target.set(name, value));
+          return {
+            isGone: value === undefined,
+            isWritten,
+            lifeMs,
+            failure,
+            sizeBytes: value?.startsWith("large") ? 2 ** 23 : 1,
+          };
+        } finally {
+          this.#copying.delete(name);
+        }
+      },
+      isInSource: (key) => this.#step(() => this.source.has(nameOf(key))),
+      remove: (key) => this.#step(() => this.target.delete(nameOf(key))),
+      wasWritten: (key) =>
+        this.#step(() => this.source.has(nameOf(key)) || (this.target.get(nameOf(key)) ?? "expiring") !== "expiring"),
+    };
+  }
+}

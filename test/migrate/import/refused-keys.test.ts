@@ -1,0 +1,82 @@
+/** One key that an end refuses is named, and stops no other key: in an import from a server, an export and an import of its file. */
+
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { runExport } from "../../../migrate/rdb/run-export.ts";
+import { runFileImport } from "../../../migrate/rdb/run-file-import.ts";
+import { SystemClock } from "../../../node/base/clock.ts";
+import type { ImportDeps } from "../../../operator/redis/patience.ts";
+import { importBetween, makeFolder, startRedis, startTable } from "../../support/backup/import-bench.ts";
+
+const MIB = 1024 * 1024;
+const asUser = (url: string) => url.replace("//", "//app:pw@");
+const startWithUser = (rules: string) => startRedis(...`--user app on >pw ${rules}`.split(" "));
+
+async function run(work: (deps: ImportDeps) => Promise<boolean>) {
+  let text = "";
+  const line = (more: string) => {
+    text += `${more}\n`;
+  };
+  const deps = { clock: new SystemClock(), output: { line, status() {} }, random: () => 0 };
+  const result = await work({ ...deps, signal: new AbortController().signal }).catch((error: Error) => error.message);
+  return { result, text };
+}
+
+function exportTo(path: string, url: string) {
+  return run((deps) => runExport({ source: { url }, path, patienceSeconds: 5, skipsFunctions: true }, deps));
+}
+
+test.each(["server", "file"])("the target's user may not write every key of a %s", async (kind) => {
+  const [source, target] = await Promise.all([startRedis(), startWithUser("+@all ~app:*")]);
+  await source.ask("MSET", "app:1", "1", "other", "2", "app:2", "3");
+  await target.ask("SET", "app:2", "live");
+  const [path, stateFile] = [join(makeFolder(), "dump.rdb"), join(makeFolder(), "state.json")];
+  await exportTo(path, source.url);
+  const options = { path, stateFile, isReplacing: false, isSalvaging: false, patienceSeconds: 5 };
+  const outcome = await (kind === "server"
+    ? importBetween(source.url, asUser(target.url))
+    : run((deps) => runFileImport({ ...options, database: undefined, target: { url: asUser(target.url) } }, deps)));
+  expect(outcome).toEqual({ result: false, text: expect.stringMatching(/not copied: "other": .*NOPERM[^\n]*\n$/) });
+  expect(await target.ask("MGET", "app:1", "other", "app:2")).toEqual(["1", null, "live"]);
+});
+
+test("a name that is too long for a table, and names like those of the import's own keys", async () => {
+  const [source, target] = await Promise.all([startRedis(), startTable()]);
+  await source.ask("MSET", "k".repeat(70_000), "1", "pika-import:{1}mine", "2", "pika-import:probe", "3");
+  await target.ask("SET", "pika-import:probe", "live");
+  expect(await importBetween(source.url, target.url)).toEqual({
+    result: false,
+    text: expect.stringMatching(/not copied: "k{100}"…: .*65,535 bytes\n$/),
+  });
+  expect(await target.ask("MGET", "pika-import:{1}mine", "pika-import:probe")).toEqual(["2", "live"]);
+});
+
+test("an element for which the target closes the connection", async () => {
+  const [source, target] = await Promise.all([
+    startRedis("--rdbcompression", "no"),
+    startRedis("--proto-max-bulk-len", "2mb"),
+  ]);
+  await source.send([
+    ["RPUSH", "huge", "a", "x".repeat(3 * MIB)],
+    ["RPUSH", "large", "x".repeat(1.5 * MIB), "y".repeat(1.5 * MIB)],
+    ["SET", "small", "1"],
+  ]);
+  expect(await importBetween(source.url, target.url, { patienceSeconds: 5 })).toEqual({
+    result: false,
+    text: expect.stringMatching(/has 2 of them, and 2 in all\nnot copied: "huge": .* a piece of 3 MiB[^\n]*\n$/),
+  });
+  expect(await target.ask("LLEN", "large")).toBe(2);
+});
+
+test("an export goes on without the keys and the databases that its user may not read", async () => {
+  const source = await startWithUser("+@all -select +select|0 +select|2 ~app:*");
+  for (const database of ["0", "1", "2"])
+    await source.send([
+      ["SELECT", database],
+      ["MSET", "app:1", "1", "other", "2"],
+    ]);
+  const { result, text } = await exportTo(join(makeFolder(), "dump.rdb"), asUser(source.url));
+  expect(result).toBe(false);
+  expect(text).toMatch(/wrote 2 keys .*; 4 could not be written\n/);
+  expect(text).toMatch(/not written: database 1: .*\nnot written: "other": .*NOPERM/);
+});

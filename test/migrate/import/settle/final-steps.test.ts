@@ -1,0 +1,216 @@
+/** Functions, and writes that the target loses after it has acknowledged them. */
+
+import { expect, onTestFinished, test } from "vitest";
+import type { FinalSteps } from "../../../../migrate/import/follow/ports.ts";
+import { RecentNames } from "../../../../migrate/import/settle/recent-names.ts";
+import { SETTLED, startSteps, told } from "../../../support/backup/final-steps-bench.ts";
+import { openEnd, startProxy, startRedis, startTable, type TestEnd } from "../../../support/backup/import-bench.ts";
+import { freePort } from "../../../support/free-port.ts";
+import { startThreeNodes } from "../../../support/nodes/server-harness.ts";
+import { waitFor } from "../../../support/wait-for.ts";
+
+const FLUSHED = { ...SETTLED, resetReason: "the target was flushed or replaced" };
+
+function note(steps: FinalSteps, ...keys: readonly string[]): void {
+  for (const key of keys) steps.noteWritten(Buffer.from(key), 0);
+}
+
+function load({ ask }: TestEnd, library: string, { name = library, value = 1 } = {}) {
+  const code = `#!lua name=${library}\nredis.register_function('${name}', function() return ${value} end)`;
+  return ask("FUNCTION", "LOAD", "REPLACE", code);
+}
+
+async function listLibraries({ ask }: TestEnd): Promise<unknown[]> {
+  return ((await ask("FUNCTION", "LIST")) as string[][]).map(([, name]) => name).sort();
+}
+
+test("libraries are added, changed and deleted as in the source, and the target's own are deleted only on request", async () => {
+  const [source, target] = await Promise.all([startRedis(), startTable()]);
+  for (const end of [source, target]) for (const name of ["changed", "deleted"]) await load(end, name);
+  await load(target, "own");
+  const steps = await startSteps(source.url, target.url);
+  await source.ask("FUNCTION", "DELETE", "deleted");
+  await Promise.all([load(source, "changed", { value: 2 }), load(source, "added", { name: "deleted", value: 3 })]);
+  const runWith = async (options: Parameters<typeof startSteps>[2]) =>
+    await told((await startSteps(source.url, target.url, options)).run());
+  expect(await told(steps.run())).toEqual(SETTLED);
+  expect([await target.ask("FCALL", "changed", "0"), await target.ask("FCALL", "deleted", "0")]).toEqual([2, 3]);
+  expect(await runWith({ skipsFunctions: true, deletesExtra: true })).toEqual(SETTLED);
+  expect((await runWith({ isResumed: true })).losses).toEqual([expect.stringMatching(/"own": only the target has it/)]);
+  expect(await listLibraries(target)).toEqual(["added", "changed", "own"]);
+  expect(await runWith({ deletesExtra: true })).toEqual(SETTLED);
+  expect(await listLibraries(target)).toEqual(["added", "changed"]);
+});
+
+test("recent keys that differ are returned, unless they are expiring", async () => {
+  const [source, target] = await Promise.all([startRedis(), startRedis()]);
+  const steps = await startSteps(source.url, target.url);
+  await source.ask("MSET", "equal", "1", "stale", "2", "missing", "3");
+  await target.ask("MSET", "equal", "1", "stale", "1", "undeleted", "3");
+  await target.ask("SET", "expiring", "1", "PX", "900");
+  note(steps, "equal", "stale", "missing", "undeleted", "expiring", "deleted");
+  expect(await told(steps.run())).toEqual({ ...SETTLED, differing: ["missing", "stale", "undeleted"] });
+});
+
+test.each([
+  ["Redis", startRedis],
+  ["table", startTable],
+])("a flush of one database of a %s needs a full pass, and no work key stays", async (_, start) => {
+  const [source, target] = await Promise.all([startRedis(), start()]);
+  const steps = await startSteps(source.url, target.url, { databases: [0, 1] });
+  await target.send([["SELECT", "1"], ["FLUSHDB"]]);
+  expect([await told(steps.maintain()), await told(steps.run())]).toEqual([FLUSHED, SETTLED]);
+  await steps.end();
+  expect(await told(steps.maintain())).toEqual(SETTLED);
+  expect(await target.send([["DBSIZE"], ["SELECT", "0"], ["DBSIZE"]])).toEqual([0, "OK", 0]);
+});
+
+test("a flush of any master of a Redis Cluster is noticed, and so are its evictions", async () => {
+  const buses = [String(await freePort()), String(await freePort())] as const;
+  const start = (bus: string) => startRedis("--cluster-enabled", "yes", "--cluster-port", bus);
+  const [source, one, other] = await Promise.all([startRedis(), start(buses[0]), start(buses[1])]);
+  await one.ask("CLUSTER", "ADDSLOTSRANGE", "0", "16000");
+  await other.ask("CLUSTER", "ADDSLOTSRANGE", "16001", "16383");
+  await one.ask("CLUSTER", "MEET", "127.0.0.1", String(other.port), buses[1]);
+  for (const { ask } of [one, other])
+    await waitFor(async () => String(await ask("CLUSTER", "INFO")).includes("state:ok"));
+  const steps = await startSteps(source.url, one.url);
+  await other.ask("FLUSHALL");
+  expect(await told(steps.maintain())).toEqual(FLUSHED);
+  await other.ask("CONFIG", "SET", "maxmemory-policy", "allkeys-lru", "maxmemory", "1");
+  await waitFor(async () => (await other.ask("DBSIZE")) === 0);
+  await other.ask("CONFIG", "SET", "maxmemory", "100mb");
+  expect(await told(steps.run())).toEqual({
+    ...SETTLED,
+    losses: [expect.stringMatching(/^the target has evicted 1 key/)],
+  });
+});
+
+test("a Redis that goes back to its last snapshot returns the keys since then, or needs a full pass if they are too many", async () => {
+  const [source, target] = await Promise.all([startRedis(), startRedis("--enable-debug-command", "yes")]);
+  const steps = await startSteps(source.url, target.url, { maxNameBytes: 200_000 });
+  const writeAndLose = async (keys: readonly string[]) => {
+    await steps.maintain();
+    await target.ask("SAVE");
+    note(steps, ...keys);
+    expect(await told(steps.maintain())).toEqual(SETTLED);
+    await target.ask("DEBUG", "RELOAD", "NOSAVE");
+    return await told(steps.maintain());
+  };
+  note(steps, "saved");
+  expect(await writeAndLose(["lost"])).toEqual({ ...SETTLED, differing: ["lost"] });
+  note(steps, "acknowledged late");
+  expect(await told(steps.maintain())).toEqual({ ...SETTLED, differing: ["acknowledged late"] });
+  const many = Array.from({ length: 20_000 }, (_, index) => `key ${index}`);
+  expect((await writeAndLose(many)).resetReason).toMatch(/more writes than the import remembers/);
+});
+
+test("the end waits for a replica of the target", async () => {
+  const [source, target] = await Promise.all([startRedis(), startRedis("--repl-diskless-sync-delay", "0")]);
+  const replica = await startRedis("--replicaof", "127.0.0.1", String(target.port));
+  await waitFor(async () => String(await target.ask("INFO", "replication")).includes("state=online"));
+  const steps = await startSteps(source.url, target.url);
+  const pid = Number(/process_id:(\d+)/.exec(String(await replica.ask("INFO", "server")))?.[1]);
+  process.kill(pid, "SIGSTOP");
+  await expect(steps.run()).rejects.toThrow("no replica of the target has confirmed the last writes");
+  process.kill(pid, "SIGCONT");
+  expect(await told(steps.run())).toEqual(SETTLED);
+});
+
+test("a new leader in a table returns the unconfirmed keys, although no connection breaks", async () => {
+  const [source, cluster] = await Promise.all([startRedis(), startThreeNodes()]);
+  onTestFinished(() => cluster.stop());
+  const target = await openEnd(cluster.node(0).port);
+  const steps = await startSteps(source.url, target.url);
+  await target.ask("SET", "c", "1");
+  note(steps, "c");
+  cluster.move(1, 2);
+  expect(await target.ask("GET", "c")).toBe(null);
+  expect(await told(steps.maintain())).toEqual({ ...SETTLED, differing: ["c"] });
+});
+
+test("confirmed keys that a new leader lacks need a full pass", async () => {
+  const [source, cluster] = await Promise.all([startRedis(), startThreeNodes()]);
+  onTestFinished(() => cluster.stop());
+  const target = await openEnd(cluster.node(0).port);
+  const steps = await startSteps(source.url, target.url);
+  for (const end of [source, target]) await end.ask("SET", "c", "1");
+  await source.ask("SET", "expiring", "1", "EX", "1000");
+  cluster.move(1, 2);
+  expect(await told(steps.maintain())).toEqual(SETTLED);
+  expect((await steps.run()).resetReason).toMatch(/fewer keys than the source/);
+  cluster.move(1, 1);
+  await target.ask("SET", "c", "1");
+  await steps.maintain();
+  expect(await told(steps.run())).toEqual(SETTLED);
+});
+
+test("a user who may not write the work keys is refused at the start", async () => {
+  const [source, target] = await Promise.all([startRedis(), startRedis()]);
+  await target.ask("ACL", "SETUSER", "default", "resetkeys", "~user:*");
+  await expect(startSteps(source.url, target.url)).rejects.toThrow(/NOPERM.*--follow needs .* pika-import:\*/);
+});
+
+test("confirmed names are freed, and the others stay", () => {
+  const names = new RecentNames(100_000_000);
+  for (names.round = 0; names.round < 4; names.round++) {
+    for (let index = 0; index < 1000; index++) names.add(Buffer.alloc(1000, `${index} `), names.round);
+  }
+  names.forgetBefore(2);
+  expect([names.listSince(1), names.listSince(2)?.length]).toEqual([undefined, 2000]);
+  expect(names.listNewest(1)).toEqual([{ key: Buffer.alloc(1000, "999 "), database: 3 }]);
+});
+
+test("a database that is added later has its streams repaired and its flushes noticed", async () => {
+  const [source, target] = await Promise.all([startRedis(), startRedis()]);
+  const databases = [0];
+  const steps = await startSteps(source.url, target.url, { databases });
+  databases.push(5);
+  for (const { send } of [source, target])
+    await send([
+      ["SELECT", "5"],
+      ["XADD", "s", "1-0", "f", "v"],
+    ]);
+  await source.ask("XGROUP", "CREATE", "s", "g", "0");
+  steps.noteStream(Buffer.from("s"), 5);
+  steps.noteWritten(Buffer.from("s"), 5);
+  expect([await told(steps.maintain()), await told(steps.run())]).toEqual([{ ...SETTLED, differing: ["s"] }, SETTLED]);
+  expect(await target.ask("XINFO", "GROUPS", "s")).toHaveLength(1);
+  await target.ask("FLUSHDB");
+  expect(await told(steps.maintain())).toEqual(FLUSHED);
+});
+
+test("a stream that stays different keeps neither the functions nor other losses from the outcome", async () => {
+  const [source, target] = await Promise.all([startRedis(), startRedis()]);
+  await load(source, "library");
+  await source.ask("XADD", "uncopied", "1-0", "f", "v");
+  for (const { ask } of [source, target]) await ask("XADD", "s", "1-0", "f", "v");
+  await source.ask("XGROUP", "CREATE", "s", "g", "0");
+  await target.ask("ACL", "SETUSER", "default", "-xgroup");
+  const steps = await startSteps(source.url, target.url);
+  for (const key of ["uncopied", "s"]) steps.noteStream(Buffer.from(key), 0);
+  await steps.run();
+  const losses = [expect.stringMatching(/^the consumer groups or the last id of "s"/)];
+  expect([await told(steps.run()), await listLibraries(target)]).toEqual([
+    { ...SETTLED, differing: ["uncopied"], losses },
+    ["library"],
+  ]);
+});
+
+test("a new database does not confirm the writes that the followers of a table lack", async () => {
+  const [source, target] = await Promise.all([startRedis(), startTable()]);
+  const table = { followerCount: 1, epoch: 1 };
+  const url = await startProxy(target, (command) => {
+    if (command[0] === "WAIT") return ["ECHO", String(table.followerCount)];
+    return command.join(" ") === "CLUSTER INFO" ? ["ECHO", `cluster_current_epoch:${table.epoch}`] : command;
+  });
+  const databases = [0];
+  const steps = await startSteps(source.url, url, { databases });
+  table.followerCount = 0;
+  note(steps, "unconfirmed");
+  await steps.maintain();
+  databases.push(5);
+  expect([await told(steps.maintain()), await told(steps.maintain())]).toEqual([SETTLED, SETTLED]);
+  table.epoch++;
+  expect(await told(steps.maintain())).toEqual({ ...SETTLED, differing: ["unconfirmed"] });
+});

@@ -1,0 +1,31 @@
+import { readdirSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { NameSet } from "../../../migrate/rdb/name-set.ts";
+import { Prng } from "../../../node/base/prng.ts";
+import { makeFolder } from "../../support/backup/import-bench.ts";
+import { seedOr } from "../../support/random-budget.ts";
+
+const SEED = seedOr(1);
+
+test(`it answers as a Set does, in memory and then in a file that has no name, seed ${SEED}`, () => {
+  const folder = makeFolder();
+  const names = new NameSet(join(folder, "dump.rdb"), 16 * 1024);
+  const model = new Set<string>();
+  const random = new Prng(SEED);
+  const wrong: string[] = [];
+  for (let i = 0; i < 40_000; i++) {
+    const name = i % 1000 === 0 ? "" : String(random.nextBelow(40_000));
+    if (names.add(Buffer.from(name)) === model.has(name)) wrong.push(name);
+    model.add(name);
+  }
+  expect([wrong, readdirSync(folder)]).toEqual([[], []]);
+  names.close();
+});
+
+test("a set that outgrows its memory needs the directory", () => {
+  const names = new NameSet(join(makeFolder(), "missing/dump.rdb"), 2048);
+  expect(() => {
+    for (let i = 0; i < 200; i++) names.add(Buffer.from(String(i)));
+  }).toThrow(/cannot be written: ENOENT/);
+});

@@ -1,0 +1,237 @@
+/** Exports that a real redis-server loads, also of a source that repeats itself, changes or fails. */
+
+import { execFile } from "node:child_process";
+import { readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { promisify } from "node:util";
+import { expect, test } from "vitest";
+import { hasDisputedEntry } from "../../../migrate/import/disputed-entries.ts";
+import {
+  makeFolder,
+  type Rewrite,
+  readAll,
+  startProxy,
+  startRedis,
+  startTable,
+} from "../../support/backup/import-bench.ts";
+import { FAR_MS, fillLarge, fillSmall, numbered, readEverything } from "../../support/backup/rdb-data.ts";
+import { exportFile, importFile, startFrom } from "../../support/backup/rdb-files.ts";
+import { seedOr } from "../../support/random-budget.ts";
+
+const SEED = seedOr(1);
+const newPath = () => join(makeFolder(), "dump.rdb");
+
+/** Makes every value look too large for DUMP, and for a read in one command. */
+const inPieces: Rewrite = (command) => (command[0] === "MEMORY" ? ["ECHO", "99000000"] : command);
+
+/** Does something else at the `nth` command of a name, once. */
+function at(name: string, nth: number, act: Rewrite): Rewrite {
+  let count = 0;
+  return (command) => (command[0] === name && ++count === nth ? act(command) : inPieces(command));
+}
+
+test(`a table's export is loaded by redis-server and imported again, seed ${SEED}`, async () => {
+  const [table, other] = await Promise.all([startTable(), startTable()]);
+  await fillSmall(table, SEED);
+  const path = newPath();
+  const run = await exportFile(table.url, path);
+  expect(run.text).toMatch(
+    /^source: \S+, Pika cluster.*, 38 keys\n.*\/3, .*\nwrote 40 keys and 1 function library to \S+, .*B\n$/s,
+  );
+  expect([run.result, readdirSync(dirname(path)), statSync(path).mode & 0o777]).toEqual([true, ["dump.rdb"], 0o600]);
+  expect((await importFile(path, other.url)).text).toMatch(/RDB version 10 of Pika cluster/);
+  const expected = await readEverything(table);
+  expect([await readEverything(await startFrom(path)), await readEverything(other)]).toEqual([expected, expected]);
+});
+
+test(`values in pieces equal those that are read whole, seed ${SEED}`, async () => {
+  const table = await startTable();
+  await fillSmall(table, SEED);
+  const path = newPath();
+  expect((await exportFile(await startProxy(table, inPieces), path)).result).toBe(true);
+  expect(await readEverything(await startFrom(path))).toEqual(await readEverything(table));
+});
+
+test("large values are never asked for whole, and keep pending entries that were deleted", async () => {
+  const table = await startTable();
+  await fillLarge(table);
+  await table.ask("XDEL", "large stream", "7-1");
+  const names = new Set<string | undefined>();
+  const path = newPath();
+  const url = await startProxy(table, (command) => {
+    names.add(command[0]);
+    return command;
+  });
+  expect((await exportFile(url, path)).result).toBe(true);
+  expect(["DUMP", "GET", "HGETALL", "SMEMBERS"].filter((name) => names.has(name))).toEqual([]);
+  const loaded = await startFrom(path);
+  expect(await readAll(loaded)).toEqual(await readAll(table));
+  expect(await loaded.ask("PEXPIRETIME", "large string")).toBe(FAR_MS);
+});
+
+test("a URL with a database writes that one, and functions can be left out", async () => {
+  const table = await startTable();
+  await fillSmall(table, SEED);
+  const path = newPath();
+  expect((await exportFile(`${table.url}/3`, path, { skipsFunctions: true })).result).toBe(true);
+  const replies = await (await startFrom(path)).send([["DBSIZE"], ["FUNCTION", "LIST"], ["SELECT", "3"], ["GET", "k"]]);
+  expect(replies).toEqual([0, [], "OK", "3"]);
+});
+
+test.each([
+  ["SCAN", numbered(2500).map((name) => ["SET", name, "v"]), ["DBSIZE"]],
+  ["HSCAN", [["HSET", "k", ...numbered(5000)]], ["HLEN", "k"]],
+  ["SSCAN", [["SADD", "k", ...numbered(2500)]], ["SCARD", "k"]],
+  ["ZSCAN", [["ZADD", "k", ...numbered(5000)]], ["ZCARD", "k"]],
+])("a %s that begins again writes nothing twice", async (name, commands, count) => {
+  const table = await startTable();
+  await table.send(commands);
+  let calls = 0;
+  const url = await startProxy(table, (command) => {
+    if (command[0] === name && ++calls === 3) return command.with(-3, "0");
+    return name === "SCAN" ? command : inPieces(command);
+  });
+  const path = newPath();
+  expect([(await exportFile(url, path)).result, calls > 3]).toEqual([true, true]);
+  expect(await (await startFrom(path)).ask(...count)).toBe(2500);
+});
+
+test("a value whose reading is cut starts again, and one that is deleted meanwhile leaves no trace", async () => {
+  const table = await startTable();
+  await table.send([
+    ["HSET", "hash", ...numbered(3000)],
+    ["SET", "other", "v"],
+  ]);
+  const [cutPath, deletedPath] = [newPath(), newPath()];
+  const cut = await exportFile(
+    await startProxy(
+      table,
+      at("HSCAN", 3, () => "cut"),
+    ),
+    cutPath,
+  );
+  expect([cut.result, cut.text]).toEqual([true, expect.stringContaining("trying again")]);
+  expect(await readAll(await startFrom(cutPath))).toEqual(await readAll(table));
+  const script = ["EVAL", "redis.call('DEL', KEYS[1]) return {'0', {}}", "1", "hash"];
+  const deleted = await exportFile(
+    await startProxy(
+      table,
+      at("HSCAN", 3, () => script),
+    ),
+    deletedPath,
+  );
+  expect(deleted.text).toMatch(/wrote 1 key .*; 1 expired or were deleted meanwhile/);
+  expect(await readAll(await startFrom(deletedPath))).toEqual(await readAll(table));
+});
+
+test("a list that keeps changing is read in one step if it fits, and is named otherwise", async () => {
+  const table = await startTable();
+  await table.send([
+    ["RPUSH", "queue", ...numbered(2000)],
+    ["SET", "other", "v"],
+  ]);
+  const growingWith = (estimate: string) =>
+    startProxy(table, (command) => {
+      if (command[0] === "MEMORY" && command[2] === "queue") return ["ECHO", estimate];
+      return command[0] === "LLEN" ? ["RPUSH", "queue", "more"] : command;
+    });
+  const path = newPath();
+  expect((await exportFile(await growingWith("9000000"), path)).result).toBe(true);
+  expect(await readAll(await startFrom(path))).toEqual(await readAll(table));
+  const run = await exportFile(await growingWith("99000000"), path);
+  expect(run.text).toMatch(/; 1 could not be written\nnot written: "queue": the list changes faster/);
+  expect([run.result, await (await startFrom(path)).ask("KEYS", "*")]).toEqual([false, ["other"]]);
+});
+
+test("a stream that is read and acknowledged during its export stays loadable", async () => {
+  const table = await startTable();
+  await table.send([
+    ...numbered(700).map((name) => ["XADD", "s", `1-${name}`, "f", name]),
+    ["XGROUP", "CREATE", "s", "g", "0"],
+    ["XREADGROUP", "GROUP", "g", "early", "COUNT", "600", "STREAMS", "s", ">"],
+  ]);
+  const script = `
+    redis.call('XADD', KEYS[1], '2-0', 'f', 'v')
+    redis.call('XACK', KEYS[1], 'g', '1-0', '1-500')
+    redis.call('XCLAIM', KEYS[1], 'g', 'late', 0, '1-1', '1-501')
+    redis.call('XREADGROUP', 'GROUP', 'g', 'late', 'STREAMS', KEYS[1], '>')
+    return redis.call('XPENDING', KEYS[1], unpack(ARGV))`;
+  const url = await startProxy(
+    table,
+    at("XPENDING", 2, (command) => ["EVAL", script, "1", ...command.slice(1)]),
+  );
+  const path = newPath();
+  expect((await exportFile(url, path)).result).toBe(true);
+  const owners = [
+    ["early", "598"],
+    ["late", "101"],
+  ];
+  expect(await (await startFrom(path)).ask("XPENDING", "s", "g")).toEqual([699, "1-0", "1-699", owners]);
+});
+
+test("a stream that newer servers would misread is written and named", async () => {
+  const table = await startTable();
+  await table.ask("XADD", "s", "1-1", "f", "x".repeat(16_378));
+  for (const url of [table.url, await startProxy(table, inPieces)]) {
+    const path = newPath();
+    const run = await exportFile(url, path);
+    expect([run.result, run.text]).toEqual([
+      false,
+      expect.stringContaining(`warning: "s": Redis 8.8 and Valkey 9.1 misread`),
+    ]);
+    expect(await readAll(await startFrom(path))).toEqual(await readAll(table));
+  }
+});
+
+test("a list that newer servers would misread is written without listpacks", async () => {
+  const redis = await startRedis("--rdbcompression", "no");
+  await redis.ask("CONFIG", "SET", "list-max-listpack-size", "-5");
+  await redis.ask("RPUSH", "l", "a", "x".repeat(16_378));
+  const path = newPath();
+  expect((await exportFile(redis.url, path)).result).toBe(true);
+  expect(hasDisputedEntry(readFileSync(path))).toBe(false);
+  expect(await readEverything(await startFrom(path))).toEqual(await readEverything(redis));
+});
+
+test("a source without DUMP is read by type", async () => {
+  const redis = await startRedis("--rename-command", "DUMP", "");
+  await fillSmall(redis, SEED);
+  const path = newPath();
+  expect((await exportFile(redis.url, path)).result).toBe(true);
+  expect(await readEverything(await startFrom(path))).toEqual(await readEverything(redis));
+});
+
+test("an export that is stopped or fails leaves the old file and nothing else", async () => {
+  const table = await startTable();
+  await table.ask("SET", "k", "v");
+  const path = newPath();
+  writeFileSync(path, "old");
+  const stop = new AbortController();
+  const stopping = at("GETRANGE", 1, (command) => {
+    stop.abort(new Error("stopped"));
+    return command;
+  });
+  expect((await exportFile(await startProxy(table, stopping), path, { signal: stop.signal })).result).toBe("stopped");
+  const broken = await startProxy(table, (command) => (command[0] === "SCAN" ? "cut" : command));
+  expect((await exportFile(broken, path, { patienceSeconds: 0 })).result).toMatch(/^gave up after 0 s/);
+  expect([readdirSync(dirname(path)), readFileSync(path, "utf8")]).toEqual([["dump.rdb"], "old"]);
+});
+
+test("a path that cannot become the file is refused", async () => {
+  const table = await startTable();
+  const folder = makeFolder();
+  for (const path of [folder, "-"]) expect((await exportFile(table.url, path)).result).toMatch(/is not a regular file/);
+  expect((await exportFile(table.url, join(folder, "no/dump.rdb"))).result).toMatch(
+    /no\/dump.rdb cannot be written: ENOENT/,
+  );
+  expect((await exportFile("dump.rdb", table.url)).result).toBe(
+    "the second argument is a URL: write pika export URL FILE",
+  );
+});
+
+test("the error that redis-cli --rdb gets names pika export", async () => {
+  const table = await startTable();
+  const run = promisify(execFile)("redis-cli", ["-h", "127.0.0.1", "-p", String(table.port), "--rdb", newPath()]);
+  await expect(run).rejects.toThrow(/SYNC with master failed: -ERR .*'pika export URL dump.rdb'/);
+  expect(await table.ask("PSYNC", "?", "-1")).toEqual({ error: expect.stringContaining("pika export") });
+});
