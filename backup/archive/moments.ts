@@ -279,5 +279,5 @@ export async function momentAt(store: ObjectStore, place: FixedMoment, call?: St
   const saved = backup?.tables.find((one) => one.folder === folder && one.log === logKey);
   if (saved && backup?.timeMs === timeMs) return { ...placeOf(backup, saved), backup: name, table, notes: [] };
   const problem = `the backup ${name} of ${formatTime(timeMs)}, which the unfinished restore began with, was deleted`;
-  throw new OperatingError("BackupNotFound", `${problem}; start over (docs/operations/restore-backup.md#start-over)`);
+  throw new OperatingError("BackupNotFound", `${problem}; start over (docs/operations/restore-problems.md#start-over)`);
 }

@@ -7,7 +7,7 @@ import type { FixedMoment } from "../archive/moments.ts";
 import { namedBackupKey, parseStamp } from "../archive/names.ts";
 import type { ObjectStore, StoreCall } from "../store/object-store.ts";
 
-const START_OVER = "start over with a later moment (docs/operations/restore-backup.md#start-over)";
+const START_OVER = "start over with a later moment (docs/operations/restore-problems.md#start-over)";
 
 /** The error MomentExpired if the archive no longer promises the moment, whose objects may then be gone. */
 export async function findExpiry(

@@ -66,7 +66,7 @@ interface Ending {
 /** The remedy comes first, because the status cuts a long message. */
 function incompleteError(missing: Missing): OperatingError {
   const remedy =
-    "open the table as it is with 'pika restore --accept-missing' (docs/operations/restore-backup.md#refused-keys)";
+    "open the table as it is with 'pika restore --accept-missing' (docs/operations/restore-problems.md#refused-keys)";
   const message = `the restore is incomplete, because the target has refused ${formatContents(missing)}; fix the cause and restore again, or ${remedy}; the first is ${missing.names[0]}`;
   return new OperatingError("KeyRefused", message);
 }
@@ -162,7 +162,7 @@ class Restore {
     const { request, moment } = found.entry;
     if (request === this.#choice && moment.folder.startsWith(this.#request.clusterId)) return found;
     const other = `${request} --cluster-id ${moment.folder.split("/")[0]}`;
-    const remedy = "resume it with those options, or discard it (docs/operations/restore-backup.md#start-over)";
+    const remedy = "resume it with those options, or discard it (docs/operations/restore-problems.md#start-over)";
     throw new OperatingError("OtherRestore", `the target holds an unfinished restore of ${other}; ${remedy}`);
   }
 

@@ -69,7 +69,7 @@ export async function tryBriefly<Result>(
 }
 
 export function notEmptyError({ address, isGated }: RoutedServer): OperatingError {
-  const how = isGated ? "(docs/operations/restore-backup.md#start-over)" : "with FLUSHALL";
+  const how = isGated ? "(docs/operations/restore-problems.md#start-over)" : "with FLUSHALL";
   const remedy = `restore into a new table, or empty this one ${how}; --match restores single keys into a table that has keys`;
   return new OperatingError("TargetNotEmpty", `the target ${address.label} has keys; ${remedy}`);
 }

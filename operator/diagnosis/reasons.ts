@@ -373,13 +373,13 @@ const ROWS = {
   ArchiveDamaged: {
     severity: "warning",
     about: "cluster",
-    manual: "operations/backup-checks.md#after-damage",
+    manual: "operations/backup.md#after-damage",
     meaning: "Within the last day, the archiver found objects of the archive missing or damaged.",
   },
   BackupCheckOverdue: {
     severity: "warning",
     about: "cluster",
-    manual: "operations/backup-checks.md#the-periodic-check",
+    manual: "operations/backup.md#the-periodic-check",
     meaning: "No check of the archive has finished for two periods of `verifyPeriodHours`.",
   },
   BackupFailed: {

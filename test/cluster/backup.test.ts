@@ -214,7 +214,7 @@ describe.runIf(hasCluster("backup on a whole Kubernetes") && hasS3Server())("a b
     await rescue.kubectl(["delete", "pikatable", "ledger-check"]);
     const plugin = new KubectlPlugin(stage.kubeconfig);
     onTestFinished(() => plugin.close());
-    await plugin.paste(readBlock("restore-in-place.md", "--cascade=orphan", { orders: "ledger" }), rescue.name);
+    await plugin.paste(readBlock("restore.md", "--cascade=orphan", { orders: "ledger" }), rescue.name);
     await rescue.apply(table("ledger", { ...spec, restore: { backup: "intact" } }));
     await rescue.ready("main", ["ledger"]);
     await patch({ restore: null });

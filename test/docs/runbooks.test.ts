@@ -29,7 +29,7 @@ function paste(text: string, { failing = -1, second = 0 } = {}): string[] {
 
 test("the manual has such blocks", () => {
   expect(blocks.map(({ file }) => file)).toEqual(
-    expect.arrayContaining(["docs/operations/restore-in-place.md", "docs/operations/standby-promote.md"]),
+    expect.arrayContaining(["docs/operations/restore.md", "docs/operations/standby-promote.md"]),
   );
 });
 
@@ -41,7 +41,7 @@ test.each(blocks)("a block of $file stops at a failure before its irreversible s
 });
 
 test("a restore in place that is repeated names another backup", () => {
-  const named = blocks.filter(({ file, text }) => file.endsWith("restore-in-place.md") && /backup create/.test(text));
+  const named = blocks.filter(({ file, text }) => file.endsWith("restore.md") && /backup create/.test(text));
   const listCreations = (second: number) =>
     named.flatMap(({ text }) => paste(text, { second }).filter((call) => call.includes("backup create")));
   expect(new Set([...listCreations(1), ...listCreations(2)]).size).toBe(4);

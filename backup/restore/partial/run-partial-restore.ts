@@ -232,7 +232,7 @@ async function inspect({ lane, room }: LiveTarget): Promise<void> {
     throw new OperatingError("CommandDenied", `${denial.message}; the user needs the rules ${NEEDED_RULES}`);
   }
   if ((await lane.attempt(() => unlessRefused(readGate(lane)))) === "restoring") {
-    const remedy = "let that end first (docs/operations/restore-backup.md#interruptions)";
+    const remedy = "let that end first (docs/operations/restore-problems.md#interruptions)";
     throw new OperatingError("TargetClosed", `the target is closed for a restore of the whole table; ${remedy}`);
   }
   await room.begin(false);

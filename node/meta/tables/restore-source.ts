@@ -24,5 +24,5 @@ export function findSourceFault(
   const describe = (source: RestoreSource): string =>
     fields.map((field) => (field in source ? `${field} ${JSON.stringify(source[field])}` : `no ${field}`)).join(", ");
   const problem = `table ${table} was restored with ${describe(done)}, and spec.restore has ${describe(wanted)}`;
-  return `${problem}; a restore only fills a new table: use another table name, restore in place (docs/operations/restore-in-place.md), or remove spec.restore to keep the table as it is`;
+  return `${problem}; a restore only fills a new table: use another table name, restore in place (docs/operations/restore.md#restore-in-place), or remove spec.restore to keep the table as it is`;
 }

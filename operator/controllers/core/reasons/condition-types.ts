@@ -116,7 +116,7 @@ const ROWS = {
   BackupHealthy: {
     on: "PikaCluster",
     meaning:
-      "Whether the archive follows the writes. Present only with `spec.backup`, and does not affect `Ready`. The managers and the archiver add [reasons of their own](../operations/backup-kubernetes.md#backuphealthy).",
+      "Whether the archive follows the writes. Present only with `spec.backup`, and does not affect `Ready`. The managers and the archiver add [reasons of their own](../operations/troubleshoot.md#the-backup-fails).",
     reasons: {
       Archiving: "True. Every archived table can be restored to a recent moment.",
       FirstBaseCopy: "Unknown. A table cannot be restored until its first base copy is complete.",
