@@ -91,9 +91,7 @@ test("some keys are restored, and a restore in place can be repeated", async () 
   await connect().set("cart:{42}:items", "second");
   const second = await markTime();
   await connect().del("cart:{42}:items");
-  await succeed(
-    readBlock("restore.md", "--dry-run", { "10m ago": second, ":any@127.0.0.1:9221": `@${address()}` }),
-  );
+  await succeed(readBlock("restore.md", "--dry-run", { "10m ago": second, ":any@127.0.0.1:9221": `@${address()}` }));
   expect(await connect().get("cart:{42}:items")).toBe("second");
   for (const [value, time] of Object.entries({ first, second })) {
     writeManifest(`restore: {time: "${time}"}`);
