@@ -1,0 +1,364 @@
+/**
+ * Where each number of docs/reference/limits.md comes from. A key is a phrase that only one line with numbers has, and its
+ * value has one source for each number of that line, in order. Sizes are in bytes, and times in milliseconds.
+ * A source is a number, or a formula over the source text as `SourceConstants.evaluate` describes it.
+ */
+
+import { SUBSCRIPTION_BYTES } from "../../node/clients/pubsub/interests.ts";
+import { memoryBudget } from "../../node/limits/memory.ts";
+import { openFileBudget } from "../../node/limits/open-files.ts";
+import { weightOf } from "../../node/meta/tables/table-priority.ts";
+import { nodeOptions } from "../../node/options/node-options.ts";
+import { transactionLimitBytes } from "../../node/resp/transaction-limit.ts";
+
+/** Stands for a figure that was measured or estimated, and that no constant fixes. */
+const MEASURED = undefined;
+
+const DEFAULT_BUDGET = memoryBudget(640 * 1024 * 1024, 0);
+
+export const LIMIT_SOURCES: Record<string, readonly (string | number | typeof MEASURED)[]> = {
+  // Limits
+  "A node's *working memory*": ["RUNTIME_BYTES", 5 * DEFAULT_BUDGET.clientBytes, "DEFAULT_LIMIT_BYTES"],
+
+  // Connections
+  "`maxClients`": [nodeOptions.maxClients.default, openFileBudget(1024).clients, 1024],
+  "`quota.maxConnections`": ["table-connections: REFUSED_MS"],
+  "administrators beyond": ["ADMIN_CONNECTIONS"],
+  "that wait to log in": ["table-connections: LOGIN_MS", "login-door: MAX_WAITING", "SPARE_PART"],
+  "in a TLS handshake": ["GATE_MS", "MAX_SURPLUS", "SPARE_PART"],
+  "name of a client": ["connection: MAX_CLIENT_NAME_BYTES"],
+  "failed logins": ["MAX_LOGINS", "acl-log: MAX_TARGETS", "LINES_A_MINUTE"],
+
+  // A node at maxclients
+  "has entered no table for": ["table-connections: LOGIN_MS"],
+  "has fewer connections than": [
+    "GUARANTEED_PART",
+    "MIN_GUARANTEED",
+    "table-connections: {largest.size > count + #} + 1",
+  ],
+
+  // Commands
+  "| bulk string": [
+    "FULL_LIMITS.bulkBytes",
+    "UNAUTHENTICATED_LIMITS.bulkBytes",
+    "output: LINGER_MS * MAX_LINGER_COUNT",
+  ],
+  "arguments of a command": [
+    "decoder: ARGUMENT_BYTES",
+    "LEAST_ARGUMENT_LIMIT",
+    "MANY_ARGUMENTS_LEVEL",
+    "UNAUTHENTICATED_LIMITS.argumentCount",
+  ],
+  "inline command": ["FULL_LIMITS.inlineBytes"],
+  "`client-query-buffer-limit`": ["memory: MAX_COMMAND_BYTES"],
+  "for the memory to read it": ["admission: LARGE_BYTES", "admission: ROOM_WAIT_MS", "admission: MAX_WAIT_MS"],
+  "| key |": ["key-codec: MAX_USER_KEY_BYTES"],
+  "| string value": ["string: MAX_STRING_BYTES"],
+  "queued by MULTI": [
+    transactionLimitBytes(1000) / 1000,
+    "transactions: COMMAND_BYTES",
+    "transactions: {heap_size_limit / #}",
+    MEASURED,
+    "DEFAULT_LIMIT_BYTES",
+  ],
+  "keys of one command or EXEC": ["{MAX_KEY_OBJECT_BYTES = Math.floor(# *}", "DEFAULT_LIMIT_BYTES", MEASURED, MEASURED],
+  "watched keys of a connection": ["watch-limit: CONNECTION_BYTES", "watch-limit: KEY_BYTES"],
+  "watched keys of all": [
+    "watch-limit: 1 / {commandLimit.bytes / #}",
+    "watch-limit: 1 / {heap_size_limit / #} / MEMORY_FACTOR",
+    "ASSURED_BYTES",
+  ],
+  "keys of a blocking pop": ["MAX_SPREAD_KEYS", "MAX_LOOKOUTS"],
+  "buffered input": ["STALLED_INPUT_BYTES"],
+
+  // Replies
+  "reply to one command": ["memory: MAX_REPLY_BYTES"],
+  "is throttled": ["output-limits: HIGH_WATER_BYTES", "backpressure: POLL_MS"],
+  "sends without reading": ["NO_ROOM_MS", "UNREAD_MS"],
+  "buffer-limit normal": [
+    "DEFAULT_OUTPUT_LIMITS.hardBytes",
+    "DEFAULT_OUTPUT_LIMITS.softBytes",
+    "DEFAULT_OUTPUT_LIMITS.softSeconds * 1000",
+  ],
+  "If you lower the hard limit": ["MIN_STOPPED_BYTES"],
+
+  // Client memory
+  "divided into equal": ["SHARED_PART"],
+  "| client memory |": [
+    "1 / {Math.floor(leftBytes / #)}",
+    DEFAULT_BUDGET.clientBytes,
+    "DEFAULT_LIMIT_BYTES",
+    "memory-use: FREE_BYTES",
+    "admission: ROOM_WAIT_MS",
+  ],
+  "while client memory is full and": ["RESERVE_PART", "listener: STALLED_TICKS * SWEEP_MS"],
+  "whose table is within its share": ["STARVING_MS", "MIN_STALLED_BYTES"],
+
+  // Waiting
+  "wait for a leader, or": ["routes: FAILOVER_WAIT_MS", "routes: RESTART_WAIT_MS", "FAILOVER_LEVEL", "routes: HOLD_MS"],
+  "for missing followers": ["FOLLOWERS_WAIT_MS"],
+  "cache misses of a read": ["MAX_FOLLOWER_MISSES"],
+  "in flight, per connection": ["send-window: MAX_IN_FLIGHT", "REQUEST_WINDOW_BYTES", "REPLY_WINDOW_BYTES"],
+
+  // Time of each table
+  "Tables *compete*": ["CONTENDED_MS"],
+  "a table's commands in one": [
+    "TABLE_TURN_MS",
+    weightOf("Low") / weightOf("Normal"),
+    weightOf("High") / weightOf("Normal"),
+    "WORK_KINDS.command.sliceMs",
+  ],
+  "an EXEC in one piece": ["CONTENDED_STEP_MS"],
+  "one step that": ["table-shares: MAX_LEAD_MS"],
+  "background work count too": ["OWED_FACTOR"],
+  "one connection gets at most": ["WORK_KINDS.command.sliceMs", "TURN_OUTPUT_BYTES"],
+
+  // Tracking and diagnostics
+  "`tracking-table-max-keys`": [
+    "1 / {MAX_TRACKING_BYTES, clientBytes / #}",
+    "MAX_TRACKING_BYTES",
+    "invalidation: KEY_BYTES",
+  ],
+  "| BCAST prefixes": ["tracking: MAX_PREFIXES", "trackers: MAX_PREFIX_BYTES"],
+  "queued invalidations": ["tracker: MAX_HELD_BYTES", "MAX_BACK_QUEUED_BYTES"],
+  "output of a monitor": [
+    "1 / {MAX_MONITOR_BYTES, clientBytes / #}",
+    "MAX_MONITOR_BYTES",
+    "SHORT_PUBSUB_LIMITS.hardBytes",
+  ],
+  "MONITOR lines": [
+    "monitor-line: MAX_SHOWN_BYTES",
+    "monitors: MAX_BATCH_BYTES",
+    "script-watch: MAX_KEPT_BYTES",
+    "told-peer: WINDOW_BYTES",
+  ],
+  "| SLOWLOG": [
+    "slow-log: {maxLength = #}",
+    "slow-log: MAX_ARGUMENTS",
+    "slow-log: MAX_ARGUMENT_BYTES",
+    "slow-log: MAX_BYTES",
+  ],
+  "LATENCY samples": ["latency-events: MAX_SAMPLES"],
+  "error names": ["MAX_ERROR_NAMES"],
+  "`metricsTables`": [nodeOptions.metricsTables.default],
+
+  // Pub/sub
+  "A subscription counts as": ["SUBSCRIPTION_BYTES"],
+  "buffer-limit pubsub": [
+    "DEFAULT_PUBSUB_LIMITS.hardBytes",
+    "DEFAULT_PUBSUB_LIMITS.softBytes",
+    "DEFAULT_PUBSUB_LIMITS.softSeconds * 1000",
+    "SHORT_PUBSUB_LIMITS.hardBytes",
+  ],
+  "name of a subscribed": ["pubsub: MAX_NAME_BYTES"],
+  "of one table on one node": [
+    "subscription-room: MAX_TABLE_BYTES",
+    "subscription-room: MAX_TABLE_BYTES / SUBSCRIPTION_BYTES",
+  ],
+  "of all tables on all nodes": [
+    "1 / {limitBytes: clientBytes / #}",
+    DEFAULT_BUDGET.clientBytes / 2 / SUBSCRIPTION_BYTES,
+    "DEFAULT_LIMIT_BYTES",
+    "subscription-room: TABLE_SHARE",
+  ],
+  "have in other tables": ["MAX_VISIT_BYTES"],
+  "matching one message": ["publisher: MAX_MATCH_STEPS"],
+  "that wait for delivery": ["outbox: MAX_WAITING_BYTES"],
+  "keyspace events of one": ["table-run: MAX_EVENTS"],
+  "unacknowledged messages": [
+    "told-peer: WINDOW_BYTES",
+    "remote-delivery: MAX_QUEUED_BYTES",
+    "UNWAITED_BYTES",
+    "MAX_UNCONFIRMED_BYTES",
+  ],
+
+  // Scripts
+  "a script without a pause": ["SHORT_RUN_MS", "WORK_KINDS.script.sliceMs", "CONTENDED_STEP_MS", "CONTENDED_SLICE_MS"],
+  "`scriptLimitMs`": [nodeOptions.scriptLimitMs.default],
+  "converting one value": ["MAX_UNPAUSED_MS", "RISKY_STALL_MS"],
+  "| compiling": ["scripts/limits: LOAD_MS", "RELOAD_MS"],
+  "memory of a script": [
+    "scripts/limits: {, # * replyLimit.bytes}",
+    "scripts/limits: {Math.min(# * MIB, 2 * replyLimit} * MIB",
+    "scripts/limits: UNMEASURED_BYTES",
+  ],
+  "writes and messages of a script": ["WRITE_OBJECT_BYTES", "1 / {objectBytes > HEAP_LIMIT_BYTES / #}"],
+  "size of one script": ["scripts/limits: MAX_SOURCE_BYTES", "scripts/limits: MAX_LIBRARY_BYTES"],
+  "functions of a library": ["MAX_FUNCTIONS", "registration: MAX_TEXT_BYTES"],
+  "cached scripts": ["scripts/limits: {Math.min(# * MIB, commandLimit.bytes)} * MIB", "SCRIPT_BYTES"],
+  "have not confirmed": ["sharing-queue: WINDOW_BYTES"],
+  "cached Lua states": [
+    "MAX_SANDBOXES",
+    "scripts/limits: 1 / {replyLimit.bytes) / #}",
+    "scripts/limits: {Math.min(# * MIB, replyLimit.bytes)} * MIB / {replyLimit.bytes) / #}",
+    "sandboxes: IDLE_MS",
+  ],
+  "`redis.log`": ["MAX_LOG_LINES_A_SECOND", "redis-library: MAX_LOG_BYTES"],
+
+  // Single commands
+  "working set of SORT": ["shortlist: {MIN_ROWS, # * limit}"],
+  "draws of SRANDMEMBER": ["MAX_DRAWS"],
+  "BITOP's sources": ["MAX_OPERAND_BYTES"],
+  "| LCS |": ["lcs: MAX_CELLS", "lcs: Math.floor(Math.sqrt(MAX_CELLS)) - 1"],
+  "unpacked value of a RESTORE": ["MAX_RESTORED_BYTES"],
+  "gives to another slot": [
+    "segment: MAX_BODY_BYTES",
+    "segment: MAX_BODY_BYTES - MAX_ENTRY_BYTES",
+    "STAGED_PAGES_LEVEL",
+  ],
+  "| binlog entry": ["segment: MAX_BODY_BYTES", "segment: MAX_BODY_BYTES - MAX_ENTRY_BYTES"],
+  "pages that a list": ["PAGE_NUMBER_END"],
+  "size of a [Bloom": ["MAX_FILTER_BYTES", "MAX_SUB_FILTERS"],
+  "parameters of a Bloom": ["chain: MAX_CAPACITY", "MAX_EXPANSION", "MIN_ERROR_RATE", "MAX_ERROR_RATE"],
+  "a [JSON document]": [
+    "json/limits: MAX_DOCUMENT_BYTES",
+    "json/limits: MAX_DEPTH",
+    "json/limits: MAX_NUMBER_BYTES",
+    "JSON_CORRECTIONS_LEVEL",
+  ],
+  "a [JSON path]": [
+    "parse-path: MAX_PATH_BYTES",
+    "parse-path: MAX_STEPS",
+    "MAX_OPERANDS",
+    "parse-path: MAX_NESTING",
+    "regex-syntax: MAX_PATTERN_BYTES",
+  ],
+  "matches and work": ["meter: MAX_MATCHES", "BASE_WORK", "WORK_PER_BYTE", "MAX_WORK"],
+  "JSON text that": ["MAX_REPLY_TEXT_BYTES"],
+  "arguments of JSON.GET": ["json-get: MAX_PATHS", "meter: MAX_MATCHES", "MAX_LAYOUT_BYTES"],
+  "scans in its matches": ["json/limits: MAX_SCANNED_BYTES"],
+  "need free memory for their work": ["work-memory: UNMEASURED_BYTES"],
+  "for BITOP twice": ["{# * combination.plan()}"],
+  "| RESTORE |": ["dump-room: COPIES"],
+  "the members of a set once": [MEASURED, MEASURED],
+  "RENAME or COPY to another slot": ["paged-value: PIECE_BYTES", "PAGE_COPIES"],
+  "| BF.MADD, BF.INSERT |": ["{# * Math.min(reachableBytes} * LEAF_MAX_BYTES", "{# * Math.min(reachableBytes}"],
+  "a JSON write to a path": ["edit-memory: {# * stringSize(record)}", "edit-memory: EDIT_BYTES"],
+  "JSON.RESP with a path": ["load-document: COPIES"],
+
+  // Scans on the ordered index
+  "keys that one SCAN skips": ["SCAN_SKIPPED_KEYS", "{SCAN_SKIPPED_KEYS, # * count}"],
+  "unfinished SCAN walks": [
+    "scan-cursors: ROOM_BYTES.open",
+    "scan-cursors: ROOM_BYTES.open / PLACE_BYTES",
+    "scan-cursors: PLACE_BYTES",
+  ],
+  "used positions": ["scan-cursors: ROOM_BYTES.used"],
+  "restarts of one SCAN": ["scan-cursors: MAX_RESTARTS"],
+
+  // Memory
+  "| `cacheBytes` |": ["DEFAULT_CACHE_BYTES", "DEFAULT_LIMIT_BYTES"],
+  "memory of the process": [
+    "LEAST_KERNEL_BYTES",
+    "PROCESS_SHARE",
+    "memory-limit: 1 / {LEAST_CACHE_BYTES, cacheBytes / #}",
+    "LEAST_CACHE_BYTES",
+  ],
+  "finds no memory during": ["memory-wait: WAIT_MS", "LEAST_RETRIES + 1"],
+  "| dirty bytes |": [
+    "1 / {cacheBytes / #, MAX_DIRTY_BYTES}",
+    "MAX_DIRTY_BYTES",
+    "LEAST_DIRTY_SHARE",
+    "flusher: PRESSURE",
+    "MAX_WRITE_DELAY_MS",
+    "SPARED_SHARE",
+  ],
+  "dirty records and pages": ["ENTRY_LIMIT.least", "ENTRY_LIMIT.bytesPerEntry"],
+  "age of a slot's": [
+    "engine-options: {tickMs: #} * {ageTicks: #}",
+    "flusher: BUSY.fromDirtyBytes",
+    "flusher: {tickMs: #} * {ageTicks: #} * BUSY.ageFactor",
+    "flusher: BUSY.maxChangedBytes",
+  ],
+
+  // Disk
+  "`diskWatermarkBytes`": ["room: {Math.max(# * MIB, diskBytes} * MIB", "room: 1 / {MIB, diskBytes / #}"],
+  "open SST files of RocksDB": ["tuning: SHARDS"],
+  "open SST files of LevelDB": [
+    "1 / {leftBytes / #, MAX_INDEX_BYTES}",
+    "{leftBytes / #, MAX_INDEX_BYTES} * LEVEL_TABLE_INDEX_BYTES / LEVEL_TABLE_BYTES",
+  ],
+
+  // Long commands
+  "into steps of about": ["stepped-command: STEP_MS"],
+  "long commands at once": ["long-runs: MAX_RUNNING", "long-runs: MAX_RUNNING_WITH_GUESTS - MAX_RUNNING"],
+  "in which none found memory": ["long-runs: ROOM_WAIT_MS"],
+  "it pauses after each step": ["MAX_PAUSED_MS"],
+
+  // Reads from a snapshot
+  "read a snapshot of their key": ["reply-part: LIMITS.short.bytes", "reply-part: LIMITS.short.count"],
+
+  // Writes with large arguments
+  "The last step commits": ["LONG_WRITE_BYTES", "LONG_WRITE_ARGUMENTS"],
+
+  // Commands that lock their keys
+  "once they have looked up": [
+    "base/steps: SHORT_PAUSES * PAUSE_BYTES / ELEMENT_BYTES",
+    "base/steps: SHORT_PAUSES * PAUSE_BYTES",
+  ],
+  "it runs without pauses": ["stepped-run: MAX_RESTARTS"],
+
+  // When a client times out
+  "is *abandoned*": ["abandoned-calls: GIVE_UP_MS"],
+  "abandoned commands": ["MAX_ABANDONED"],
+
+  // Work in the background
+  "trimming that keeps": ["1 / RENEWED_MIN_RATIO", "RENEWED_MIN_BYTES"],
+
+  // Time for background work
+  "All background work of a node": ["time-account: TICK_MS"],
+  "does not suffice": ["HIGH_WEIGHT / (HIGH_WEIGHT + 1)"],
+  "all low-priority work": ["time-account: 1 / {fromMs + # * elapsedMs}"],
+  "So that followers keep up": ["REPLAY_ALLOWANCE.factor", "REPLAY_ALLOWANCE.mostMs"],
+
+  // Commands that block the node
+  "trimming stops at": ["stream-trimming: DEFAULT_LIMIT"],
+  "writing the binlog entry": ["STAGED_PAGES_LEVEL"],
+
+  // When a node is blocked
+  "keeps its peer links": ["busy-peers: MAX_STALL_MS"],
+
+  // Between nodes
+  "silence on a link": ["DEFAULT_LINK_LIMITS.maxSilentIntervals * DEFAULT_LINK_LIMITS.pingIntervalMs"],
+  "frame; message": ["MAX_FRAME_PAYLOAD_BYTES", "frame: MAX_MESSAGE_BYTES"],
+  "send queues": [
+    "DEFAULT_LINK_LIMITS.maxQueuedBytes",
+    "DEFAULT_LINK_LIMITS.maxLargeQueuedBytes",
+    "DEFAULT_LINK_LIMITS.maxBulkQueuedBytes",
+  ],
+  "the peer has not read": ["DEFAULT_LINK_LIMITS.windowBytes"],
+  "unauthenticated connections": ["peer-server: MAX_LINKS", "MAX_UNPROVED"],
+  "in flight to one peer": [
+    "forward-room: MAX_IN_FLIGHT",
+    "forward-room: MAX_SMALL_BYTES",
+    "forward-room: MAX_LARGE_BYTES",
+    "slot-call: LARGE_BYTES",
+  ],
+  "that wait at the leader": ["MAX_OPEN_BYTES", "MAX_OPEN_CALLS"],
+  "watches of one link": ["MAX_WATCHES", "MAX_WATCHED_BYTES"],
+  "binlog that an EXEC checks": ["watch-marks: MAX_SCAN_BYTES", "watch-marks: ARGUMENT_BYTES", MEASURED],
+  "empty XREADGROUP polls": ["MAX_POLL_BYTES"],
+  "at once to followers": ["leader: MAX_SNAPSHOTS"],
+  "at once for moves": ["LARGE_SLOT_BYTES", "leader: MAX_SNAPSHOTS"],
+  "the target of a move leaves": ["COPY_MARGIN_BYTES", "room: RESERVE_SHARE"],
+  "snapshot data in flight": ["sender: WINDOW_BYTES"],
+  "`copyLogBytes`": [nodeOptions.copyLogBytes.default],
+
+  // The size of a cluster
+  "Shown in a simulation": ["SUPPORTED_NODES"],
+  "Accepted, but not tested": ["pika-cluster: {replicas: z.int().min(1).max(#).default(3)}"],
+  "`spec.nodes.replicas` is refused": ["MAX_LOCAL_NODES", "schemas: MAX_NODES"],
+
+  // Managers
+  "body of one API request": ["body-reader: MAX_BODY_BYTES", "body-reader: MAX_HELD_BYTES", "SMALL_RESERVE_BYTES"],
+  "API connections": ["api/server: MAX_CONNECTIONS", "api/server: REQUEST_TIMEOUT_MS"],
+  "to the HTTP port": ["admin-http: MAX_CONNECTIONS", "admin-http: REQUEST_TIMEOUT_MS"],
+  "slot replicas on one node": ["MAX_REPLICAS_OF_NODE"],
+  "topology that a node reports": ["body-reader: MAX_BODY_BYTES", MEASURED, "REDIS_SLOT_COUNT"],
+  "tables; replicas": ["schemas: MAX_TABLES", "assignment-codec: MAX_REPLICAS"],
+  "declared users": ["MAX_USERS_OF_KIND", "MAX_DECLARED_BYTES", "MAX_CLUSTER_BYTES", MEASURED],
+  "split keys of a table": ["MAX_SPLIT_KEYS", "MAX_SPLIT_KEY_BYTES", "MAX_FIRST_KEYS_BYTES"],
+  "users of ACL SETUSER": ["MAX_USERS_OF_KIND", "MAX_DYNAMIC_BYTES", "MAX_CLUSTER_BYTES"],
+  "DELUSER of one table": ["user-pace: 1000 / CHANGE_MS", "user-pace: BURST_MS / CHANGE_MS"],
+  "such commands that wait": ["MAX_WAITING_CHANGES", "USER_CHANGE_TIMEOUT_MS"],
+};
