@@ -15,6 +15,7 @@ import { waitFor } from "../support/wait-for.ts";
 /** The manual exports this one. */
 const PASSWORD = "…";
 const LONG = { timeoutMs: 60_000 };
+const SESSION_MS = 25_000;
 let cluster: LocalClusterProcess;
 
 function writeManifest(fields = "", ...more: readonly string[]): string {
@@ -47,10 +48,10 @@ const connect = (username = "orders") => cluster.client(0, { username, password:
 const address = () => `127.0.0.1:${cluster.clientPort(0)}`;
 
 /** A time that the archive has, and that later writes lie after. */
-async function markTime(): Promise<string> {
-  // The archive of a table that was made anew begins with its first base copy.
-  await cluster.restorable(Date.now());
-  const timeMs = Date.now();
+async function markTime(atMs?: number): Promise<string> {
+  // The archive of a table that was created again begins with its first base copy.
+  if (atMs === undefined) await cluster.restorable(Date.now());
+  const timeMs = atMs ?? Date.now();
   await waitFor(() => Date.now() > timeMs);
   await connect().incr("marks");
   await cluster.restorable(timeMs);
@@ -124,9 +125,10 @@ test("after a mistake, a wrong moment changes nothing, and renewed keys are coun
     (await cluster.askManagers((client) => client.table(table))).standby?.reportedMs ?? 0;
   const heldMs = Date.now() + 1000;
   await waitFor(async () => Math.min(await reported("kept"), await reported("shifted")) > heldMs, LONG);
-  const endMs = Date.now() + 3000;
-  await connect().set("session", "alive", "PXAT", endMs);
-  const time = await markTime();
+  // A shifted key gets back what it had left at the moment, and that must outlast the promotion.
+  await connect().set("session", "alive", "PX", SESSION_MS);
+  const endMs = Date.now() + SESSION_MS;
+  const time = await markTime(Date.now());
   await connect().flushall();
   await waitFor(() => Date.now() > endMs, LONG);
   const promote = (table: string, flags = "") => succeed(`pika promote ${table} --time ${time} ${flags}`);
