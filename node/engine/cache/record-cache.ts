@@ -156,6 +156,14 @@ export class RecordCache {
     return ((words[at + WORD_FLAGS] as number) & KEY_LENGTH_MASK) + (words[at + WORD_LENGTH] as number);
   }
 
+  /** Gives `entry` what the cache knows of it at `ref`, which may be 0. Returns the flags. */
+  describe(ref: Ref, entry: OverlayEntry): number {
+    const flags = ref === 0 ? FLAG_ABSENT : this.flagsOf(ref);
+    const existed = (flags & FLAG_ABSENT) === 0;
+    entry.setPrevious(ref, existed, existed ? this.sizeOf(ref) : 0);
+    return flags;
+  }
+
   /** Gives `entry` the expiries of the record at `ref`, which exists. See `setPreviousExpiry`. */
   copyExpiry(ref: Ref, entry: OverlayEntry, isStored: boolean): void {
     const { buf, words } = this.slab.chunkOf(ref);

@@ -1,7 +1,7 @@
 /**
  * The Transaction over the record cache: reads go through the overlay, the cache and the database; writes stay in the
  * overlay until `commit`. One object serves all commands, one at a time: `begin`, the command, `commit` or `rollback`.
- * Further ones may be open beside it on other slots (side-transactions.ts).
+ * Further ones may be open beside it on other slots (side-transactions.ts). Pages are the job of overlay-pages.ts.
  *
  * Invariants
  * - Cache entries that were looked up do not change between `begin` and the end, so that Views into them stay valid. Others
@@ -18,11 +18,11 @@ import { assert } from "../../base/assert.ts";
 import { type HashKey, hash32 } from "../../base/bytes/hash.ts";
 import { Prng } from "../../base/prng.ts";
 import { INTERNAL_DATABASE, type Keyspace, type ReplacedDatabases } from "../../meta/tables/databases.ts";
-import { FLAG_ABSENT, FLAG_DIRTY, FLAG_PAGE, FLAG_PARITY, PageKey } from "../cache/cache-entry.ts";
+import { FLAG_DIRTY, FLAG_PARITY } from "../cache/cache-entry.ts";
 import type { RecordCache } from "../cache/record-cache.ts";
 import type { Ref } from "../cache/slab.ts";
 import { type DeadBytes, visitTrees } from "../cleanup/dead-bytes.ts";
-import { pageKey, recordKey } from "../format/key-codec.ts";
+import { recordKey } from "../format/key-codec.ts";
 import type { KeySpan } from "../format/key-span.ts";
 import { isRecordTree } from "../format/record-format.ts";
 import { scanOrdered } from "../ordered/key-scan.ts";
@@ -31,7 +31,6 @@ import type { ReadPath } from "../reads/read-path.ts";
 import type { SlotSpace } from "../slot-space.ts";
 import {
   type KeyVisitor,
-  MISS,
   type PageChange,
   type PageNumber,
   type Transaction,
@@ -39,21 +38,14 @@ import {
   View,
 } from "../transaction.ts";
 import { DatabaseOverlay } from "./database-overlay.ts";
-import { lostPage, Misses, missedRecord } from "./misses.ts";
+import { Misses, missedRecord } from "./misses.ts";
 import { Overlay, type TouchedVisitor } from "./overlay.ts";
 import { OverlayCommit } from "./overlay-commit.ts";
-import {
-  OVERLAY_DELETED,
-  OVERLAY_KNOWN,
-  OVERLAY_LOADED,
-  OVERLAY_VOID,
-  OVERLAY_WRITTEN,
-  type OverlayEntry,
-} from "./overlay-entry.ts";
+import { OVERLAY_DELETED, OVERLAY_KNOWN, OVERLAY_LOADED, OVERLAY_WRITTEN, type OverlayEntry } from "./overlay-entry.ts";
+import { OverlayPages } from "./overlay-pages.ts";
 import { PageEdits } from "./page-edits.ts";
 import { scanKeyspace } from "./record-scan.ts";
 import { ScanOrder } from "./scan-order.ts";
-import { findPagesToReadWith } from "./small-value.ts";
 import type { SlotChanges, TransactionDeps } from "./transaction-deps.ts";
 
 const EMPTY = Buffer.alloc(0);
@@ -75,9 +67,8 @@ export class OverlayTransaction implements Transaction {
   readonly #databases = new DatabaseOverlay();
   readonly #edits: PageEdits;
   readonly #commit: OverlayCommit;
-  readonly #pageKey = new PageKey();
+  readonly #pages: OverlayPages;
   readonly #view = new View();
-  readonly #edited = new View();
   readonly #discarded: TreeId[] = [];
   /** Records with trees that were read from the database, in a slot that estimates its dead bytes. */
   #loadedValues: Buffer[] | undefined;
@@ -109,6 +100,8 @@ export class OverlayTransaction implements Transaction {
     this.#reads = deps.reads;
     this.#misses = new Misses(deps.reads, this.#isLasting);
     this.#changes = deps.changes;
+    const parts = { overlay: this.#overlay, databases: this.#databases, edits: this.#edits, misses: this.#misses };
+    this.#pages = new OverlayPages(this, parts, deps);
   }
 
   /** Reads that did not find what they wanted cached. */
@@ -182,7 +175,7 @@ export class OverlayTransaction implements Transaction {
   }
 
   #keep(): boolean {
-    const space = this.#activeSpace();
+    const space = this.activeSpace();
     const hadWrites = this.#hasWrites;
     if (this.#isLasting) this.#findEntriesAgain(space);
     else if (this.#overlay.count === 0 && !hadWrites) {
@@ -223,7 +216,7 @@ export class OverlayTransaction implements Transaction {
 
   /** Drops the overlay. What was read from the database is kept in the cache. */
   rollback(): void {
-    const space = this.#activeSpace();
+    const space = this.activeSpace();
     try {
       this.#undoEdits(space);
       this.#databases.isEmptied = false;
@@ -247,7 +240,7 @@ export class OverlayTransaction implements Transaction {
    */
   wouldMiss(buf: Buffer, start: number, end: number): boolean {
     if (!this.#reads.isBusy || this.#overlay.count !== 0 || this.#isLasting || this.#databases.isEmptied) return false;
-    const space = this.#activeSpace();
+    const space = this.activeSpace();
     const hash = (hash32(this.hashKey, buf, start, end) ^ this.#databases.salt) >>> 0;
     const isCached = this.#cache.index.find(space.generation, hash, buf, start, end) !== 0;
     if (isCached || !this.#cache.mayBeStored(space, hash)) return false;
@@ -266,7 +259,7 @@ export class OverlayTransaction implements Transaction {
       if (entry !== undefined) return entry.viewPresent(out);
     }
     if (this.#databases.isEmptied) return false;
-    const space = this.#activeSpace();
+    const space = this.activeSpace();
     let ref = this.#cache.index.find(space.generation, hash, buf, start, end);
     if (ref !== 0 || !this.#cache.mayBeStored(space, hash)) this.hitCount++;
     else if (this.#isLasting) ref = this.#cacheRecord(hash, buf, start, end);
@@ -290,7 +283,7 @@ export class OverlayTransaction implements Transaction {
     const entry = this.#recordToChange(key.buf, key.start, key.end);
     if (!entry.isPresent) this.#countDelta++;
     entry.database = this.#databases.database;
-    if (entry.database !== 0) this.#databases.requireMap(this.#activeSpace());
+    if (entry.database !== 0) this.#databases.requireMap(this.activeSpace());
     entry.state = OVERLAY_WRITTEN;
     if (this.#isLasting) entry.setWhole(Buffer.concat([head, body.subarray(bodyStart, bodyEnd)]));
     else entry.setValue(head, body, bodyStart, bodyEnd);
@@ -312,58 +305,31 @@ export class OverlayTransaction implements Transaction {
   }
 
   readPage(tree: TreeId, page: PageNumber, out: View): void {
-    if (this.#overlay.count !== 0) {
-      const entry = this.#overlay.findPage(tree, page);
-      if (entry !== undefined) {
-        if (!entry.viewPresent(out)) throw lostPage(this.#activeSpace(), tree, page);
-        return;
-      }
-    }
-    const ref = this.#findPage(tree, page, out.lookBeforeEnd);
-    out.lookBeforeEnd = 0;
-    if (ref !== 0 && this.#cache.view(ref, out)) {
-      this.hitCount++;
-      return;
-    }
-    if (ref !== 0 || this.#databases.isEmptied || this.#activeSpace().isComplete)
-      throw lostPage(this.#activeSpace(), tree, page);
-    if (this.#isLasting) this.#cache.view(this.#cachePage(tree, page), out);
-    else this.#loadPage(tree, page).viewPresent(out);
+    if (this.#pages.read(tree, page, out)) this.hitCount++;
   }
 
   missAlso(tree: TreeId, page: PageNumber): boolean {
-    if (this.#overlay.findPage(tree, page) !== undefined || this.#findPage(tree, page, 0) !== 0) return false;
-    const space = this.#activeSpace();
-    if (space.origin !== undefined && this.#cachedPage(space.origin, tree, page) !== undefined) return false;
-    this.#misses.addPage(space, tree, page);
-    return true;
+    return this.#pages.missAlso(tree, page);
   }
 
   writePage(tree: TreeId, page: PageNumber, bytes: Buffer): void {
-    assert(tree > 0 && page > 0, "trees and pages count from 1");
-    const entry = this.#pageToChange(tree, page);
-    entry.state = OVERLAY_WRITTEN;
-    entry.setWhole(bytes);
+    this.#pages.write(tree, page, bytes);
     this.#hasWrites = true;
   }
 
   lendPage(tree: TreeId, page: PageNumber, bytes: Buffer): void {
-    this.writePage(tree, page, bytes);
-    this.#overlay.findPage(tree, page)?.markLent();
+    this.#pages.write(tree, page, bytes).markLent();
+    this.#hasWrites = true;
   }
 
   editPage(tree: TreeId, page: PageNumber, change: PageChange): View {
-    let entry = this.#overlay.findPage(tree, page);
-    if (entry?.state === OVERLAY_WRITTEN && entry.growTo(change.capacity)) this.#edits.keepMore(entry, change);
-    else entry = this.#startEdit(tree, page, change);
-    const edited = this.#edited;
-    entry.view(edited);
+    const edited = this.#pages.edit(tree, page, change);
+    this.#hasWrites = true;
     return edited;
   }
 
   deletePage(tree: TreeId, page: PageNumber): void {
-    const entry = this.#pageToChange(tree, page);
-    entry.state = entry.existed || entry.ref !== 0 || !this.#isNew(tree) ? OVERLAY_DELETED : OVERLAY_VOID;
+    this.#pages.delete(tree, page);
     this.#hasWrites = true;
   }
 
@@ -374,7 +340,7 @@ export class OverlayTransaction implements Transaction {
   }
 
   scanRecords(fromHash: number, visit: (key: View, value: View) => boolean): number {
-    const space = this.#activeSpace();
+    const space = this.activeSpace();
     const { keyspace, isEmptied } = this.#databases;
     const isBlank = isEmptied || (space.databases === undefined && keyspace !== 0);
     this.#scanOrder ??= new ScanOrder(this.#overlay, this.#cache);
@@ -383,11 +349,11 @@ export class OverlayTransaction implements Transaction {
   }
 
   hasKeyIndex(): boolean {
-    return this.#activeSpace().hasKeyIndex;
+    return this.activeSpace().hasKeyIndex;
   }
 
   scanKeys(span: KeySpan, visit: KeyVisitor): KeySpan | undefined {
-    const space = this.#activeSpace();
+    const space = this.activeSpace();
     assert(space.hasKeyIndex, "keys are scanned in order only where the index is complete");
     const { database, keyspace, isEmptied, map } = this.#databases;
     assert(database !== INTERNAL_DATABASE, "the internal database has no ordered index");
@@ -398,20 +364,20 @@ export class OverlayTransaction implements Transaction {
   }
 
   recordCount(): number {
-    return this.#databases.countsOf(this.#activeSpace(), this.#overlay, this.database).keyCount;
+    return this.#databases.countsOf(this.activeSpace(), this.#overlay, this.database).keyCount;
   }
 
   expiringCount(): number {
-    return this.#databases.countsOf(this.#activeSpace(), this.#overlay, this.database).expiringCount;
+    return this.#databases.countsOf(this.activeSpace(), this.#overlay, this.database).expiringCount;
   }
 
   flushDatabase(): void {
-    if (this.#databases.flush(this.#activeSpace(), this.database)) this.#hasWrites = true;
+    if (this.#databases.flush(this.activeSpace(), this.database)) this.#hasWrites = true;
     else if (this.database === 0) this.flushAll();
   }
 
   flushAll(): void {
-    const space = this.#activeSpace();
+    const space = this.activeSpace();
     if (this.#databases.flushBesideInternal(space, this.#overlay)) {
       this.#hasWrites = true;
       return;
@@ -429,7 +395,7 @@ export class OverlayTransaction implements Transaction {
   }
 
   swapDatabases(one: number, other: number): void {
-    if (this.#databases.swap(this.#activeSpace(), one, other)) this.#hasWrites = true;
+    if (this.#databases.swap(this.activeSpace(), one, other)) this.#hasWrites = true;
   }
 
   #undoEdits(space: SlotSpace): void {
@@ -459,7 +425,14 @@ export class OverlayTransaction implements Transaction {
     if (!this.#isBeside) this.#cache.trim();
   }
 
-  #activeSpace(): SlotSpace {
+  /** Points `out` at the record that was read last, if that is known. A page nearly always belongs to it. */
+  viewLastRecord(out: View): boolean {
+    const loaded = this.#overlay.count === 1 ? this.#overlay.at(0) : undefined;
+    if (loaded?.pageFlag === 0 && loaded.state === OVERLAY_LOADED) return loaded.viewPresent(out);
+    return this.#lastEnd >= 0 && this.#lastRef !== 0 && this.#cache.view(this.#lastRef, out);
+  }
+
+  activeSpace(): SlotSpace {
     const space = this.#space;
     assert(space !== undefined, "a transaction has begun");
     return space;
@@ -476,7 +449,7 @@ export class OverlayTransaction implements Transaction {
       const known = this.#overlay.findRecord(hash, buf, start, end);
       if (known !== undefined) return known;
     }
-    const space = this.#activeSpace();
+    const space = this.activeSpace();
     let ref: Ref = 0;
     if (!this.#databases.isEmptied) {
       ref = isLast ? this.#lastRef : this.#cache.index.find(space.generation, hash, buf, start, end);
@@ -495,11 +468,9 @@ export class OverlayTransaction implements Transaction {
   }
 
   #setPrevious(entry: OverlayEntry, ref: Ref): void {
-    const flags = ref === 0 ? FLAG_ABSENT : this.#cache.flagsOf(ref);
-    const existed = (flags & FLAG_ABSENT) === 0;
-    entry.setPrevious(ref, existed, existed ? this.#cache.sizeOf(ref) : 0);
-    if (!existed || entry.pageFlag !== 0) return;
-    const isNew = (flags & FLAG_DIRTY) !== 0 && (flags & FLAG_PARITY) === this.#activeSpace().parity;
+    const flags = this.#cache.describe(ref, entry);
+    if (!entry.existed || entry.pageFlag !== 0) return;
+    const isNew = (flags & FLAG_DIRTY) !== 0 && (flags & FLAG_PARITY) === this.activeSpace().parity;
     // Before a lasting transaction commits, a flush may store the record.
     this.#cache.copyExpiry(ref, entry, !isNew || this.#isLasting);
   }
@@ -516,7 +487,7 @@ export class OverlayTransaction implements Transaction {
       entry.ref =
         entry.pageFlag === 0
           ? index.find(space.generation, hash, keyBuf, keyStart, keyEnd)
-          : this.#findPage(tree, page, 0);
+          : this.#pages.findCached(tree, page, 0);
       if (entry.ref !== 0) this.#setPrevious(entry, entry.ref);
     }
   }
@@ -528,8 +499,8 @@ export class OverlayTransaction implements Transaction {
 
   #setLoadedRecord(value: Buffer | undefined, entry: OverlayEntry): OverlayEntry {
     entry.keyspace = this.#databases.keyspace;
-    this.#setLoaded(entry, value);
-    if (this.#activeSpace().deadBytes !== undefined && value !== undefined && isRecordTree(value, 0)) {
+    this.#overlay.setLoaded(entry, value);
+    if (this.activeSpace().deadBytes !== undefined && value !== undefined && isRecordTree(value, 0)) {
       this.#loadedValues ??= [];
       this.#loadedValues.push(value);
     }
@@ -538,7 +509,7 @@ export class OverlayTransaction implements Transaction {
 
   /** Adding an entry evicts and moves nothing, so the command's Views stay valid. */
   #cacheRecord(hash: number, buf: Buffer, start: number, end: number): Ref {
-    const { generation } = this.#activeSpace();
+    const { generation } = this.activeSpace();
     const value = this.#readStored(hash, buf, start, end);
     this.#cache.insertRead({ generation, pageFlag: 0, hash, key: buf.subarray(start, end), value });
     return this.#cache.index.find(generation, hash, buf, start, end);
@@ -546,117 +517,13 @@ export class OverlayTransaction implements Transaction {
 
   #readStored(hash: number, buf: Buffer, start: number, end: number): Buffer | undefined {
     const databaseKey = this.#databaseKey(hash, buf, start, end);
-    if (this.#misses.mustMiss(databaseKey))
-      this.#misses.missEntry(missedRecord(this.#activeSpace(), hash, databaseKey));
+    if (this.#misses.mustMiss(databaseKey)) this.#misses.missEntry(missedRecord(this.activeSpace(), hash, databaseKey));
     return this.#reads.readSync(databaseKey);
   }
 
   #databaseKey(hash: number, buf: Buffer, start: number, end: number): Buffer {
-    const { generation } = this.#activeSpace();
+    const { generation } = this.activeSpace();
     const { salt, keyspace } = this.#databases;
     return recordKey({ generation, keyspace }, (hash ^ salt) >>> 0, { buf, start, end });
-  }
-
-  #findPage(tree: TreeId, page: PageNumber, lookBeforeEnd: number): Ref {
-    if (this.#databases.isEmptied) return 0;
-    const space = this.#activeSpace();
-    space.completeTree(tree);
-    this.#pageKey.set(tree, page);
-    return this.#cache.index.findPage(space.generation, this.#pageKey, lookBeforeEnd);
-  }
-
-  #loadPage(tree: TreeId, page: PageNumber): OverlayEntry {
-    const value = this.#readStoredPage(tree, page);
-    const entry = this.#overlay.addPage(tree, page);
-    this.#setLoaded(entry, value);
-    return entry;
-  }
-
-  #cachePage(tree: TreeId, page: PageNumber): Ref {
-    const { generation } = this.#activeSpace();
-    const value = this.#readStoredPage(tree, page);
-    this.#pageKey.set(tree, page);
-    const { hash, bytes } = this.#pageKey;
-    this.#cache.insertRead({ generation, pageFlag: FLAG_PAGE, hash, key: bytes, value });
-    return this.#findPage(tree, page, 0);
-  }
-
-  #readStoredPage(tree: TreeId, page: PageNumber): Buffer {
-    const { origin } = this.#activeSpace();
-    const space = origin ?? this.#activeSpace();
-    const cached = origin && this.#cachedPage(origin, tree, page);
-    if (cached !== undefined) return cached;
-    const databaseKey = pageKey(space.generation, tree, page);
-    if (this.#misses.mustMiss(databaseKey)) {
-      this.#misses.notePage(space, tree, page);
-      if (origin === undefined && !this.#isLasting) this.#missRestOfValue(tree, page);
-      throw MISS;
-    }
-    const value = this.#reads.readSync(databaseKey);
-    if (value === undefined) throw lostPage(space, tree, page);
-    return value;
-  }
-
-  /** A page nearly always belongs to the record that was read last. */
-  #missRestOfValue(tree: TreeId, page: PageNumber): void {
-    const record = this.#view;
-    const loaded = this.#overlay.count === 1 ? this.#overlay.at(0) : undefined;
-    const isKnown =
-      loaded?.pageFlag === 0 && loaded.state === OVERLAY_LOADED
-        ? loaded.viewPresent(record)
-        : this.#lastEnd >= 0 && this.#lastRef !== 0 && this.#cache.view(this.#lastRef, record);
-    if (!isKnown) return;
-    for (const other of findPagesToReadWith({ tree, page }, record)) this.missAlso(other.tree, other.page);
-  }
-
-  #cachedPage(space: SlotSpace, tree: TreeId, page: PageNumber): Buffer | undefined {
-    const view = this.#view;
-    space.completeTree(tree);
-    this.#pageKey.set(tree, page);
-    const ref = this.#cache.index.findPage(space.generation, this.#pageKey, 0);
-    return ref !== 0 && this.#cache.view(ref, view) ? view.buf.subarray(view.start, view.end) : undefined;
-  }
-
-  #setLoaded(entry: OverlayEntry, value: Buffer | undefined): void {
-    this.#overlay.hasLoaded = true;
-    entry.state = OVERLAY_LOADED;
-    entry.setWhole(value ?? EMPTY);
-    entry.setPrevious(0, value !== undefined, value === undefined ? 0 : entry.keyEnd - entry.keyStart + value.length);
-    if (entry.pageFlag === 0 && value !== undefined) entry.setPreviousExpiry(value, 0, true);
-  }
-
-  /** The overlay's entry of a page that is about to be written. Whether the database has it does not matter. */
-  #pageToChange(tree: TreeId, page: PageNumber): OverlayEntry {
-    this.#cache.readers.beforeChange(this.#activeSpace().generation, tree, page);
-    const known = this.#overlay.findPage(tree, page);
-    if (known !== undefined) return known;
-    const entry = this.#overlay.addPage(tree, page);
-    this.#setPrevious(entry, this.#findPage(tree, page, 0));
-    return entry;
-  }
-
-  /** Makes a page editable that is not, or whose memory lacks the room. */
-  #startEdit(tree: TreeId, page: PageNumber, change: PageChange): OverlayEntry {
-    this.#cache.readers.beforeChange(this.#activeSpace().generation, tree, page);
-    const view = this.#view;
-    let entry = this.#overlay.findPage(tree, page);
-    const ref = entry === undefined ? this.#findPage(tree, page, 0) : 0;
-    if (ref !== 0 && this.#cache.view(ref, view)) {
-      entry = this.#overlay.addPage(tree, page);
-      this.#setPrevious(entry, ref);
-      const isInPlace = !this.#isLasting && this.#edits.editInPlace(this.#activeSpace(), entry, change);
-      if (!isInPlace) this.#edits.editCopy(entry, view, change.capacity);
-    } else {
-      this.readPage(tree, page, view);
-      entry = this.#pageToChange(tree, page);
-      this.#edits.editCopy(entry, view, change.capacity);
-    }
-    entry.state = OVERLAY_WRITTEN;
-    this.#hasWrites = true;
-    return entry;
-  }
-
-  #isNew(tree: TreeId): boolean {
-    return this.#databases.isEmptied || tree >= this.#activeSpace().flushed.nextTreeId;
   }
 }

@@ -6,13 +6,14 @@
 import { DATABASE_COUNT } from "../../meta/tables/databases.ts";
 import { hashPage } from "../cache/cache-entry.ts";
 import type { PageNumber, TreeId } from "../transaction.ts";
-import { OVERLAY_DELETED, OVERLAY_VOID, OVERLAY_WRITTEN, OverlayEntry } from "./overlay-entry.ts";
+import { OVERLAY_DELETED, OVERLAY_LOADED, OVERLAY_VOID, OVERLAY_WRITTEN, OverlayEntry } from "./overlay-entry.ts";
 
 /** Up to this many entries a search one by one is faster than the table. */
 const LINEAR_ENTRIES = 8;
 const FIRST_TABLE_PLACES = 64;
 /** A larger pool is let go after the transaction that needed it. */
 const MAX_POOLED_ENTRIES = 4096;
+const EMPTY = Buffer.alloc(0);
 
 export type TouchedVisitor = (buf: Buffer, start: number, end: number, database: number) => void;
 
@@ -86,6 +87,15 @@ export class Overlay {
     entry.startPage(tree, page);
     if (this.count > LINEAR_ENTRIES) this.#index();
     return entry;
+  }
+
+  /** Gives an entry the value that the database has for it, or none. */
+  setLoaded(entry: OverlayEntry, value: Buffer | undefined): void {
+    this.hasLoaded = true;
+    entry.state = OVERLAY_LOADED;
+    entry.setWhole(value ?? EMPTY);
+    entry.setPrevious(0, value !== undefined, value === undefined ? 0 : entry.keyEnd - entry.keyStart + value.length);
+    if (entry.pageFlag === 0 && value !== undefined) entry.setPreviousExpiry(value, 0, true);
   }
 
   /** Voids the pages of a tree. Each entry is looked at once, however many trees are discarded. */
