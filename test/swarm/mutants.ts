@@ -29,12 +29,18 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     fix: "bfab5294",
     patches: [
       {
-        file: "node/clients/connection/connection.ts",
+        file: "node/clients/connection/ending.ts",
         edits: [
           [
-            "    this.#leaving = how;\n    this.blocking.unblock(how);",
-            '    this.#state = "closing";\n    this.blocking.unblock("silently");',
+            "    this.#leaving = how;\n    blocking.unblock(how);",
+            '    this.#connection.dropCommands();\n    blocking.unblock("silently");',
           ],
+        ],
+      },
+      {
+        file: "node/clients/connection/connection.ts",
+        edits: [
+          ["  onInputEnd(): void {", '  dropCommands() {\n    this.#state = "closing";\n  }\n  onInputEnd(): void {'],
         ],
       },
     ],

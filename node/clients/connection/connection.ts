@@ -10,7 +10,7 @@
  * 6. Once no more of its commands will run, its input is read and dropped, so that it gets to read its last replies.
  */
 
-import type { Clock, Timer } from "../../base/clock.ts";
+import type { Clock } from "../../base/clock.ts";
 import type { Logger } from "../../base/log.ts";
 import { socketAddress } from "../../base/network/host-port.ts";
 import { noteChunk } from "../../base/network/large-reads.ts";
@@ -21,38 +21,33 @@ import { errorReply } from "../../calls/replies/refusals.ts";
 import { type Backlog, SLICE_MS } from "../../calls/scheduling/backlog.ts";
 import type { Lapse, Turn, TurnParticipant } from "../../calls/scheduling/turn.ts";
 import { LARGE_BYTES, type SlotCall } from "../../calls/slot-call.ts";
-import { type Decoded, Decoder } from "../../resp/decoder.ts";
+import { Decoder } from "../../resp/decoder.ts";
 import type { ReplyWriter } from "../../resp/reply.ts";
-import { isNilReply } from "../../resp/reply-scan.ts";
 import { sizeOfPieces } from "../../wire/pieces.ts";
 import type { Statistics } from "../admin/statistics.ts";
 import type { BufferUse, Client, Verdict } from "../client.ts";
 import { CommandRun } from "../dispatch/command-run.ts";
 import type { Dispatcher } from "../dispatch/dispatcher.ts";
-import { type PendingReply, ReplyQueue } from "../state/reply-queue.ts";
+import { ReplyQueue } from "../state/reply-queue.ts";
 import type { ClientSession } from "../state/session.ts";
 import { Admission } from "./admission.ts";
 import { Backpressure, type Sender } from "./backpressure.ts";
 import type { ClientMemory } from "./client-memory.ts";
 import type { ClientSocket } from "./client-socket.ts";
+import { CommandSource } from "./command-source.ts";
+import { Ending } from "./ending.ts";
 import { Input, type Uploads } from "./input.ts";
 import { MemoryUse, type MemoryUser } from "./memory-use.ts";
 import { Output } from "./output.ts";
 import { HIGH_WATER_BYTES, OutputGuard, type OutputLimits, replyCutoffBytes } from "./output-limits.ts";
-import { RefusedPipeline } from "./refused-pipeline.ts";
 import { TableTime } from "./table-time.ts";
 
 /** Output of one connection in one turn, after which it waits for the next: others get their share. */
 const TURN_OUTPUT_BYTES = 1024 * 1024;
 /** So much input is run without a break, as in Redis. */
 const UNBROKEN_INPUT_BYTES = 16 * 1024;
-/** Writes that a client sent before it closed are still executed, if they are at most one read and begin within this time. */
-const ORPHAN_BYTES = 64 * 1024;
-const ORPHAN_MS = 5_000;
 /** A command that took longer may have read the disk on this thread. */
 const SLOW_COMMAND_MS = 0.025;
-/** Input behind a command that waits is kept in blocks from this size on. */
-const QUEUED_INPUT_BYTES = 1024 * 1024;
 
 type State =
   | "ready"
@@ -84,8 +79,6 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser, 
   readonly address: string;
   readonly localAddress: string;
   blocking: Pick<OpenCall, "isBlocked" | "blockedCommand" | "unblock"> | undefined;
-  /** What came since a command waits for a leader: it waits by itself. */
-  #laterBytes = 0;
   lastActiveMs: number;
   lastCommand = "NULL";
   hasNewInput = false;
@@ -100,32 +93,20 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser, 
   readonly #input: Input;
   readonly #output: Output;
   readonly #time: TableTime;
+  readonly #source: CommandSource;
+  readonly #ending: Ending;
   /** What its commands have taken of this turn. */
   #turnMs = 0;
   /** Others may be waiting for the next turn, so they go first in it. */
   #hasFilledTurn = false;
-  /** Commands whose keys were read ahead and that are not over, the current one included. */
-  #peekedCount = 0;
   #isInTurn = false;
   #isRunning = false;
   /** What its running command has pushed to it. That follows the command's reply. */
   #ownPushes: Buffer[] | undefined;
-  /** Whether the decoder's command is to be dispatched again, or dropped commands are still to be answered. */
-  #isDeferred = false;
-  #refused: RefusedPipeline | undefined;
-  /** The place of the reply to the last command that stalled it, until that is sent. */
-  #stalledPlace: PendingReply | undefined;
-  /** How its blocking command is being ended, because the client sends no more. */
-  #leaving: "timeout" | "silently" | undefined;
   /** When a sweep last found it waiting for the node or reading, and how much it had read. */
   #busyMs = 0;
   #sweptSentBytes = 0;
   #state: State = "ready";
-  #hasEnded = false;
-  #isDraining = false;
-  /** Set once the socket is closed while commands are left: it ends them in any case. */
-  #orphanTimer: Timer | undefined;
-  #refusalTimer: Timer | undefined;
 
   constructor(socket: ClientSocket, session: ClientSession, deps: ConnectionDeps) {
     this.#socket = socket;
@@ -143,6 +124,8 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser, 
     const decoder = this.#decoder;
     this.#pressure = new Backpressure(this, { decoder, output: this.#output, memory: this.#memory }, deps.clock);
     this.#command = new CommandRun(this, { decoder, admission: this.#admission }, deps);
+    this.#source = new CommandSource(this, decoder, deps.dispatcher);
+    this.#ending = new Ending(this, { socket, source: this.#source, output: this.#output }, deps.clock);
     this.connectedMs = deps.clock.monotonicMs();
     this.lastActiveMs = this.connectedMs;
     this.address = socketAddress(socket.remoteAddress, socket.remotePort);
@@ -153,12 +136,9 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser, 
   open(): void {
     const socket = this.#socket;
     socket.on("data", (chunk: Buffer) => this.#onData(chunk));
-    socket.on("end", () => {
-      this.#noteGivenUp();
-      this.#onEnd();
-    });
+    socket.on("end", () => this.#ending.onSocketEnd());
     socket.on("error", () => socket.destroy());
-    socket.on("close", () => this.#onClose());
+    socket.on("close", () => this.#ending.onSocketClose(this.#state === "untilDrained"));
   }
 
   get bufferUse(): BufferUse {
@@ -195,19 +175,19 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser, 
       this.#deps.log.warn({ client: this.session.id, address: this.address, why, ...this.bufferUse }, "closed client");
     }
     this.#socket.destroy();
-    this.#release();
+    this.release();
   }
 
   refuseAll(error: string, delayMs: number): void {
     this.session.refusal = error;
-    this.#refusalTimer ??= this.#deps.clock.after(delayMs, () => this.#onEnd());
+    this.#ending.endInputAfter(delayMs);
   }
 
   /** The node stops: it closes at a moment when nothing is unanswered. Once `isOverdue`, it takes no more commands. */
   drain(isOverdue: boolean): void {
-    this.#isDraining = true;
+    this.#ending.isDraining = true;
     this.session.endWaits();
-    if (isOverdue) this.#onEnd();
+    if (isOverdue) this.#ending.endInput();
     else this.#joinTurn();
   }
 
@@ -255,7 +235,7 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser, 
   }
 
   onDeadlock(): void {
-    if (this.#refused !== undefined) return;
+    if (this.#source.refused !== undefined) return;
     if (!this.session.access.isAuthenticated) {
       this.close("it has not logged in, and sends a pipeline without reading the replies");
       return;
@@ -265,18 +245,11 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser, 
     const why = "it sends a pipeline without reading the replies, and the node has no memory for more of them";
     log.warn({ client: this.session.id, address: this.address, why, ...bufferUse }, "closing client");
     statistics.outputLimitCloses++;
-    this.#refused = new RefusedPipeline(this.#decoder, bufferUse.inputBytes + bufferUse.outputBytes);
-    if (this.#isDeferred) this.#refused.owedCount++;
-    this.#refused.watch(this.#output, clock, () => this.close(why));
-    this.#isDraining = true;
-    this.#dropCommands(this.#refused);
-    this.#input.adjust();
-  }
-
-  #dropCommands(refused: RefusedPipeline): void {
-    refused.dropCommands();
-    this.#isDeferred = refused.owedCount > 0;
+    const refused = this.#source.refuseRest(bufferUse.inputBytes + bufferUse.outputBytes);
+    refused.watch(this.#output, clock, () => this.close(why));
+    this.#ending.isDraining = true;
     this.#memory.note();
+    this.#input.adjust();
   }
 
   countBytes(): number {
@@ -298,16 +271,16 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser, 
   }
 
   onProgress(): void {
-    if (this.#hasEnded) this.#leaveBlocked();
+    if (this.#ending.hasEnded) this.#ending.leaveBlocked();
   }
 
   /** Whether what the client sends is only dropped. */
   get #isDroppingInput(): boolean {
-    return this.#hasEnded || this.#state === "closing" || this.#state === "closed" || this.#decoder.error !== "";
+    return this.#ending.hasEnded || this.#state === "closing" || this.#state === "closed" || this.#decoder.error !== "";
   }
 
   #isInputFull(): boolean {
-    if (this.#isDroppingInput || this.#refused !== undefined) return false;
+    if (this.#isDroppingInput || this.#source.refused !== undefined) return false;
     return this.#state === "ready" ? !this.#admission.admitInput(this.#decoder) : this.#pressure.isInputFull();
   }
 
@@ -321,7 +294,7 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser, 
 
   takeHead(buf: Buffer, start: number, end: number): boolean {
     const { turn } = this.#deps;
-    if (turn.isBusy || this.#state === "closed" || this.#leaving !== undefined) return false;
+    if (turn.isBusy || this.#state === "closed" || this.#ending.isLeaving) return false;
     this.#addReply(buf, start, end);
     this.#joinTurn();
     return true;
@@ -338,7 +311,9 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser, 
     if (this.#state === "closed") return;
     for (let place = this.queue.takeReady(); place !== undefined; place = this.queue.takeReady()) {
       const { isMuted, reply = [] } = place;
-      if ((place === this.#stalledPlace && this.#endStall(reply)) || isMuted) continue;
+      const isGivenUp = this.#ending.endStall(place);
+      if (isGivenUp) this.#state = "closing";
+      if (isGivenUp || isMuted) continue;
       if (sizeOfPieces(reply) <= LARGE_BYTES) for (const piece of reply) this.#addReply(piece, 0, piece.length);
       else {
         // A reply in many pieces has asked for its memory piece by piece, and the next one will do so, too.
@@ -351,15 +326,6 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser, 
     // Replies of peers fill the output as well as its own do: the end of the turn tells whether the client reads.
     if (this.hasRoomFor("next")) this.#resume();
     else this.#state = "untilTurnEnd";
-  }
-
-  /** Returns whether the reply is that of a blocking command which found nothing after its client had ended. Nothing behind that runs. */
-  #endStall([first]: readonly Buffer[]): boolean {
-    const isGivenUp = this.#leaving !== undefined && (first === undefined || first.length === 0 || isNilReply(first));
-    this.#stalledPlace = undefined;
-    this.#leaving = undefined;
-    if (isGivenUp) this.#state = "closing";
-    return isGivenUp;
   }
 
   onTurnEnd(reply: ReplyWriter, error: string | undefined, lapse: Lapse | undefined): void {
@@ -378,10 +344,10 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser, 
     if (!this.#checkOutput()) return;
     this.#memory.note();
     if (!this.queue.isEmpty) this.session.lane.goOn();
-    if (this.#isDraining && !this.#hasEnded && (this.#isAnswered || this.blocking?.isBlocked)) this.#onEnd();
+    this.#ending.drainIfAnswered();
     if (this.#state === "closing") {
       this.#input.adjust();
-      if (this.queue.isEmpty && !this.#isInTurn) this.#finish();
+      if (this.queue.isEmpty && !this.#isInTurn) this.#ending.finish();
     } else if (this.#pressure.isOutputFull && !this.#mustRunOn()) {
       const state = this.#state;
       if (state === "ready" || state === "untilTurnEnd" || state === "untilShare") this.#state = "untilDrained";
@@ -403,10 +369,6 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser, 
     return replyCutoffBytes(this.#deps.outputLimits(this.session));
   }
 
-  get #isAnswered(): boolean {
-    return this.queue.isEmpty && !this.#isDeferred && this.#decoder.bufferedBytes === 0;
-  }
-
   get #isOverTime(): boolean {
     const lateMs = this.lastActiveMs - this.#time.endMs;
     if (lateMs <= 0 && this.#turnMs <= SLICE_MS) return false;
@@ -420,13 +382,11 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser, 
 
   #onData(chunk: Buffer): void {
     if (this.#isDroppingInput) return;
-    if (this.#state === "ready" || this.#decoder.bufferedBytes < QUEUED_INPUT_BYTES) this.#decoder.feed(chunk);
-    else this.#decoder.enqueue(chunk);
+    this.#source.feed(chunk, this.#state === "ready");
     this.#deps.statistics.inputBytes += chunk.length;
     this.#deps.statistics.readCount++;
     this.hasNewInput = true;
-    if (this.session.lane.waitDeadlineMs !== 0) this.#laterBytes += chunk.length;
-    if (this.#refused !== undefined) this.#dropCommands(this.#refused);
+    if (this.#source.refused !== undefined) this.#memory.note();
     if (this.#state === "ready") this.#run();
     else if (this.#pressure.mustRun()) this.goOn();
     // What is whole is executed by now.
@@ -452,7 +412,7 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser, 
     const decoder = this.#decoder;
     const time = this.#time;
     this.lastActiveMs = clock.monotonicMs();
-    if (!time.begin(this.lastActiveMs) && (this.#isDeferred || decoder.bufferedBytes > 0)) {
+    if (!time.begin(this.lastActiveMs) && this.#source.hasMore) {
       this.#state = "untilShare";
       time.wait();
       return;
@@ -465,7 +425,7 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser, 
     let start = reply.length;
     let count = 0;
     while (this.#state === "ready") {
-      const got = this.#next();
+      const got = this.#source.next();
       if (got === "error") count += this.#fail(decoder.error);
       if (got === "more" || got === "error") break;
       const mark = reply.begin();
@@ -511,11 +471,11 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser, 
     }
     this.#isRunning = false;
     time.end(isTimed ? this.lastActiveMs : clock.monotonicMs());
-    if (this.#state === "ready" && this.#hasEnded) this.#state = "closing";
+    if (this.#state === "ready" && this.#ending.hasEnded) this.#state = "closing";
     this.#output.addRange(start, reply.length, count);
     if (this.#output.turnBytes > 0 || this.queue.hasUnlogged || this.#state !== "ready") this.#joinTurn();
     turn.isWriting = false;
-    if (this.#hasEnded) this.#leaveBlocked();
+    if (this.#ending.hasEnded) this.#ending.leaveBlocked();
     if (this.#state === "ready" && this.#socket.isPaused()) this.#input.adjust();
   }
 
@@ -542,35 +502,13 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser, 
     this.lastActiveMs = nowMs;
     this.#turnMs += elapsedMs;
     this.#command.count(mark, elapsedMs);
-    if (elapsedMs > SLOW_COMMAND_MS && this.session.lane.world.local.readAhead.hasReadDisk()) this.#readAhead();
-  }
-
-  /** Decodes the next command, unless the last one is to be dispatched again. */
-  #next(): Decoded {
-    if (this.#isDeferred) {
-      this.#isDeferred = this.#refused !== undefined && --this.#refused.owedCount > 0;
-      return this.#refused === undefined ? "command" : "refused";
-    }
-    const decoder = this.#decoder;
-    const { session } = this;
-    do {
-      decoder.limits = session.limits;
-      const got = decoder.next();
-      if (got !== "command") return got;
-    } while (this.#orphanTimer !== undefined && this.#deps.dispatcher.isRead(decoder.argv));
-    if (this.#peekedCount > 0) this.#peekedCount--;
-    // Commands that were sent together wait for leaders together: each by itself would make a long pipeline wait for minutes.
-    if (this.#laterBytes > decoder.bufferedBytes && session.lane.isIdle) {
-      this.#laterBytes = 0;
-      session.lane.waitDeadlineMs = 0;
-    }
-    return "command";
+    if (elapsedMs > SLOW_COMMAND_MS && this.session.lane.world.local.readAhead.hasReadDisk()) this.#source.readAhead();
   }
 
   /** Answers a command that was dropped. */
   #refuse(): Verdict {
     this.#admission.release();
-    return this.#command.refuse(this.#refused?.error ?? this.#decoder.refusal);
+    return this.#command.refuse(this.#source.refused?.error ?? this.#decoder.refusal);
   }
 
   #stall(verdict: Exclude<Verdict, "done">, isSkipped: boolean): void {
@@ -580,16 +518,10 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser, 
       if (isSkipped) this.session.endSkip();
     }
     if (verdict === "later") return;
-    if (verdict === "stall") this.#stalledPlace = this.queue.last;
-    if (verdict === "stall" && this.session.lane.isWorking) this.#readAhead();
-    this.#isDeferred = !hasPlace;
+    if (verdict === "stall") this.#ending.stalledPlace = this.queue.last;
+    if (verdict === "stall" && this.session.lane.isWorking) this.#source.readAhead();
+    this.#source.isDeferred = !hasPlace;
     this.#state = verdict === "retry" ? "untilWoken" : "untilEmpty";
-  }
-
-  /** If its command has had to wait for the disk, those behind it probably will too. */
-  #readAhead(): void {
-    if (this.#peekedCount > 0 || this.#decoder.bufferedBytes === 0) return;
-    this.#peekedCount = 1 + this.#deps.dispatcher.peek(this, this.#decoder);
   }
 
   /** Takes back a reply that the client does not want. */
@@ -633,80 +565,23 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser, 
     if (this.#state === "untilDrained") this.#resume();
   }
 
-  /** The client sends no more: what it asked for is answered, what waits for data is forgotten. */
-  #onEnd(): void {
-    this.#hasEnded = true;
-    if (this.#state === "closed") return;
-    this.session.endWaits();
-    this.#leaveBlocked();
+  get isClosed(): boolean {
+    return this.#state === "closed";
+  }
+
+  onInputEnd(): void {
     if (this.#state === "ready") this.#state = "closing";
     this.#input.adjust();
     this.#joinTurn();
   }
 
-  /**
-   * The client sends no more and would wait for ever, as nobody could tell that it has left: its blocking command is
-   * given up without a reply, and nothing behind it is run. A command that is with a peer may find data all the same. Then it is
-   * answered, and the rest runs.
-   */
-  #leaveBlocked(): void {
-    if (!this.blocking?.isBlocked || this.#state === "closed" || this.#leaving === "silently") return;
-    // A leader can hand back a command that it has not tried yet. A timeout makes it try, which matters if more commands follow.
-    const isAwaited = this.#decoder.bufferedBytes > 0 && this.#orphanTimer === undefined && !this.#isDraining;
-    const how = isAwaited ? "timeout" : "silently";
-    if (how === this.#leaving) return;
-    this.#leaving = how;
-    this.blocking.unblock(how);
-  }
-
-  /** Closes both ways once all is sent: a client that goes on sending must not keep the connection. */
-  #finish(): void {
-    const maySend = this.#isDraining || (this.#decoder.error !== "" && !this.#hasEnded);
-    if (maySend && !this.#socket.destroyed) {
-      this.#output.linger(this.#deps.clock);
-      return;
-    }
-    this.#output.end();
-    if (this.#hasEnded && this.#output.unsentBytes === 0) this.#release();
-  }
-
-  /** A client that closes without reading resets the connection, perhaps while the rest of its pipeline waits its turn. */
-  #onClose(): void {
-    this.#noteGivenUp();
-    const leftBytes = this.#decoder.bufferedBytes;
-    if (this.#isAnswered || leftBytes > ORPHAN_BYTES || this.#state === "closed" || this.#state === "untilDrained") {
-      this.#release();
-      return;
-    }
-    this.#releaseLater();
-    this.#output.discard();
-    this.#onEnd();
-    this.session.lane.cancel(({ call }) => call.kind === "command" && !call.isWrite);
-  }
-
-  /** The client has closed. If it was waiting for one reply, it may have timed out (calls/abandoned-calls.ts). */
-  #noteGivenUp(): void {
-    if (this.#hasEnded || this.#isDeferred || this.#decoder.bufferedBytes > 0 || this.session.replyMode !== "on")
-      return;
-    this.session.lane.noteInputEnd(this.#deps.clock.monotonicMs() - this.lastActiveMs);
-  }
-
-  /** A write that waits for a lock, or runs in steps, keeps the closed connection until it is over. */
-  #releaseLater(): void {
-    this.#orphanTimer = this.#deps.clock.after(ORPHAN_MS, () => {
-      if (this.session.lane.isIdle) this.#release();
-      else this.#releaseLater();
-    });
-  }
-
-  #release(): void {
+  release(): void {
     if (this.#state === "closed") return;
     this.#state = "closed";
-    this.#orphanTimer?.cancel();
-    this.#refusalTimer?.cancel();
+    this.#ending.stop();
     this.#deps.dispatcher.departures.forget(this);
     this.#pressure.stop();
-    this.#refused?.stop();
+    this.#source.refused?.stop();
     this.#admission.release();
     this.session.release();
     this.#memory.note(0);
