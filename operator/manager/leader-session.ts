@@ -9,12 +9,10 @@ import { messageOf, OperatingError } from "../../node/base/errors.ts";
 import type { Logger } from "../../node/base/log.ts";
 import type {
   DeleteTableRequest,
-  HeartbeatReply,
   HeartbeatRequest,
   LeadPause,
   PutClusterRequest,
   PutTableRequest,
-  RegisterReply,
   RegisterRequest,
   TellTopologyRequest,
 } from "../../node/meta/api/manager-api.ts";
@@ -35,19 +33,10 @@ import {
   toTopology,
 } from "./core/cluster-state.ts";
 import { type DesiredResult, deleteTable, putCluster, putTable } from "./core/desired-state.ts";
-import { describeMachine } from "./core/locations.ts";
 import { planState } from "./core/plan.ts";
-import {
-  judgeRegistration,
-  type RegistrationVerdict,
-  raiseTerms,
-  recordStart,
-  replaceUsedTerms,
-} from "./core/registration.ts";
-import { isWhole, judgeLeading, type TableLoad } from "./core/status.ts";
+import { isWhole, type TableLoad } from "./core/status.ts";
 import { Executor } from "./executor.ts";
 import { acceptLoss } from "./failover/core/lost-slots.ts";
-import { isTroubled } from "./failover/core/witnesses.ts";
 import { HandOverGrace } from "./failover/hand-over-grace.ts";
 import { Incidents } from "./failover/incidents.ts";
 import { LeadPauses } from "./failover/lead-pauses.ts";
@@ -58,9 +47,11 @@ import { HeartbeatBook } from "./heartbeats.ts";
 import type { EventStep } from "./insight/core/event-log.ts";
 import { Insight } from "./insight/insight.ts";
 import { LevelRaiser } from "./level-raiser.ts";
+import { Liveness } from "./liveness.ts";
 import { MemberReplacer } from "./member/replacer.ts";
 import type { StepFault, StepResult } from "./moves/core/node-steps.ts";
 import { Mover } from "./moves/mover.ts";
+import { NodeReports } from "./node-reports.ts";
 import { PlanPacer } from "./plan-pacer.ts";
 import { PressureWatch } from "./pressure/pressure-watch.ts";
 import { beginNumbers } from "./recovery/core/numbers.ts";
@@ -122,11 +113,6 @@ export interface SessionDeps {
 const TICK_MS = 500;
 /** … but the wait is at least so many times as long as the last planning took. */
 const TICK_SHARE = 20;
-/**
- * The longest time in which a node that lives finds a new leader: a call to a manager that is gone, and a wait after that
- * (node/member/manager-agent.ts).
- */
-const SLOWEST_RETRY_MS = 5000;
 
 export class LeaderSession {
   readonly options: SessionOptions;
@@ -136,6 +122,7 @@ export class LeaderSession {
   readonly pauses = new LeadPauses();
   readonly setbacks = new Setbacks();
   readonly userPace = new UserPace();
+  readonly liveness: Liveness;
   readonly members: MemberReplacer;
   readonly found: FoundTopologies;
   readonly rebuilder: Rebuilder;
@@ -144,7 +131,7 @@ export class LeaderSession {
   readonly mover: Mover;
   readonly replacer: NodeReplacer;
   readonly pressure = new PressureWatch({
-    threadOf: (node) => (this.#isAlive(node) ? this.heartbeats.of(node)?.load?.thread : undefined),
+    threadOf: (node) => (this.liveness.isAlive(node) ? this.heartbeats.of(node)?.load?.thread : undefined),
     loadsOf: (table) => this.mover.loadsOf(table),
     moves: () => this.mover.summary,
   });
@@ -165,42 +152,32 @@ export class LeaderSession {
   readonly #executor: Executor;
   readonly #level: LevelRaiser;
   readonly #pacer: PlanPacer;
-  /** Since when nodes are answered. */
-  #hearsSinceMs = Number.POSITIVE_INFINITY;
+  readonly #reports: NodeReports;
   #tick: Timer | undefined;
   /** How long to rest after the last plan. */
   #restMs = 0;
   #isClosed = false;
-  /** Registrations under way by node and start. */
-  readonly #registering = new Map<string, Promise<ApiReply>>();
 
   constructor(options: SessionOptions, deps: SessionDeps) {
     this.options = options;
+    this.liveness = new Liveness(options.aliveMs, this.heartbeats, deps.clock);
     this.verifyRelay = new VerifyRelay(deps.clock);
     this.backups = new BackupBook(deps.clock);
     this.standbys = new StandbyBook(deps.clock);
     this.heldQuotas = new HeldQuotaBook(deps.clock);
-    this.restarts = new RestartReservations(deps.clock, (node) => this.#isAlive(node));
+    this.restarts = new RestartReservations(deps.clock, (node) => this.liveness.isAlive(node));
     this.#deps = deps;
     this.feed = new TopologyFeed(deps.clock);
     this.clock = deps.clock;
     this.#pacer = new PlanPacer({ clock: deps.clock, countNodes: () => this.#memberCount, plan: () => this.plan() });
-    this.insight = new Insight({
-      ...deps,
-      token: options.token,
-      mayBeAlive: (node) => this.mayBeAlive(node),
-      quotasOf: (node) => {
-        const load = this.heartbeats.of(node)?.load;
-        return load && (load.quotas ?? []);
-      },
-      backupOf: (state) => this.backups.status(state),
-      loadsOf: (table) => (this.settlingReason === undefined ? this.mover.latestLoadsOf(table) : undefined),
-    });
+    this.insight = this.#makeInsight();
     this.moments = new MomentRecorder({
-      ...{ clock: deps.clock, book: this.backups, relay: this.insight.relay },
+      clock: deps.clock,
+      book: this.backups,
+      relay: this.insight.relay,
       state: () => (this.#isClosed || this.rebuilder.isRunning ? undefined : this.state),
       change: (change) => this.change(change),
-      isAlive: (node) => this.#isAlive(node),
+      isAlive: (node) => this.liveness.isAlive(node),
     });
     this.incidents = new Incidents(deps.clock, (step) => this.#noteIncident(step));
     this.shown = new HandOverGrace(this.observed, deps.clock);
@@ -222,14 +199,14 @@ export class LeaderSession {
       logger: deps.logger,
       executor: this.#executor,
       heartbeats: this.heartbeats,
-      patienceMs: this.#longestSilenceMs,
+      patienceMs: this.liveness.longestSilenceMs,
       isSettling: () => this.unheard.length > 0,
     });
     this.rebuilder = new Rebuilder({
       ...deps,
       executor: this.#executor,
       heartbeats: this.heartbeats,
-      isEarly: () => deps.clock.monotonicMs() - this.#hearsSinceMs < this.#longestSilenceMs,
+      isEarly: () => this.liveness.isEarly,
     });
     this.leadership = new Leadership({
       ...deps,
@@ -255,6 +232,26 @@ export class LeaderSession {
     const gateOf = (state: ClusterState) => this.consensus.gateOf(state);
     this.mover = new Mover({ ...deps, heartbeats: this.heartbeats, viewOf, gateOf });
     this.replacer = new NodeReplacer({ viewOf, moves: () => this.mover.summary });
+    this.#reports = new NodeReports(this, {
+      ...deps,
+      loaded: () => this.#loaded,
+      requestPlan: () => this.#pacer.request(),
+      isPlanningCheap: () => this.#restMs < TICK_MS,
+    });
+  }
+
+  #makeInsight(): Insight {
+    return new Insight({
+      ...this.#deps,
+      token: this.options.token,
+      mayBeAlive: (node) => this.liveness.mayBeAlive(node),
+      quotasOf: (node) => {
+        const load = this.heartbeats.of(node)?.load;
+        return load && (load.quotas ?? []);
+      },
+      backupOf: (state) => this.backups.status(state),
+      loadsOf: (table) => (this.settlingReason === undefined ? this.mover.latestLoadsOf(table) : undefined),
+    });
   }
 
   /** The state as last committed; undefined until `load` is done. */
@@ -269,7 +266,7 @@ export class LeaderSession {
     // takes no writes now gets that epoch with its first change.
     if (gaps.epochs.length === 0 && nodes.size > 0)
       this.#executor.mutate((state) => ({ ...state })).catch(() => undefined);
-    this.#hearsSinceMs = this.#deps.clock.monotonicMs();
+    this.liveness.begin();
     this.insight.timeline.note({
       kind: "ManagerElected",
       text: `the manager at ${this.options.selfUrl} began to lead`,
@@ -290,21 +287,16 @@ export class LeaderSession {
 
   get observed(): Observations {
     return {
-      isAlive: (node) => this.#isAlive(node),
+      isAlive: (node) => this.liveness.isAlive(node),
       positionOf: (replica) => this.heartbeats.positionOf(replica),
       isSuspect: ({ id, node }) => this.heartbeats.of(node)?.suspectReplicas?.has(id) === true,
       unfitnessOf: (node) => judgeFitness(this.heartbeats.of(node)?.load ?? {}),
     };
   }
 
-  /**
-   * Members that live, for all that is known, and did not say yet how they are. While there are any it is not known
-   * how nodes and slots are: all was as it should be a moment ago. One that is dead is waited for a while only.
-   */
+  /** See `Liveness.findUnheard`. */
   get unheard(): readonly NodeId[] {
-    if (this.#deps.clock.monotonicMs() - this.#hearsSinceMs >= this.#longestSilenceMs) return [];
-    const members = [...(this.state?.nodes.values() ?? [])].filter(({ node }) => node.state !== "retired");
-    return members.map(({ node }) => node.id).filter((id) => !this.heartbeats.isComplete(id));
+    return this.liveness.findUnheard(this.state);
   }
 
   /** Why it is not known yet how nodes and slots are, for people; undefined: it is. */
@@ -331,106 +323,12 @@ export class LeaderSession {
     if (this.state !== undefined) this.#publish(this.state);
   }
 
-  /** Asked again before it is answered, as by a node that waits no longer, it is the same registration. */
   register(request: RegisterRequest): Promise<ApiReply> {
-    const refusal = this.rebuilder.refuseRegistration(request);
-    if (refusal !== undefined) return Promise.resolve(refusal);
-    const key = `${request.nodeId} ${request.startId}`;
-    const registering =
-      this.#registering.get(key) ?? this.#register(request).finally(() => this.#registering.delete(key));
-    this.#registering.set(key, registering);
-    return registering;
-  }
-
-  async #register(request: RegisterRequest): Promise<ApiReply> {
-    const { clock } = this.#deps;
-    let verdict: RegistrationVerdict = judgeRegistration(this.#loaded, request, (node) => this.mayBeAlive(node));
-    if (verdict.kind === "refused") return fault(verdict.code, verdict.message);
-    if (verdict.kind === "accepted") {
-      const isNewStart = this.#loaded.nodes.get(request.nodeId)?.startId !== request.startId;
-      await this.found.heed(request);
-      await this.#executor.mutate((state) => raiseTerms(state, request));
-      await this.#executor.mutate((state) => {
-        verdict = judgeRegistration(state, request, (node) => this.mayBeAlive(node));
-        return verdict.kind === "accepted" ? recordStart(state, request) : state;
-      });
-      const settled = verdict as RegistrationVerdict;
-      if (settled.kind === "refused") return fault(settled.code, settled.message);
-      const nowMs = clock.monotonicMs();
-      const { startId, replicas, knownEpoch } = request;
-      const { slots } = judgeLeading(this.#loaded, request.nodeId, this.observed);
-      this.#compare(request, nowMs);
-      this.shown.forget(request.nodeId);
-      this.mover.machines.note(request);
-      this.pauses.registered(request.nodeId, { startId, slots });
-      this.heartbeats.register(request.nodeId, { startId, positions: replicas, knownEpoch, nowMs });
-      if (isNewStart) await this.leadership.noteStart(request);
-      await this.#pacer.request();
-    }
-    const state = this.#loaded;
-    const reply: RegisterReply = {
-      clusterId: state.clusterId,
-      state: state.nodes.get(request.nodeId)?.node.state ?? "active",
-      epoch: state.epoch,
-      heartbeatMs: this.options.heartbeatMs,
-      machineZone: describeMachine(state, request.machine).machineZone,
-      managers: [...this.#deps.managerUrls()],
-      leaderUrl: this.options.selfUrl,
-    };
-    return answer(reply);
-  }
-
-  #compare(request: RegisterRequest, nowMs: number): void {
-    const { positionOf } = this.observed;
-    const tables = this.setbacks.compare(this.#loaded, request, { positionOf, nowMs });
-    if (tables.size === 0) return;
-    const text = "a node came back with missing data in slots that have no other replica";
-    this.#deps.logger.error({ node: request.name, slotsByTable: Object.fromEntries(tables) }, text);
+    return this.#reports.register(request);
   }
 
   heartbeat(request: HeartbeatRequest): ApiReply {
-    const nowMs = this.#deps.clock.monotonicMs();
-    const state = this.#loaded;
-    const record = state.nodes.get(request.nodeId);
-    const isCurrent = record !== undefined && record.startId === request.startId;
-    const isMember = isCurrent && record.node.state !== "retired";
-    const hasElections = isMember && this.consensus.hasNews(request);
-    const isComplete = isMember && this.heartbeats.heartbeat(request, nowMs);
-    if (isMember) this.incidents.noteHeartbeat(record.node.name, request);
-    const hasCopied = isMember && this.mover.noteHeartbeat(request, nowMs);
-    if ((hasCopied || hasElections) && this.#restMs < TICK_MS) void this.#pacer.request();
-    if (isMember) this.#replaceUsedTerms(request);
-    if (isMember && request.isReady) this.#noteServed(request, nowMs);
-    if (isMember && (request.peers.some(isTroubled) || request.promises?.length)) this.leadership.lookSoon();
-    const hasGrants = state.settings.leases === undefined && !this.rebuilder.isRunning;
-    const grantMs = isMember && hasGrants && this.#deps.isLeading() ? this.options.grantMs : 0;
-    if (grantMs > 0) this.heartbeats.grant(request.nodeId, grantMs, nowMs);
-    const reply: HeartbeatReply = {
-      epoch: state.epoch,
-      state: record?.node.state ?? "active",
-      mustRegister: !isCurrent,
-      wantsFull: isMember && !isComplete,
-      ...(this.insight.relay.isWatched && { isWatched: true }),
-      grantMs,
-      machineZone: describeMachine(state, request.machine).machineZone,
-      managers: [...this.#deps.managerUrls()],
-      leaderUrl: this.options.selfUrl,
-    };
-    return answer(reply);
-  }
-
-  /** A failed write needs no retry here: the next heartbeat repeats the report. */
-  #replaceUsedTerms({ nodeId, usedTerms }: HeartbeatRequest): void {
-    if (usedTerms === undefined) return;
-    this.#executor
-      .mutate((state) => replaceUsedTerms(state, nodeId, usedTerms))
-      .catch((error: unknown) => this.#deps.logger.warn({ reason: messageOf(error) }, "could not store new terms"));
-  }
-
-  #noteServed({ nodeId, startId }: HeartbeatRequest, nowMs: number): void {
-    if (this.pauses.isPaused(nodeId) && !judgeLeading(this.#loaded, nodeId, this.observed).isServing) return;
-    const pause = this.pauses.served(nodeId, { startId, nowMs, wallMs: this.#deps.clock.wallMs() });
-    if (pause) this.#deps.onPause?.(pause);
+    return this.#reports.heartbeat(request);
   }
 
   /** A node tells a topology that is newer than the metadata. */
@@ -585,34 +483,6 @@ export class LeaderSession {
         if (!this.#isClosed) this.#tickLater();
       });
     });
-  }
-
-  #isAlive(node: NodeId): boolean {
-    const heard = this.heartbeats.of(node)?.lastHeardMs ?? Number.NEGATIVE_INFINITY;
-    return this.#deps.clock.monotonicMs() - heard < this.options.aliveMs;
-  }
-
-  /**
-   * Whether it lives for all that is known: it was heard lately, or would have had no time to find this manager. Who is
-   * taken for dead here is out for ever, so this waits longer than `isAlive`.
-   */
-  mayBeAlive(node: NodeId): boolean {
-    return this.#wasHeardWithin(node, this.#longestSilenceMs);
-  }
-
-  /** Whether it was heard a moment ago, or would have had no time to be: for who holds nothing that could be lost. */
-  wasHeardLately(node: NodeId): boolean {
-    return this.#wasHeardWithin(node, this.options.aliveMs);
-  }
-
-  #wasHeardWithin(node: NodeId, ms: number): boolean {
-    const heardMs = Math.max(this.heartbeats.of(node)?.lastHeardMs ?? 0, this.#hearsSinceMs);
-    return this.#deps.clock.monotonicMs() - heardMs < ms;
-  }
-
-  /** The longest time for which a running node may stay silent. */
-  get #longestSilenceMs(): number {
-    return SLOWEST_RETRY_MS + this.options.aliveMs;
   }
 
   /** What nodes said of the tables that they lead slots of. */

@@ -18,7 +18,7 @@ export async function answerRetire(question: Question, idOrName: string, request
   const { observed } = session;
   const copies = damage === undefined ? observed : session.setbacks.withoutDamaged(observed);
   const mayBeAlive: Parameters<typeof retireNode>[2]["mayBeAlive"] = (node) =>
-    request.isForced ? session.mayBeAlive(node) : session.wasHeardLately(node);
+    request.isForced ? session.liveness.mayBeAlive(node) : session.liveness.wasHeardLately(node);
   const node = findNode(question.state, idOrName)?.node;
   const reply = await step(question, idOrName, (state) =>
     retireNode(state, idOrName, {

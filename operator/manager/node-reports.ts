@@ -1,0 +1,186 @@
+/** Answers the registrations and heartbeats of nodes, and passes what they report to the parts of the leader's session. */
+
+import type { Clock } from "../../node/base/clock.ts";
+import { messageOf } from "../../node/base/errors.ts";
+import type { Logger } from "../../node/base/log.ts";
+import type {
+  HeartbeatReply,
+  HeartbeatRequest,
+  LeadPause,
+  RegisterReply,
+  RegisterRequest,
+} from "../../node/meta/api/manager-api.ts";
+import { type ApiReply, answer, fault } from "./api/api-reply.ts";
+import type { ConsensusKeeper } from "./consensus/keeper.ts";
+import type { ClusterState, Observations } from "./core/cluster-state.ts";
+import { describeMachine } from "./core/locations.ts";
+import {
+  judgeRegistration,
+  type RegistrationVerdict,
+  raiseTerms,
+  recordStart,
+  replaceUsedTerms,
+} from "./core/registration.ts";
+import { judgeLeading } from "./core/status.ts";
+import { isTroubled } from "./failover/core/witnesses.ts";
+import type { HandOverGrace } from "./failover/hand-over-grace.ts";
+import type { Incidents } from "./failover/incidents.ts";
+import type { LeadPauses } from "./failover/lead-pauses.ts";
+import type { Leadership } from "./failover/leadership.ts";
+import type { Setbacks } from "./failover/setbacks.ts";
+import type { HeartbeatBook } from "./heartbeats.ts";
+import type { Insight } from "./insight/insight.ts";
+import type { Liveness } from "./liveness.ts";
+import type { Mover } from "./moves/mover.ts";
+import type { FoundTopologies } from "./recovery/found-topologies.ts";
+import type { Rebuilder } from "./recovery/rebuilder.ts";
+
+interface SessionParts {
+  readonly options: { readonly selfUrl: string; readonly heartbeatMs: number; readonly grantMs: number };
+  readonly observed: Observations;
+  readonly consensus: ConsensusKeeper;
+  readonly found: FoundTopologies;
+  readonly heartbeats: HeartbeatBook;
+  readonly incidents: Incidents;
+  readonly insight: Insight;
+  readonly leadership: Leadership;
+  readonly liveness: Liveness;
+  readonly mover: Mover;
+  readonly pauses: LeadPauses;
+  readonly rebuilder: Rebuilder;
+  readonly setbacks: Setbacks;
+  readonly shown: HandOverGrace;
+  change(change: (state: ClusterState) => ClusterState): Promise<ClusterState>;
+}
+
+interface NodeReportsDeps {
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly isLeading: () => boolean;
+  readonly managerUrls: () => readonly string[];
+  readonly onPause?: (pause: LeadPause) => void;
+  /** The committed state. @throws OperatingError NotLeader while the metadata is being read. */
+  readonly loaded: () => ClusterState;
+  readonly requestPlan: () => Promise<void>;
+  /** Whether a heartbeat may cause a plan before the next tick. */
+  readonly isPlanningCheap: () => boolean;
+}
+
+export class NodeReports {
+  readonly #parts: SessionParts;
+  readonly #deps: NodeReportsDeps;
+  /** Registrations under way by node and start. */
+  readonly #registering = new Map<string, Promise<ApiReply>>();
+
+  constructor(parts: SessionParts, deps: NodeReportsDeps) {
+    this.#parts = parts;
+    this.#deps = deps;
+  }
+
+  /** Asked again before it is answered, as by a node that waits no longer, it is the same registration. */
+  register(request: RegisterRequest): Promise<ApiReply> {
+    const refusal = this.#parts.rebuilder.refuseRegistration(request);
+    if (refusal !== undefined) return Promise.resolve(refusal);
+    const key = `${request.nodeId} ${request.startId}`;
+    const registering =
+      this.#registering.get(key) ?? this.#register(request).finally(() => this.#registering.delete(key));
+    this.#registering.set(key, registering);
+    return registering;
+  }
+
+  async #register(request: RegisterRequest): Promise<ApiReply> {
+    const { found, heartbeats, leadership, liveness, mover, observed, options, pauses, shown } = this.#parts;
+    const { clock } = this.#deps;
+    let verdict: RegistrationVerdict = judgeRegistration(this.#deps.loaded(), request, (node) =>
+      liveness.mayBeAlive(node),
+    );
+    if (verdict.kind === "refused") return fault(verdict.code, verdict.message);
+    if (verdict.kind === "accepted") {
+      const isNewStart = this.#deps.loaded().nodes.get(request.nodeId)?.startId !== request.startId;
+      await found.heed(request);
+      await this.#parts.change((state) => raiseTerms(state, request));
+      await this.#parts.change((state) => {
+        verdict = judgeRegistration(state, request, (node) => liveness.mayBeAlive(node));
+        return verdict.kind === "accepted" ? recordStart(state, request) : state;
+      });
+      const settled = verdict as RegistrationVerdict;
+      if (settled.kind === "refused") return fault(settled.code, settled.message);
+      const nowMs = clock.monotonicMs();
+      const { startId, replicas, knownEpoch } = request;
+      const { slots } = judgeLeading(this.#deps.loaded(), request.nodeId, observed);
+      this.#compare(request, nowMs);
+      shown.forget(request.nodeId);
+      mover.machines.note(request);
+      pauses.registered(request.nodeId, { startId, slots });
+      heartbeats.register(request.nodeId, { startId, positions: replicas, knownEpoch, nowMs });
+      if (isNewStart) await leadership.noteStart(request);
+      await this.#deps.requestPlan();
+    }
+    const state = this.#deps.loaded();
+    const reply: RegisterReply = {
+      clusterId: state.clusterId,
+      state: state.nodes.get(request.nodeId)?.node.state ?? "active",
+      epoch: state.epoch,
+      heartbeatMs: options.heartbeatMs,
+      machineZone: describeMachine(state, request.machine).machineZone,
+      managers: [...this.#deps.managerUrls()],
+      leaderUrl: options.selfUrl,
+    };
+    return answer(reply);
+  }
+
+  #compare(request: RegisterRequest, nowMs: number): void {
+    const { positionOf } = this.#parts.observed;
+    const tables = this.#parts.setbacks.compare(this.#deps.loaded(), request, { positionOf, nowMs });
+    if (tables.size === 0) return;
+    const text = "a node came back with missing data in slots that have no other replica";
+    this.#deps.logger.error({ node: request.name, slotsByTable: Object.fromEntries(tables) }, text);
+  }
+
+  heartbeat(request: HeartbeatRequest): ApiReply {
+    const { consensus, heartbeats, incidents, insight, leadership, mover, options, rebuilder } = this.#parts;
+    const nowMs = this.#deps.clock.monotonicMs();
+    const state = this.#deps.loaded();
+    const record = state.nodes.get(request.nodeId);
+    const isCurrent = record !== undefined && record.startId === request.startId;
+    const isMember = isCurrent && record.node.state !== "retired";
+    const hasElections = isMember && consensus.hasNews(request);
+    const isComplete = isMember && heartbeats.heartbeat(request, nowMs);
+    if (isMember) incidents.noteHeartbeat(record.node.name, request);
+    const hasCopied = isMember && mover.noteHeartbeat(request, nowMs);
+    if ((hasCopied || hasElections) && this.#deps.isPlanningCheap()) void this.#deps.requestPlan();
+    if (isMember) this.#replaceUsedTerms(request);
+    if (isMember && request.isReady) this.#noteServed(request, nowMs);
+    if (isMember && (request.peers.some(isTroubled) || request.promises?.length)) leadership.lookSoon();
+    const hasGrants = state.settings.leases === undefined && !rebuilder.isRunning;
+    const grantMs = isMember && hasGrants && this.#deps.isLeading() ? options.grantMs : 0;
+    if (grantMs > 0) heartbeats.grant(request.nodeId, grantMs, nowMs);
+    const reply: HeartbeatReply = {
+      epoch: state.epoch,
+      state: record?.node.state ?? "active",
+      mustRegister: !isCurrent,
+      wantsFull: isMember && !isComplete,
+      ...(insight.relay.isWatched && { isWatched: true }),
+      grantMs,
+      machineZone: describeMachine(state, request.machine).machineZone,
+      managers: [...this.#deps.managerUrls()],
+      leaderUrl: options.selfUrl,
+    };
+    return answer(reply);
+  }
+
+  /** A failed write needs no retry here: the next heartbeat repeats the report. */
+  #replaceUsedTerms({ nodeId, usedTerms }: HeartbeatRequest): void {
+    if (usedTerms === undefined) return;
+    this.#parts
+      .change((state) => replaceUsedTerms(state, nodeId, usedTerms))
+      .catch((error: unknown) => this.#deps.logger.warn({ reason: messageOf(error) }, "could not store new terms"));
+  }
+
+  #noteServed({ nodeId, startId }: HeartbeatRequest, nowMs: number): void {
+    const { observed, pauses } = this.#parts;
+    if (pauses.isPaused(nodeId) && !judgeLeading(this.#deps.loaded(), nodeId, observed).isServing) return;
+    const pause = pauses.served(nodeId, { startId, nowMs, wallMs: this.#deps.clock.wallMs() });
+    if (pause) this.#deps.onPause?.(pause);
+  }
+}
