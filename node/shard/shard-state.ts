@@ -1,0 +1,355 @@
+import { assert } from "../base/assert.ts";
+import type { GroupLink } from "../binlog/group-link.ts";
+import type { SlotLog } from "../binlog/log-index.ts";
+import type { EntryBytes } from "../binlog/reader.ts";
+import { lookups } from "../datatypes/record.ts";
+import { MISS } from "../engine/transaction.ts";
+import { type DatabaseKey, nameOfKey } from "../meta/tables/databases.ts";
+import type { StandbyState } from "../meta/tables/standby.ts";
+import type { MarkedKeys, WatchMark } from "../meta/watch-mark.ts";
+import { KeyWatchers } from "./changes/key-watchers.ts";
+import { areUnchanged, isAbsent, markKeys, readExpiry } from "./changes/watch-marks.ts";
+import type { Refusal } from "./executor.ts";
+import type { KeyspaceCounts } from "./keyspace-counts.ts";
+import { type MutableState, replayEntry } from "./replay/entry-replay.ts";
+import type { ReplayPause } from "./replay/pause.ts";
+import { SlotReplayer } from "./replay/slot-replayer.ts";
+import type { Leadership } from "./replica/leaderships.ts";
+import type { ReplicaRole } from "./replica/replica-log.ts";
+import type { ShardNode } from "./shard-node.ts";
+import { MAX_MISSES, type SlotData, type SlotState } from "./slot-data.ts";
+import type { SlotQuota } from "./slot-quota.ts";
+import { SlotTime } from "./time/slot-time.ts";
+import type { RunSlot } from "./transactions/run-slot.ts";
+
+const NOT_LEADER: Refusal = { reason: "notLeader" };
+const FENCED: Refusal = { reason: "fenced" };
+export const RECOVERING: Refusal = { reason: "recovering" };
+
+export abstract class ShardState implements RunSlot {
+  readonly log: SlotLog;
+  readonly data: SlotData;
+  readonly keyspace: KeyspaceCounts;
+  /** The position that the data is at. */
+  readonly state: MutableState;
+  /** Called after each turn that put entries of this slot into the log. The list is replaced, never changed. */
+  writtenListeners: readonly (() => void)[] = [];
+  /** See FollowerProgress. */
+  followersNeedFrom = Number.POSITIVE_INFINITY;
+  copiesNeedFrom = Number.POSITIVE_INFINITY;
+  followersAcknowledged = Number.POSITIVE_INFINITY;
+  /** See `ReplicaLog.keepForArchive`. */
+  archiveNeedsFrom = 1;
+  /** In a consistent table no flush, and no replay at a follower, goes beyond it. Infinity in other tables. */
+  commitIndex = Number.POSITIVE_INFINITY;
+  leadership: Leadership | undefined = undefined;
+  /** Set while its table has a quota. */
+  quota: SlotQuota | undefined = undefined;
+  /** Its table refuses the writes of clients. */
+  isReadOnly = false;
+  /** Set while its table is a standby, which is also read-only. */
+  standby: StandbyState | undefined = undefined;
+  interruptionCount = 0;
+  /** Commands executed for clients since the slot's load was last measured. */
+  commandCount = 0;
+  timedMs = 0;
+  isClosed = false;
+  protected readonly node: ShardNode;
+  /** Made when someone watches for the first time. */
+  #watchers: KeyWatchers | undefined;
+  #role: ReplicaRole = "recovering";
+  #isFenced = false;
+  #isReady = false;
+  protected missCount = 0;
+  /** What the last miss waits for where it was that of a TableRun, which may have missed in other slots. */
+  protected runLoading: Promise<void> | undefined;
+  readonly #replayer: SlotReplayer;
+  #undoing: Promise<void> = Promise.resolve();
+  #time = new SlotTime();
+
+  constructor(node: ShardNode, log: SlotLog, start: { readonly data: SlotData; readonly state: SlotState }) {
+    this.node = node;
+    this.log = log;
+    this.keyspace = node.keyspaceOf(log.table);
+    this.data = start.data;
+    this.state = { ...start.state };
+    this.#replayer = new SlotReplayer(node, this);
+  }
+
+  get table(): SlotLog["table"] {
+    return this.log.table;
+  }
+
+  get slot(): number {
+    return this.log.slot;
+  }
+
+  get role(): ReplicaRole {
+    return this.#role;
+  }
+
+  get isServing(): boolean {
+    if (!this.#isReady) return false;
+    return this.isConsistent ? this.leadership?.mayServe(this.node.turnLeaseMs()) === true : this.node.isLeased;
+  }
+
+  get isConsistent(): boolean {
+    return this.commitIndex !== Number.POSITIVE_INFINITY;
+  }
+
+  get isLeading(): boolean {
+    return this.#isReady;
+  }
+
+  get recordCount(): number {
+    return this.data.recordCount;
+  }
+
+  /** Why it does not serve. */
+  protected get absenceRefusal(): Refusal {
+    if (this.#role === "follower") return NOT_LEADER;
+    return this.#isFenced || this.#isReady ? FENCED : RECOVERING;
+  }
+
+  keepChanges(): void {
+    const { state, log } = this;
+    assert(this.standby === undefined || log.index === 1, "only the replicator makes entries in a standby's slot");
+    this.#noteChanges();
+    state.index = log.index;
+    state.term = log.term;
+    state.crc = log.crc;
+    state.nowMs = this.node.stamp.nowMs;
+    this.data.commit(state);
+    this.quota?.noteCommit(log.slot);
+    this.leadership?.noteEntry({ slot: log.slot, term: log.term, index: log.index });
+  }
+
+  notifyWatchers(): void {
+    this.#watchers?.notify();
+  }
+
+  /** Whether records here have expired and only the time of the slot's last entry keeps them from being removed. */
+  isExpiryDue(): boolean {
+    const dueMs = this.data.nextExpiryMs;
+    return dueMs > this.state.nowMs && dueMs <= this.nowMs() && this.isServing && this.standby === undefined;
+  }
+
+  /** Moves the slot's time on by an entry without commands, within the current turn. False: not here, or not now. */
+  advanceTime(): boolean {
+    return this.isServing && this.node.deps.refuseForRoom() === undefined && this.logTime(Number.POSITIVE_INFINITY);
+  }
+
+  /** A reply depends on this entry, so it is made also when the disk is low, as that of a DEL is. */
+  logTime(leastMs: number): boolean {
+    const node = this.node;
+    if (this.state.nowMs >= leastMs) return true;
+    if (node.heldTables.has(this.table) || (this.standby !== undefined && this.log.index > 0)) return false;
+    this.appendNoop();
+    return true;
+  }
+
+  /** All of the log must be applied. */
+  appendNoop(link?: GroupLink): void {
+    this.begin(0);
+    // A later time could expire a key before the source's entry that extends it.
+    if (this.standby !== undefined) this.node.stamp.nowMs = this.state.nowMs;
+    this.node.log.writer.appendNoop(this.log, this.node.stamp, link);
+    this.commit();
+  }
+
+  noteUse(): void {
+    if (this.leadership !== undefined) this.node.leaderships.noteUse(this);
+  }
+
+  watchVersion(key: DatabaseKey): number {
+    const nowMs = this.nowMs();
+    this.#watchers ??= new KeyWatchers();
+    try {
+      return this.#watchers.versionOf(key, nowMs, () => readExpiry(this, key));
+    } catch (thrown) {
+      // Only while the database is closed: nothing can be read then.
+      if (thrown !== MISS) throw thrown;
+      return Number.NaN;
+    }
+  }
+
+  releaseVersion(key: DatabaseKey, version: number): void {
+    this.#watchers?.release(key, version);
+  }
+
+  markWatch(keys: readonly DatabaseKey[]): WatchMark | undefined {
+    return markKeys(this, keys);
+  }
+
+  areUnchanged(watched: readonly MarkedKeys[]): boolean {
+    return areUnchanged(this.node, this, watched);
+  }
+
+  onTouched(key: DatabaseKey, changed: () => void): () => void {
+    this.#watchers ??= new KeyWatchers();
+    return this.#watchers.onTouched(key, changed);
+  }
+
+  /** Takes the role. A leader serves once it is `ready`; see SlotReplica for the protocol around it. */
+  setRole(role: ReplicaRole): void {
+    this.interruptionCount++;
+    this.resumeReplay();
+    // Under another leader the data may change, or be taken back, without a command here.
+    this.#watchers?.touchAll();
+    if (this.#role === "leader") this.node.changes.listener?.onLost(this.table);
+    this.#role = role;
+    this.#isReady = false;
+    this.runLoading = undefined;
+  }
+
+  /** All of the log is applied, in its role. */
+  becomeReady(): void {
+    assert(this.state.index === this.log.index, "a replica is ready when all of its log is applied");
+    this.#isReady = this.#role === "leader" && !this.#isFenced;
+    if (!this.#isReady) return;
+    this.node.stages.adopt(this);
+    this.#watchers?.notify();
+    this.node.tellServing();
+  }
+
+  /** A leader that is promoted with entries left to replay stops serving. The replicator's last call makes it ready again. */
+  setStandby(standby: StandbyState | undefined): void {
+    this.standby = standby;
+    // Its applied pieces would count towards a quota that comes with the promotion.
+    if (standby !== undefined) this.data.estimateDeletedBytes?.();
+    if (standby === undefined && this.#role === "leader" && this.state.index < this.log.index) this.setRole("leader");
+  }
+
+  setFenced(isFenced: boolean): void {
+    this.#isFenced = isFenced;
+    if (isFenced) this.#isReady = false;
+    else if (this.#role === "leader" && this.state.index === this.log.index) this.becomeReady();
+  }
+
+  /** Executes one entry of the log. Returns false if something must be read first. See ReplayTarget for `mayBeLong`. */
+  replay(entry: EntryBytes, mayMiss: boolean, mayBeLong = false): boolean {
+    return replayEntry(this.node, { slot: this, mayMiss, mayBeLong }, entry);
+  }
+
+  /** A standby's leader serves reads while it replays, so its clients must learn of each changed key. */
+  beforeReplayCommit(): void {
+    const watchers = this.#watchers?.isActive ? this.#watchers : undefined;
+    if (this.standby === undefined || this.#role !== "leader") watchers?.touchAll();
+    else {
+      this.#noteChanges();
+      if (watchers === undefined) return;
+      // Blocked reads are executed again, which must wait until the replay has ended its slice.
+      queueMicrotask(() => {
+        watchers.notify();
+        this.node.serveBlocked();
+      });
+    }
+  }
+
+  /** SlotReplayer describes this method and the next three. */
+  replayRest(): Promise<void> {
+    return this.#replayer.replayRest();
+  }
+
+  pauseReplay(): ReplayPause | undefined {
+    return this.#replayer.pause();
+  }
+
+  resumeReplay(): void {
+    this.#replayer.resume();
+  }
+
+  get hasRestToReplay(): boolean {
+    return this.#replayer.hasRest;
+  }
+
+  /**
+   * The turn could not be logged, and the log stands where it stood before: the data goes back there too, in the
+   * background; commands are refused meanwhile.
+   */
+  undoTurn(): void {
+    this.interruptionCount++;
+    this.#watchers?.touchAll();
+    this.#watchers?.notify();
+    if (this.state.index <= this.log.index) return;
+    this.#isReady = false;
+    this.#undoing = this.rewind(this.log.index).then((isRewound) => {
+      assert(isRewound, "the database never knows what the log does not");
+      if (this.#role === "leader" && !this.isClosed) this.becomeReady();
+    });
+    this.#undoing.catch(this.node.deps.fatal);
+  }
+
+  /** Resolves when what `undoTurn` began is done. */
+  undone(): Promise<void> {
+    return this.#undoing;
+  }
+
+  /** See SlotReplayer. */
+  rewind(index: number, work = async () => {}): Promise<boolean> {
+    return this.#replayer.rewind(index, work);
+  }
+
+  /** Runs `work`, which replaces the slot's data, while nothing is replayed. The replica is not ready. */
+  async whileIdle(work: () => Promise<void>): Promise<void> {
+    assert(!this.#isReady, "a slot's data is replaced while it serves nobody");
+    await this.#replayer.whileIdle(work);
+  }
+
+  /** The data was replaced by an installed snapshot. */
+  resetState(state: SlotState): void {
+    Object.assign(this.state, state);
+    if (this.isConsistent) this.commitIndex = state.index;
+    this.#time = new SlotTime();
+    this.#watchers?.touchAll();
+    this.#watchers?.notify();
+  }
+
+  /** The replica leaves this node: nothing is executed any more. */
+  close(): void {
+    this.setRole("recovering");
+    this.isClosed = true;
+    this.#watchers?.touchAll();
+    this.#watchers?.notify();
+  }
+
+  /** Resolves when nothing is being replayed or replaced. */
+  idle(): Promise<void> {
+    return this.#replayer.idle();
+  }
+
+  nowMs(): number {
+    this.noteUse();
+    return this.#time.nowMs(this.node, this.state.nowMs);
+  }
+
+  protected begin(seed: number, leastMs = 0): void {
+    const { stamp, deps } = this.node;
+    stamp.nowMs = Math.max(this.nowMs(), leastMs);
+    stamp.seed = seed;
+    stamp.level = deps.level();
+    stamp.mayMiss = this.missCount < MAX_MISSES;
+    this.data.begin(stamp);
+    lookups.found = 0;
+    lookups.absent = 0;
+  }
+
+  protected commit(): void {
+    this.keepChanges();
+    this.#watchers?.notify();
+  }
+
+  /** The open transaction is about to be committed. */
+  #noteChanges(): void {
+    if (this.#watchers?.isActive) this.#touchWatched(this.#watchers);
+    this.node.changes.noteCommit(this.log.table, this.data);
+  }
+
+  #touchWatched(watchers: KeyWatchers): void {
+    watchers.sweep(this.node.stamp.nowMs);
+    const areListed = this.data.visitTouched((buf, start, end, database) =>
+      watchers.touch(nameOfKey(database, buf, start, end), (key) => isAbsent(this, key)),
+    );
+    if (!areListed) watchers.replace(this.data.replaced, (key) => isAbsent(this, key));
+  }
+}
