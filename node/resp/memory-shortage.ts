@@ -15,7 +15,7 @@ export function lackOfMemory(subject: string, sizeBytes: number): OperatingError
     sizeBytes > replyLimit.workBytes
       ? `but this node has at most ${replyLimit.workBytes}: do less at once, or raise its memory limit`
       : `which ${SHORTAGE_WORDS}`;
-  return new OperatingError("ReplyTooLong", `OOM ${subject} needs ${sizeBytes} more bytes of memory, ${reason}`);
+  return new OperatingError("CommandRefused", `OOM ${subject} needs ${sizeBytes} more bytes of memory, ${reason}`);
 }
 
 /** Whether a refusal's text, also inside an EXECABORT, is that of a shortage. */

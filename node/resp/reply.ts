@@ -300,7 +300,7 @@ export class ReplyWriter {
     if (this.length + sizeBytes > this.buf.length) this.#grow(sizeBytes);
   }
 
-  /** @throws OperatingError `ReplyTooLong`; what was written before this reply is kept. */
+  /** @throws OperatingError `CommandRefused`; what was written before this reply is kept. */
   #grow(sizeBytes: number): void {
     const needed = this.length + sizeBytes;
     const refusal = this.#findRefusal(needed - this.#start);
@@ -327,19 +327,19 @@ function findLackOfRoom(sizeBytes: number): OperatingError | undefined {
   return sizeBytes <= KEPT_BYTES || replyLimit.hasRoom(sizeBytes) ? undefined : lackOfMemory("the reply", sizeBytes);
 }
 
-/** Holds the memory in which a command prepares its result to the limit of a reply. @throws OperatingError `ReplyTooLong` */
+/** Holds the memory in which a command prepares its result to the limit of a reply. @throws OperatingError `CommandRefused` */
 export function checkReplyRoom(sizeBytes: number): void {
   const refusal = findLackOfRoom(sizeBytes);
   if (refusal !== undefined) throw refusal;
 }
 
 export function outputLimitPassed(): OperatingError {
-  return new OperatingError("ReplyTooLong", OUTPUT_LIMIT_TEXT);
+  return new OperatingError("CommandRefused", OUTPUT_LIMIT_TEXT);
 }
 
 export function replyTooLong(): OperatingError {
   const text = `ERR the reply is too large for this node's memory (at most ${replyLimit.bytes} bytes): ask for less at once`;
-  return new OperatingError("ReplyTooLong", text);
+  return new OperatingError("CommandRefused", text);
 }
 
 /** Whole numbers below this have an exact text of at most 16 digits by JavaScript's rules too. */

@@ -68,7 +68,7 @@ export class KeptWrites {
 
 /** Ends the whole transaction with an error reply, as a reply that is too long does. Nothing of it is kept. */
 export function refusal(text: string): OperatingError {
-  return new OperatingError("ReplyTooLong", text);
+  return new OperatingError("CommandRefused", text);
 }
 
 export function requireScriptMemory(totalBytes: number, moreBytes: number): void {

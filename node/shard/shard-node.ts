@@ -53,7 +53,7 @@ export interface MutableStamp {
 /** A lasting run whose commands have all been executed. The next transaction over slots commits it. */
 export interface FinishedRun {
   readonly replies: Buffer;
-  /** Answers the slots that were changed. @throws `ReplyTooLong` before it changes any. */
+  /** Answers the slots that were changed. @throws `CommandRefused` before it changes any. */
   commit(): readonly number[];
 }
 
@@ -184,7 +184,7 @@ export class ShardNode {
     const quota = this.quotas.get(table);
     if (quota === undefined || wouldGrow?.() === false) return;
     const error = quota.refuseAboveCeiling();
-    if (error !== undefined) throw new OperatingError("ReplyTooLong", error);
+    if (error !== undefined) throw new OperatingError("CommandRefused", error);
   }
 
   /** Counts the lookups of a command that has just succeeded. One that missed the cache runs again. */

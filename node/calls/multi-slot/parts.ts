@@ -35,7 +35,7 @@ export class Parts {
   /**
    * The replies in the order of the calls. Where all ran at once they are given at once, and are safe to send when this
    * turn is in the log. Else they are safe when they are given. They count against the output limit of the client.
-   * @throws OperatingError `ReplyTooLong`
+   * @throws OperatingError `CommandRefused`
    */
   run(calls: readonly SlotCall[]): readonly Buffer[] | Promise<readonly Buffer[]> {
     this.#outputLimitBytes = this.#world.local.outputLimitBytes;

@@ -57,7 +57,7 @@ export function noTableText(table: string): string {
 
 /** The error for what a command has thrown. That ends the command and not the node: what it had done was an overlay. */
 export function failureText(error: unknown, log: Logger): string {
-  if (codeOf(error) === "ReplyTooLong") return messageOf(error);
+  if (codeOf(error) === "CommandRefused") return messageOf(error);
   if (isStoreDamage(error)) return `ERR ${messageOf(error)}`;
   log.error({ error }, "command failed");
   return `ERR internal error: ${messageOf(error)}`;

@@ -30,7 +30,7 @@ export function settledForPeer(reply: Reply, error: string | undefined): Reply {
 /** Writers that are not in use. There are as many as calls of `render` were ever nested. */
 const spareWriters: ReplyWriter[] = [];
 
-/** What `write` writes, in memory of its own. @throws OperatingError `ReplyTooLong` */
+/** What `write` writes, in memory of its own. @throws OperatingError `CommandRefused` */
 export function render(protocol: Protocol, write: (reply: ReplyWriter) => void): Buffer {
   const reply = spareWriters.pop() ?? new ReplyWriter();
   reply.protocol = protocol;

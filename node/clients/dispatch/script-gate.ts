@@ -55,7 +55,7 @@ export class ScriptGate {
       this.#scripting.evals.add(table.id, argv.text(2), true);
     } catch (thrown) {
       // EXEC will meet the same limit, and answer with it.
-      if (codeOf(thrown) !== "ReplyTooLong") throw thrown;
+      if (codeOf(thrown) !== "CommandRefused") throw thrown;
     }
   }
 }

@@ -18,7 +18,7 @@ export class KeyList {
   #newest: string[] = [];
   #chunkedBytes = 0;
 
-  /** @throws OperatingError `ReplyTooLong` */
+  /** @throws OperatingError `CommandRefused` */
   push(key: string): void {
     if (this.sizeBytes - this.#chunkedBytes >= CHUNK_BYTES) this.#closeChunk();
     this.#newest.push(key);

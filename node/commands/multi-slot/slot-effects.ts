@@ -45,7 +45,7 @@ export interface Effects {
   readonly paged?: PagedValue | undefined;
 }
 
-/** What has the trial's effect. @throws MISS, LONG, or `ReplyTooLong` for want of memory. */
+/** What has the trial's effect. @throws MISS, LONG, or `CommandRefused` for want of memory. */
 export function findEffects(trial: Trial): Effects {
   const commands = trial.command.effects?.(trial);
   return commands === undefined ? finishUnlessLong(replaceValues(trial)) : { commands };

@@ -37,9 +37,9 @@ function countKeys(keys: KeySpec, argv: Argv): number {
   return keys.last < 0 ? Math.ceil((argv.count - keys.first) / keys.step) : 1;
 }
 
-/** @throws OperatingError `ReplyTooLong` with the error reply `text`, unless the command is being replayed. */
+/** @throws OperatingError `CommandRefused` with the error reply `text`, unless the command is being replayed. */
 export function refuseWork(reply: ReplyWriter, text: string): void {
-  if (reply.isLimited) throw new OperatingError("ReplyTooLong", text);
+  if (reply.isLimited) throw new OperatingError("CommandRefused", text);
 }
 
 /** Makes room for `sizeBytes` more, also in a replay. Otherwise it ends the command as `refuseWork` does, with `lackOfMemory`. */

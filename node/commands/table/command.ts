@@ -48,7 +48,7 @@ export interface DataContext {
   readonly emptyPolls?: EmptyPolls;
   /**
    * For a write whose growth depends on the data. Only a table with a quota asks `wouldGrow`. A replay must not call this.
-   * @throws `ReplyTooLong` if the write would grow a table that is above its hard ceiling. That ends the whole transaction.
+   * @throws `CommandRefused` if the write would grow a table that is above its hard ceiling. That ends the whole transaction.
    */
   readonly checkCeiling?: (wouldGrow: () => boolean) => void;
 }

@@ -213,7 +213,7 @@ export class SteppedRun extends SlotRun {
       yield* main.prepareCommit();
     }
     const sizeBytes = this.#writes.reduce((sum, { argv }) => sum + argv.sizeBytes() + 4 * argv.count + 4, 0);
-    if (sizeBytes > MAX_ENTRY_BYTES) throw new OperatingError("ReplyTooLong", TOO_LARGE);
+    if (sizeBytes > MAX_ENTRY_BYTES) throw new OperatingError("CommandRefused", TOO_LARGE);
     if (this.#writes.length === 1 && sizeBytes >= LARGE_ENTRY_BYTES) {
       this.#payload = node.log.writer.prepare(this.#writes.map(({ argv }) => argv));
       while (!this.#payload.step()) yield;
@@ -257,7 +257,7 @@ export class SteppedRun extends SlotRun {
     yield;
     const put = (piece: Argv) => {
       const refusal = needsRoom ? deps.refuseForRoom() : undefined;
-      if (refusal !== undefined) throw new OperatingError("ReplyTooLong", refusal);
+      if (refusal !== undefined) throw new OperatingError("CommandRefused", refusal);
       this.#history.hasStaged = true;
       stages.put(slot, piece);
       this.#awaited = stages.awaitCommit(slot) ?? slot.data.relief();

@@ -165,7 +165,7 @@ export class TableRun implements LastingRun, SlotTransactions, TableSlots {
 
   /**
    * Writes the replies one after the other.
-   * @throws `ReplyTooLong` with a CROSSSLOT where a command is out of reach, and LONG where the commands need a lasting run.
+   * @throws `CommandRefused` with a CROSSSLOT where a command is out of reach, and LONG where the commands need a lasting run.
    */
   executeAll({ batch, mayBlock }: RunRequest, reply: ReplyWriter): "done" | "block" {
     const { deps } = this.#node;
@@ -193,7 +193,7 @@ export class TableRun implements LastingRun, SlotTransactions, TableSlots {
   #executeAt(batch: readonly BatchStep[], index: number, reply: ReplyWriter): typeof BLOCK | void {
     const { command, argv } = batch[index] as BatchStep;
     const result = this.execute(command, argv, reply);
-    if (result === OUT_OF_REACH) throw new OperatingError("ReplyTooLong", ERRORS.crossSlot);
+    if (result === OUT_OF_REACH) throw new OperatingError("CommandRefused", ERRORS.crossSlot);
     return result;
   }
 
@@ -350,15 +350,16 @@ export class TableRun implements LastingRun, SlotTransactions, TableSlots {
     await Promise.all(missed.map(({ lasting }) => lasting?.loadMissed().catch(nextTurn)));
   }
 
-  /** Makes the entries and keeps the changes. Answers the slots that were changed. @throws `ReplyTooLong` before it does. */
+  /** Makes the entries and keeps the changes. Answers the slots that were changed. @throws `CommandRefused` before it does. */
   commit(): readonly number[] {
     const { log, stamp } = this.#node;
     const shares = this.#shares;
     if (this.#lastingStamp !== undefined) this.#resume(this.#lastingStamp);
     const changed = shares.filter((share) => dataOf(share).hasChanges());
     // A lasting run may have written before its table became read-only.
-    if (changed.length > 0 && this.#isReadOnly) throw new OperatingError("ReplyTooLong", readOnlyText(this.#home.slot));
-    if (sizeOf(changed) > MAX_ENTRY_BYTES) throw new OperatingError("ReplyTooLong", TOO_LARGE);
+    if (changed.length > 0 && this.#isReadOnly)
+      throw new OperatingError("CommandRefused", readOnlyText(this.#home.slot));
+    if (sizeOf(changed) > MAX_ENTRY_BYTES) throw new OperatingError("CommandRefused", TOO_LARGE);
     appendGroup(log.writer, stamp, changed);
     // The first transaction ends last, because its end may evict what the others point to.
     for (let i = shares.length - 1; i >= 0; i--) {

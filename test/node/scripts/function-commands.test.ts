@@ -135,7 +135,7 @@ describe("stored bytes", () => {
       try {
         expect(decodeLibrary("n", Buffer.from([1, ...bytes])).code.length).toBeLessThan(bytes.length);
       } catch (thrown) {
-        expect(codeOf(thrown)).toBe("ReplyTooLong");
+        expect(codeOf(thrown)).toBe("CommandRefused");
       }
       const writer = new RdbWriter(245);
       for (const byte of bytes) writer.bytes.u8(byte);
