@@ -224,7 +224,7 @@ const texts = listPaths()
   .filter((path) =>
     /\.(tsx?|css|html|md|go|sh|yaml|tpl|txt|py|rb)$|^(Makefile|Dockerfile|bin\/pika|\.ci\/.*)$/.test(path),
   )
-  .filter((path) => !/^test\/(releases\/[0-9a-f]{7}\/|support\/tidy\/citations\.test\.ts)/.test(path))
+  .filter((path) => !/^test\/(releases\/[0-9a-f]{7,8}\/|support\/tidy\/citations\.test\.ts)/.test(path))
   .map((path) => ({ path, text: readFileSync(join(import.meta.dirname, "..", path), "utf8") }));
 const byPath = new Map([...sources, ...tests].map((file) => [file.path, file]));
 

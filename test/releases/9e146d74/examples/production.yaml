@@ -78,7 +78,7 @@ spec:
                   topologyKey: topology.kubernetes.io/zone
                   labelSelector:
                     matchLabels: {pika.io/cluster: main, app.kubernetes.io/component: etcd}
-  # Any moment of the last 14 days can be restored into a new table: docs/operations/backup.md.
+  # Any moment of the last 14 days can be restored into a new table: docs/operations/backup-kubernetes.md.
   backup:
     url: s3://example-backups/production
     region: eu-central-1
