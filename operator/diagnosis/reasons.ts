@@ -548,7 +548,7 @@ const ROWS = {
     severity: "info",
     about: "table",
     isNote: true,
-    manual: "operations/scale.md#at-feature-level-1",
+    manual: "operations/upgrade.md#feature-level-2",
     meaning: "A table lacks replicas or does not use all nodes, and replicas do not move at feature level 1.",
   },
   FeatureLevelTooLow: {

@@ -1,4 +1,4 @@
-/** The commands of docs/operations/rotate.md, pasted into a shell with the tools of a Mac, never leave an empty secret. */
+/** The commands of docs/operations/security.md, pasted into a shell with the tools of a Mac, never leave an empty secret. */
 
 import { spawnSync } from "node:child_process";
 import { chmodSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, afterEach, expect, test } from "vitest";
 
-const TEXT = readFileSync(join(import.meta.dirname, "../../docs/operations/rotate.md"), "utf8");
+const TEXT = readFileSync(join(import.meta.dirname, "../../docs/operations/security.md"), "utf8");
 const [, COMMANDS = ""] = /```\n(old=[^`]*)```/.exec(TEXT) ?? [];
 const [OLD, NEW] = ["0".repeat(64), "1".repeat(64)];
 

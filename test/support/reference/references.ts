@@ -180,7 +180,7 @@ All processes also export the metrics of Node.js (memory, CPU, event loop, garba
 collection), named \`pika_node_…\`, \`pika_manager_…\`, \`pika_archiver_…\`, \`pika_replicator_…\` and \`pika_operator_…\`.
 
 ## Node
-[Metrics by table](../operations/table-metrics.md) explains the labels of \`pika_table_…\`, and which tables get their own series.
+[Metrics by table](../operations/monitoring.md#metrics-by-table) explains the labels of \`pika_table_…\`, and which tables get their own series.
 
 ${rowsOf(nodeMetrics())}
 ## Manager
