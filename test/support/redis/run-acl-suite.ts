@@ -1,7 +1,19 @@
 /**
  * Runs Redis's own ACL suites against a cluster of three nodes, through acl-suite-proxy.ts, and lists the cases that do not
  * pass. The suite is no part of this repository: `node test/support/redis/run-acl-suite.ts REDIS_SOURCE_TREE`, of Redis 7.0 or 7.4.
- * The node that is asked does not lead the table. Needs tclsh. docs/operations/users.md has the reason for each case.
+ * The node that is asked does not lead the table. Needs tclsh. docs/operations/users.md has the counts.
+ * The proxy adds the table's name to user names. Where the suite manages users as a user with `+acl`, it does so as the table's login.
+ *
+ * These cases fail, in both versions unless one is named:
+ * - "ACLs can block all DEBUG subcommands except one": DEBUG is for the administrator.
+ * - "When default user is off, …" and "When default user has no command permission, …": a table's own login has no rules.
+ * - "ACL LOG entries are limited to a maximum amount", and in 7.4 "ACLLOG - zero max length …" and "ACL LOG entries are still
+ *   present on update …": there is no `acllog-max-len`.
+ * - "ACL LOG can log failed auth attempts": the entry names the command in lower case, not as it was typed.
+ * - "Test various odd commands for key permissions": there is no MIGRATE.
+ * - 7.0, "ACLs set can include subcommands, if already full command exists": ACL GETUSER keeps a redundant rule, as 7.4 does.
+ * - 7.4, "blocked command gets rejected when reprocessed after permission change": the command gets its NOPERM, but INFO counts
+ *   it as failed, not as rejected.
  */
 
 import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
