@@ -1,6 +1,7 @@
 /** Which tables an archive has, and which moments of each can be restored. A damaged object hides no other table. */
 
 import { OperatingError } from "../../node/base/errors.ts";
+import { listSome } from "../../node/base/text/list-some.ts";
 import type { ObjectStore, StoreCall } from "../store/object-store.ts";
 import { listClusters, listTableFolders, missingObject, orDamage, readTable, SMALL_READS } from "./documents.ts";
 import { type EndSearch, listLogs, listLogsBackwards, readLogHeader } from "./log-reader.ts";
@@ -32,9 +33,7 @@ export interface NewestLog {
 
 /** A list for a message, which names only the first few. */
 export function nameSome(names: readonly string[], separator = ", "): string {
-  const distinct = [...new Set(names)];
-  const more = distinct.length > MAX_NAMED ? ` and ${distinct.length - MAX_NAMED} more` : "";
-  return distinct.slice(0, MAX_NAMED).join(separator) + more;
+  return listSome([...new Set(names)], { max: MAX_NAMED, separator });
 }
 
 async function readEntry(store: ObjectStore, folder: string, call: StoreCall): Promise<CatalogTable | undefined> {

@@ -4,12 +4,12 @@
  */
 
 import { OperatingError } from "../../node/base/errors.ts";
+import { formatTime } from "../../node/base/text/format-time.ts";
 import type { ObjectStore, StoreCall } from "../store/object-store.ts";
 import { followChains, storedLogs } from "./backward-log.ts";
 import { nameSome } from "./catalog.ts";
 import { type ChainLog, type Chains, countedRuns, type StoredBase } from "./core/chain.ts";
 import { latestBaseMs, type MomentPlace, type SlotEnd } from "./core/named-place.ts";
-import { formatTime } from "./core/spans.ts";
 import {
   type ListedBase,
   listBases,

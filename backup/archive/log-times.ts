@@ -4,11 +4,11 @@
  */
 
 import { OperatingError } from "../../node/base/errors.ts";
+import { formatTime } from "../../node/base/text/format-time.ts";
 import { IDLE_SEAL_MS } from "../../node/meta/api/backup-api.ts";
 import { MAX_CLOCK_OFFSET_MS } from "../../node/meta/reports/clock-report.ts";
 import type { ObjectStore, StoreCall } from "../store/object-store.ts";
 import { ClockEvidence, isStoredBy, leadOf, PACED_OBJECTS, type TimedLog } from "./core/clock-evidence.ts";
-import { formatTime } from "./core/spans.ts";
 import { orDamage, SMALL_READS } from "./documents.ts";
 import { listLogs, listLogsBackwards, readLogHeader } from "./log-reader.ts";
 import { lastLogKey, logKeyBefore, parseStamp } from "./names.ts";

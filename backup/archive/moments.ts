@@ -5,6 +5,7 @@
  */
 
 import { OperatingError } from "../../node/base/errors.ts";
+import { formatTime } from "../../node/base/text/format-time.ts";
 import { backupNameSchema } from "../../node/meta/api/backup-api.ts";
 import { judgePlan } from "../../node/meta/safety/step-plan.ts";
 import type { ObjectStore, StoreCall } from "../store/object-store.ts";
@@ -12,7 +13,7 @@ import { type CatalogTable, type NewestLog, nameSome, readCatalog, readNewestLog
 import { brokenMoment, type MomentPlace } from "./chains.ts";
 import { momentsOf } from "./core/chain.ts";
 import { placeOf } from "./core/named-place.ts";
-import { covers, formatSpans, formatTime, type Spans } from "./core/spans.ts";
+import { covers, formatSpans, type Spans } from "./core/spans.ts";
 import { listNamedBackupKeys, missingObject, orDamage, readNamedBackup, readTable, SMALL_READS } from "./documents.ts";
 import { listLogs, readLogHeader } from "./log-reader.ts";
 import { LogTimes } from "./log-times.ts";

@@ -1,11 +1,11 @@
 /** Chooses where the restore of one table starts and ends, for a time or the latest moment, whatever its clocks have done. */
 
 import { OperatingError } from "../../node/base/errors.ts";
+import { formatTime } from "../../node/base/text/format-time.ts";
 import { MAX_ARCHIVE_LEAD_MS } from "../../node/meta/reports/clock-report.ts";
 import type { ObjectStore, StoreCall } from "../store/object-store.ts";
 import { leadOf } from "./core/clock-evidence.ts";
 import type { MomentPlace, SlotEnd } from "./core/named-place.ts";
-import { formatTime } from "./core/spans.ts";
 import { formatLead, type HeadedLog, isComplete, LogTimes } from "./log-times.ts";
 import type { LogHeader } from "./objects.ts";
 

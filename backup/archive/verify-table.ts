@@ -4,6 +4,7 @@
  */
 
 import { OperatingError } from "../../node/base/errors.ts";
+import { formatTime } from "../../node/base/text/format-time.ts";
 import type { ObjectStore, StoreCall } from "../store/object-store.ts";
 import { type CatalogTable, nameSome, readNewestLog } from "./catalog.ts";
 import { skipIdleLogs } from "./checks/idle-logs.ts";
@@ -11,7 +12,7 @@ import { confirmParts } from "./confirm-moment.ts";
 import { momentsOf, type StoredBase, sortForWalk } from "./core/chain.ts";
 import { type CheckedBase, type CheckedLog, CoverageWalk, type Gap } from "./core/coverage.ts";
 import { type MomentPlace, placeOf } from "./core/named-place.ts";
-import { covers, formatSpans, formatTime, intersect, type Spans, subtract } from "./core/spans.ts";
+import { covers, formatSpans, intersect, type Spans, subtract } from "./core/spans.ts";
 import { type ListedBase, listBases, orDamage, readBase, readObject, SMALL_READS } from "./documents.ts";
 import { listLogsBackwards, readLogHeader } from "./log-reader.ts";
 import { baseDoneKey, basePartKey, basesFolder, logFolder, namedBackupKey } from "./names.ts";

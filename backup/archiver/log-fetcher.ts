@@ -4,6 +4,7 @@
  */
 
 import { messageOf } from "../../node/base/errors.ts";
+import { listSome } from "../../node/base/text/list-some.ts";
 import type { BackupProblem } from "../../node/meta/api/backup-api.ts";
 import type { NodeId } from "../../node/meta/ids.ts";
 import { MAX_ARCHIVE_SLOTS, type SlotAnswer } from "../../node/wire/replication/archive.ts";
@@ -81,7 +82,7 @@ export class LogFetcher {
       if (!isFallingBehind) return undefined;
       return problem("FallingBehind", "clients write faster than the archiver reads the log; give it more CPU");
     }
-    const slots = late.length === 1 ? `slot ${failed.slot}` : `slot ${failed.slot} and ${late.length - 1} more`;
+    const slots = `slot ${listSome([failed.slot], { count: late.length })}`;
     return problem("LeaderUnreachable", `no leader sends the log of ${slots} (${failed.failure}); see 'pika status'`);
   }
 

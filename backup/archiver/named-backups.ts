@@ -8,10 +8,10 @@
 
 import { setMaxListeners } from "node:events";
 import { codeOf, messageOf } from "../../node/base/errors.ts";
+import { formatTime } from "../../node/base/text/format-time.ts";
 import type { BackupProblem, NamedBackupState, WantedBackup } from "../../node/meta/api/backup-api.ts";
 import type { BackupMoment } from "../../node/meta/api/backup-moment.ts";
 import { packDocument, unpackDocument } from "../archive/container.ts";
-import { formatTime } from "../archive/core/spans.ts";
 import { namedBackupKey, tableFolder } from "../archive/names.ts";
 import { type NamedBackup, namedBackupSchema } from "../archive/objects.ts";
 import { type SizedTable, saveRecordedTable } from "./recorded-table.ts";

@@ -2,10 +2,11 @@
 
 import type { Clock } from "../../node/base/clock.ts";
 import { OperatingError } from "../../node/base/errors.ts";
+import { formatTime } from "../../node/base/text/format-time.ts";
 import type { ArchiveQuery } from "../../operator/cli/backup/backup-verbs.ts";
 import type { Output } from "../../operator/cli/output.ts";
 import { type CatalogTable, readCatalog, unknownTable } from "../archive/catalog.ts";
-import { formatTime, type Spans } from "../archive/core/spans.ts";
+import type { Spans } from "../archive/core/spans.ts";
 import { listNamedBackupKeys, orDamage, readNamedBackup, SMALL_READS } from "../archive/documents.ts";
 import type { NamedBackup } from "../archive/objects.ts";
 import { readAhead } from "../archive/read-ahead.ts";

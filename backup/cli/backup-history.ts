@@ -3,11 +3,12 @@
 import { every } from "../../node/base/clock.ts";
 import { OperatingError } from "../../node/base/errors.ts";
 import { escapeBytes } from "../../node/base/text/escape-bytes.ts";
+import { formatTime } from "../../node/base/text/format-time.ts";
 import { resolveTime } from "../../node/base/text/typed-time.ts";
 import type { HistoryQuery } from "../../operator/cli/backup/history-verb.ts";
 import { formatCount, type Output } from "../../operator/cli/output.ts";
 import { type CatalogTable, readCatalog, unknownTable } from "../archive/catalog.ts";
-import { covers, formatSpans, formatTime, type Spans } from "../archive/core/spans.ts";
+import { covers, formatSpans, type Spans } from "../archive/core/spans.ts";
 import { problemOf } from "../archive/verify-table.ts";
 import { type HistoryItem, timeOf } from "../changes/core/history.ts";
 import { readHistory, type TableHistory } from "../changes/read-history.ts";

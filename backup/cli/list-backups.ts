@@ -1,10 +1,10 @@
 /** `pika backup list`: what an archive says it can restore. It reads a few objects of each table, and checks no chain. */
 
 import { formatBytes } from "../../node/base/text/format-bytes.ts";
+import { formatTime } from "../../node/base/text/format-time.ts";
 import type { ArchiveQuery } from "../../operator/cli/backup/backup-verbs.ts";
 import type { Output } from "../../operator/cli/output.ts";
 import { type CatalogTable, readNewestLog } from "../archive/catalog.ts";
-import { formatTime } from "../archive/core/spans.ts";
 import { SMALL_READS } from "../archive/documents.ts";
 import type { LogHeader } from "../archive/objects.ts";
 import { readAhead } from "../archive/read-ahead.ts";

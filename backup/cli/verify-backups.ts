@@ -2,11 +2,12 @@
 
 import { messageOf, OperatingError } from "../../node/base/errors.ts";
 import { formatBytes } from "../../node/base/text/format-bytes.ts";
+import { formatTime } from "../../node/base/text/format-time.ts";
 import type { TableBackup } from "../../node/meta/api/backup-api.ts";
 import type { VerifyQuery } from "../../operator/cli/backup/backup-verbs.ts";
 import { formatCount, type Output } from "../../operator/cli/output.ts";
 import type { CatalogTable } from "../archive/catalog.ts";
-import { formatSpans, formatTime, type Spans, subtract, unite } from "../archive/core/spans.ts";
+import { formatSpans, type Spans, subtract, unite } from "../archive/core/spans.ts";
 import { findCoveringLog } from "../archive/moments.ts";
 import { logFolder, tableKey } from "../archive/names.ts";
 import { describeLayout, readLayout } from "../archive/table-layout.ts";

@@ -2,12 +2,12 @@
 
 import type { Clock } from "../../node/base/clock.ts";
 import { codeOf, messageOf, OperatingError } from "../../node/base/errors.ts";
+import { formatTime } from "../../node/base/text/format-time.ts";
 import { IDLE_SEAL_MS } from "../../node/meta/api/backup-api.ts";
 import type { LogPosition, SnapshotEntry } from "../../node/shard/replica/replica-log.ts";
 import { type ImportDeps, Patience } from "../../operator/redis/patience.ts";
 import { chainEntries, type LogEntries, walkChains } from "../archive/chains.ts";
 import type { ChainLog } from "../archive/core/chain.ts";
-import { formatTime } from "../archive/core/spans.ts";
 import { readObject } from "../archive/documents.ts";
 import { type FixedMoment, findMoment, type Moment, type MomentQuery, momentAt } from "../archive/moments.ts";
 import { basePartKey } from "../archive/names.ts";

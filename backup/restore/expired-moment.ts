@@ -1,8 +1,8 @@
 /** Tells a moment that the retention has deleted from a damaged archive. */
 
 import { OperatingError } from "../../node/base/errors.ts";
+import { formatTime } from "../../node/base/text/format-time.ts";
 import { readNewestLog } from "../archive/catalog.ts";
-import { formatTime } from "../archive/core/spans.ts";
 import type { FixedMoment } from "../archive/moments.ts";
 import { namedBackupKey, parseStamp } from "../archive/names.ts";
 import type { ObjectStore, StoreCall } from "../store/object-store.ts";

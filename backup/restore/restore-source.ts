@@ -1,12 +1,12 @@
 /** The archive that a restore reads, and the moment that its options choose. */
 
 import { OperatingError } from "../../node/base/errors.ts";
+import { formatTime } from "../../node/base/text/format-time.ts";
 import { parseTime, resolveTime, type TypedTime } from "../../node/base/text/typed-time.ts";
 import type { RestoreRequest } from "../../operator/cli/backup/restore-verb.ts";
 import { formatCount } from "../../operator/cli/output.ts";
 import type { ImportDeps } from "../../operator/redis/patience.ts";
 import type { RoutedServer } from "../../operator/redis/routed-server.ts";
-import { formatTime } from "../archive/core/spans.ts";
 import type { FixedMoment } from "../archive/moments.ts";
 import { describeLayout, describeRanges, readLayout } from "../archive/table-layout.ts";
 import { openStore } from "../store/open-store.ts";

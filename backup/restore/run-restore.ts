@@ -7,6 +7,7 @@
 import { every } from "../../node/base/clock.ts";
 import { codeOf, messageOf, OperatingError } from "../../node/base/errors.ts";
 import { formatBytes } from "../../node/base/text/format-bytes.ts";
+import { formatTime } from "../../node/base/text/format-time.ts";
 import { formatTypedTime } from "../../node/base/text/typed-time.ts";
 import { MAX_PROBLEM_LENGTH } from "../../node/meta/api/backup-api.ts";
 import type { RestoreRequest } from "../../operator/cli/backup/restore-verb.ts";
@@ -16,7 +17,6 @@ import { type ImportDeps, Patience } from "../../operator/redis/patience.ts";
 import { type Lane, RoutedServer } from "../../operator/redis/routed-server.ts";
 import { formatKeys } from "../../operator/redis/writer/progress.ts";
 import { describeEvictionRisk, describeFull, parseRoom } from "../../operator/redis/writer/target-room.ts";
-import { formatTime } from "../archive/core/spans.ts";
 import type { FixedMoment } from "../archive/moments.ts";
 import { copySlots } from "./copy-slots.ts";
 import { describeExpired, describeLateOpening, MAX_SHIFT_LOSS_MS } from "./core/expiries.ts";

@@ -8,6 +8,7 @@
 import { Counter, collectDefaultMetrics, Gauge, Histogram, Registry } from "prom-client";
 import { assert } from "./assert.ts";
 import { DURATION_BOUNDS_MS, type Durations } from "./durations.ts";
+import { SerialQueue } from "./serial-queue.ts";
 import { finishSteps, type Steps } from "./steps.ts";
 import type { Pace } from "./time/pace.ts";
 
@@ -37,7 +38,7 @@ export class Metrics {
   readonly #registry = new Registry();
   readonly #families: (readonly [DescribedMetric, lines: () => Iterable<string>])[] = [];
   readonly #preparations: (() => Promise<void>)[] = [];
-  #lastReading: Promise<void> = Promise.resolve();
+  readonly #readings = new SerialQueue();
 
   counter(options: MetricOptions): Counter<string> {
     return new Counter(this.#common(options, "counter"));
@@ -116,12 +117,7 @@ export class Metrics {
 
   /** The text of all metrics. Readings do not overlap. */
   text(): Promise<string> {
-    const text = this.#lastReading.then(() => this.#read());
-    this.#lastReading = text.then(
-      () => {},
-      () => {},
-    );
-    return text;
+    return this.#readings.run(() => this.#read());
   }
 
   async #read(): Promise<string> {

@@ -9,6 +9,7 @@ import { type Clock, delay } from "../base/clock.ts";
 import { codeOf, messageOf, OperatingError } from "../base/errors.ts";
 import type { Service } from "../base/lifecycle.ts";
 import type { Logger } from "../base/log.ts";
+import { SerialQueue } from "../base/serial-queue.ts";
 import { type ChangeUsersReply, changeUsersReplySchema, type UserChange } from "../meta/api/users-api.ts";
 import type { TableId } from "../meta/ids.ts";
 import { levelTooLowText } from "../meta/protocol-version.ts";
@@ -24,7 +25,7 @@ export interface RelayedUsersDeps {
 }
 
 interface Queue {
-  last: Promise<unknown>;
+  readonly changes: SerialQueue;
   length: number;
 }
 
@@ -76,11 +77,12 @@ export class RelayedUsers implements Service {
       const command = change.action === "set" ? "acl|setuser" : "acl|deluser";
       throw userRefusal(levelTooLowText(command, USERS_LEVEL).replace(/^ERR /, ""));
     }
-    const queue = this.#queues.get(table) ?? { last: Promise.resolve(), length: 0 };
+    const queue = this.#queues.get(table) ?? { changes: new SerialQueue(), length: 0 };
     if (queue.length >= MAX_WAITING_CHANGES) throw userRefusal("too many changes of users are waiting: try again");
     const untilMs = clock.monotonicMs() + USER_CHANGE_TIMEOUT_MS;
-    const relayed = queue.last.then(() => this.#relay(table, change, untilMs));
-    this.#queues.set(table, Object.assign(queue, { last: relayed.catch(() => undefined), length: queue.length + 1 }));
+    const relayed = queue.changes.run(() => this.#relay(table, change, untilMs));
+    queue.length++;
+    this.#queues.set(table, queue);
     try {
       const { epoch, deletedCount } = await relayed;
       await this.#awaitEpoch(epoch, untilMs);

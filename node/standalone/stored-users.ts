@@ -12,6 +12,7 @@ import { decodeJson } from "../base/decode.ts";
 import { codeOf, messageOf, OperatingError } from "../base/errors.ts";
 import { replaceFileInBackground } from "../base/files/whole-file.ts";
 import type { Service } from "../base/lifecycle.ts";
+import { SerialQueue } from "../base/serial-queue.ts";
 import type { UserChange } from "../meta/api/users-api.ts";
 import { countSchema, tableUsersSchema } from "../meta/schemas.ts";
 import { changeUsers, createUserStore, userRefusal } from "../meta/tables/user-changes.ts";
@@ -38,7 +39,7 @@ export class StoredUsers implements TopologySource, Service {
   readonly #listeners = new Set<() => void>();
   #file: UsersFile;
   #changeCount = 0;
-  #last: Promise<unknown> = Promise.resolve();
+  readonly #changes = new SerialQueue();
   #waitingCount = 0;
 
   /** @throws OperatingError `BadUsersFile` if the file cannot be read or understood. */
@@ -71,7 +72,7 @@ export class StoredUsers implements TopologySource, Service {
 
   /** The data directory is released next. */
   async stop(): Promise<void> {
-    await this.#last;
+    await this.#changes.settled();
   }
 
   async #enqueue(table: string, change: UserChange): Promise<number> {
@@ -79,9 +80,7 @@ export class StoredUsers implements TopologySource, Service {
     if (this.#waitingCount >= MAX_WAITING_CHANGES)
       throw userRefusal("too many changes of users are waiting: try again");
     this.#waitingCount++;
-    const applied = this.#last.then(() => this.#apply(change)).finally(() => this.#waitingCount--);
-    this.#last = applied.catch(() => undefined);
-    return await applied;
+    return await this.#changes.run(() => this.#apply(change)).finally(() => this.#waitingCount--);
   }
 
   async #apply(change: UserChange): Promise<number> {

@@ -9,12 +9,6 @@ export function joinNames(names: readonly string[]): string {
   return shown.length < 2 ? shown.join("") : `${shown.slice(0, -1).join(", ")} and ${shown.at(-1)}`;
 }
 
-/** `a, b, c, d, e and 2 more`. @param count how many there are, if `names` has only some. */
-export function listSome(names: readonly string[], count = names.length): string {
-  const shown = names.slice(0, 5);
-  return `${shown.join(", ")}${count > shown.length ? ` and ${count - shown.length} more` : ""}`;
-}
-
 /** `table a`, `tables a and b`. */
 export function nameTables(names: readonly string[]): string {
   return `${names.length === 1 ? "table" : "tables"} ${joinNames(names)}`;

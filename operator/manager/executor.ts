@@ -10,6 +10,7 @@
  */
 
 import { OperatingError } from "../../node/base/errors.ts";
+import { SerialQueue } from "../../node/base/serial-queue.ts";
 import type { ClusterId } from "../../node/meta/ids.ts";
 import { type ClusterState, emptyState } from "./core/cluster-state.ts";
 import type { MetadataKeys } from "./store/keys.ts";
@@ -44,7 +45,7 @@ export class Executor {
   #isStale = false;
   #hasBegun = false;
   #isClosed = false;
-  #tail: Promise<unknown> = Promise.resolve();
+  readonly #queue = new SerialQueue();
   #urgent: UrgentChanges | undefined;
 
   constructor(options: ExecutorOptions) {
@@ -194,13 +195,11 @@ export class Executor {
   }
 
   #enqueue<T>(run: () => Promise<T>): Promise<T> {
-    const result = this.#tail.then(async () => {
+    return this.#queue.run(async () => {
       if (this.#urgent !== undefined) await this.#applyUrgent(this.#urgent);
       this.#checkOpen();
       return await run();
     });
-    this.#tail = result.catch(() => undefined);
-    return result;
   }
 }
 

@@ -1,6 +1,7 @@
 /** Finds the PikaCluster that a command means. */
 
 import { codeOf, OperatingError } from "../../node/base/errors.ts";
+import { listSome } from "../../node/base/text/list-some.ts";
 import type { ClusterObject } from "./cluster-objects.ts";
 import type { Kubectl } from "./kubectl.ts";
 
@@ -69,7 +70,7 @@ const MAX_SUGGESTED = 5;
 
 async function suggestOthers(kubectl: Kubectl): Promise<string> {
   const all = await kubectl.list<ClusterObject>([CLUSTERS, "--all-namespaces"]).catch(() => []);
-  const shown = all.slice(0, MAX_SUGGESTED).map(({ metadata }) => `${metadata.name} (-n ${metadata.namespace})`);
-  if (shown.length === 0) return "choose another namespace with -n, or another context with --context";
-  return `found ${shown.join(", ")}${all.length > shown.length ? ` and ${all.length - shown.length} more` : ""}`;
+  const names = all.map(({ metadata }) => `${metadata.name} (-n ${metadata.namespace})`);
+  if (names.length === 0) return "choose another namespace with -n, or another context with --context";
+  return `found ${listSome(names, { max: MAX_SUGGESTED })}`;
 }

@@ -11,6 +11,7 @@ import { type Service, stopAll } from "../../node/base/lifecycle.ts";
 import type { Logger } from "../../node/base/log.ts";
 import type { Metrics } from "../../node/base/metrics.ts";
 import { AdminHttp } from "../../node/base/network/admin-http.ts";
+import { SerialQueue } from "../../node/base/serial-queue.ts";
 import { ApiMetrics } from "../kube/api-metrics.ts";
 import { ApiObjectSource, type Selection } from "../kube/api-object-source.ts";
 import { ChildWriter } from "../kube/child-writer.ts";
@@ -92,7 +93,7 @@ export class OperatorRuntime implements Service {
   #isLeading = false;
   #isStopping = false;
   /** Starts and stops of controllers, one after another. */
-  #switching: Promise<void> = Promise.resolve();
+  readonly #switches = new SerialQueue();
 
   constructor(options: OperatorRuntimeOptions, deps: OperatorRuntimeDeps) {
     const { clock, random, logger, metrics } = deps;
@@ -197,15 +198,15 @@ export class OperatorRuntime implements Service {
     if (this.#isStopping) return;
     this.#isStopping = true;
     this.#switchControllers();
-    await this.#switching;
+    await this.#switches.settled();
     await Promise.race([this.events.flush(), delay(this.#deps.clock, EVENTS_FLUSH_MS)]);
     await stopAll([this.#http, ...this.#reflectors, this.#elector]);
     for (const transport of this.#transports) transport.close();
   }
 
   #switchControllers(): void {
-    this.#switching = this.#switching
-      .then(() => this.#switchNow())
+    this.#switches
+      .run(() => this.#switchNow())
       .catch((error) => {
         this.#deps.logger.error({ error: messageOf(error) }, "a controller could not be started or stopped");
       });

@@ -4,11 +4,11 @@
  */
 
 import { OperatingError } from "../../../node/base/errors.ts";
+import { formatTime } from "../../../node/base/text/format-time.ts";
 import type { ObjectStore, StoreCall } from "../../store/object-store.ts";
 import { unpackDocument } from "../container.ts";
 import { startsOf } from "../core/continuity.ts";
 import { latestBaseMs, type MomentPlace } from "../core/named-place.ts";
-import { formatTime } from "../core/spans.ts";
 import { type ListedBase, listBasesOfSlot, missingObject, orDamage, readBase, readObject } from "../documents.ts";
 import { listLogs, readLogHeader } from "../log-reader.ts";
 import { baseDoneKey, basePartKey, basesFolder, logFolder, tableKey } from "../names.ts";

@@ -1,5 +1,6 @@
 /** Sets of moments, as ascending spans of whole milliseconds that do not touch. Both ends of a span are included. */
 
+import { formatTime } from "../../../node/base/text/format-time.ts";
 import type { RestorableWindow } from "../../../node/meta/api/backup-api.ts";
 
 export type Spans = readonly RestorableWindow[];
@@ -33,11 +34,6 @@ export function subtract(from: Spans, taken: Spans): Spans {
 
 export function intersect(a: Spans, b: Spans): Spans {
   return subtract(a, subtract(a, b));
-}
-
-/** RFC 3339 in UTC, as `--time` takes it. */
-export function formatTime(timeMs: number): string {
-  return new Date(timeMs).toJSON() ?? `${timeMs} ms`;
 }
 
 export function formatSpans(spans: Spans): string {

@@ -9,6 +9,7 @@
 
 import { delay } from "../../../node/base/clock.ts";
 import { OperatingError } from "../../../node/base/errors.ts";
+import { formatTime } from "../../../node/base/text/format-time.ts";
 import {
   ARCHIVE_DAMAGED,
   type BackupProblem,
@@ -20,7 +21,7 @@ import type { Gate } from "../../../node/replication/gate.ts";
 import { hasObject, SpotCheck, type Suspicion } from "../../archive/checks/spot-check.ts";
 import { confirmMoment } from "../../archive/confirm-moment.ts";
 import type { Chains } from "../../archive/core/chain.ts";
-import { covers, formatSpans, formatTime, intersect, type Spans, subtract, unite } from "../../archive/core/spans.ts";
+import { covers, formatSpans, intersect, type Spans, subtract, unite } from "../../archive/core/spans.ts";
 import {
   listNamedBackupKeys,
   missingObject,

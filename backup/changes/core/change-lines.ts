@@ -6,7 +6,7 @@
  */
 
 import { escapeOutput } from "../../../node/base/text/escape-controls.ts";
-import { formatTime } from "../../archive/core/spans.ts";
+import { formatTime } from "../../../node/base/text/format-time.ts";
 import type { ChangeEvent } from "./change-events.ts";
 
 const MAX_TEXT_BYTES = 16 * 1024 * 1024;

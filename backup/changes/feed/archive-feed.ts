@@ -11,9 +11,10 @@
 import type { ChangeFeed, FeedListener } from "../../../migrate/import/follow/ports.ts";
 import { type Clock, delay } from "../../../node/base/clock.ts";
 import { codeOf, messageOf, OperatingError } from "../../../node/base/errors.ts";
+import { SerialQueue } from "../../../node/base/serial-queue.ts";
+import { formatTime } from "../../../node/base/text/format-time.ts";
 import { comparePositions } from "../../../node/meta/api/backup-moment.ts";
 import type { Topology } from "../../../node/meta/topology/topology.ts";
-import { formatTime } from "../../archive/core/spans.ts";
 import { readTable } from "../../archive/documents.ts";
 import { tableFolder } from "../../archive/names.ts";
 import type { ObjectStore } from "../../store/object-store.ts";
@@ -69,8 +70,8 @@ export class ArchiveFeed implements ChangeFeed {
   #isScanning = false;
   /** What each unfinished call of `#trackWait` waits for. */
   readonly #causes = new Map<symbol, string>();
-  #lastPoll: Promise<unknown> = Promise.resolve();
-  #lastCheck: Promise<unknown> = Promise.resolve();
+  readonly #polls = new SerialQueue();
+  readonly #checks = new SerialQueue();
   #nextCheck: Promise<void> | undefined;
 
   constructor(deps: ArchiveFeedDeps) {
@@ -111,11 +112,10 @@ export class ArchiveFeed implements ChangeFeed {
 
   /** Callers share a request, but only one that begins after their call. */
   confirmSource(): Promise<void> {
-    this.#nextCheck ??= this.#lastCheck.then(() => {
+    this.#nextCheck ??= this.#checks.run(() => {
       this.#nextCheck = undefined;
       return this.#insist(() => this.#checkTopology());
     });
-    this.#lastCheck = this.#nextCheck.catch(() => undefined);
     return this.#nextCheck;
   }
 
@@ -187,7 +187,7 @@ export class ArchiveFeed implements ChangeFeed {
 
   /** @param goal a log object that exists, and the cursor from before it was asked for. */
   #poll(goal?: { readonly end: LogEnd; readonly before: Cursor }): Promise<void> {
-    const result = this.#lastPoll.then(async () => {
+    return this.#polls.run(async () => {
       const started = this.#started as Started;
       await this.#readNew(started);
       if (goal !== undefined && !hasReached(started.reader.cursor, goal)) {
@@ -196,8 +196,6 @@ export class ArchiveFeed implements ChangeFeed {
       }
       this.#noteTerms("archived", listArchivedTerms(started.reader.cursor));
     });
-    this.#lastPoll = result.catch(() => undefined);
-    return result;
   }
 
   async #readNew({ reader, listener }: Started): Promise<void> {

@@ -6,6 +6,7 @@
 import { randomBytes } from "node:crypto";
 import { messageOf, OperatingError } from "../../../node/base/errors.ts";
 import { formatBytes } from "../../../node/base/text/format-bytes.ts";
+import { formatTime } from "../../../node/base/text/format-time.ts";
 import type { RestoreRequest } from "../../../operator/cli/backup/restore-verb.ts";
 import { formatCount } from "../../../operator/cli/output.ts";
 import { type ImportDeps, Patience } from "../../../operator/redis/patience.ts";
@@ -14,7 +15,6 @@ import { unlessRefused } from "../../../operator/redis/server.ts";
 import { formatKeys, formatNumber } from "../../../operator/redis/writer/progress.ts";
 import { RoomWatch } from "../../../operator/redis/writer/target-room.ts";
 import { isWorkKey } from "../../../operator/redis/writer/work-keys.ts";
-import { formatTime } from "../../archive/core/spans.ts";
 import type { PlannedSlot } from "../archive-reader.ts";
 import { isJournal, NOTHING_DONE } from "../journal.ts";
 import type { KeySink } from "../key-sink.ts";

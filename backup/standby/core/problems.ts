@@ -1,8 +1,8 @@
 /** Why a replicator does not advance, and what a promotion lacks: each with its cause and its remedy. */
 
+import { formatTime } from "../../../node/base/text/format-time.ts";
 import { MAX_PROBLEM_LENGTH } from "../../../node/meta/api/backup-api.ts";
 import type { StandbyProblem } from "../../../node/meta/api/standby-api.ts";
-import { formatTime } from "../../archive/core/spans.ts";
 
 /** By reason. The archive's own message has the remedy for `WaitingForArchive`. */
 const REMEDIES = {

@@ -8,6 +8,7 @@ import { backoffMs } from "../../../node/base/backoff.ts";
 import { type Clock, delay } from "../../../node/base/clock.ts";
 import { codeOf } from "../../../node/base/errors.ts";
 import type { Logger } from "../../../node/base/log.ts";
+import { runLimited } from "../../../node/base/run-limited.ts";
 import type { StandbyReport } from "../../../node/meta/api/standby-api.ts";
 import type { CutMark, SourcePosition } from "../../../node/meta/tables/standby.ts";
 import type { StagedPiece } from "../../../node/shard/standby/standby-slot.ts";
@@ -19,7 +20,6 @@ import { digestOf } from "./cut-digest.ts";
 import type { GuardedArchive } from "./guarded-archive.ts";
 import { Setback } from "./setback.ts";
 import { lostPart, type StandbyTable } from "./standby-table.ts";
-import { runLimited } from "./waits.ts";
 
 /** Each holds one piece in memory. */
 const CONCURRENT_STAGES = 16;

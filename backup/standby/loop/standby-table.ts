@@ -6,6 +6,7 @@
 import { present } from "../../../node/base/assert.ts";
 import type { Clock } from "../../../node/base/clock.ts";
 import { codeOf, OperatingError } from "../../../node/base/errors.ts";
+import { runLimited } from "../../../node/base/run-limited.ts";
 import type { ExpiredCounts, ExpiryMode } from "../../../node/meta/tables/expiry-modes.ts";
 import type { CutMark, SourcePosition, StandbySlotStatus } from "../../../node/meta/tables/standby.ts";
 import type { StandbySlot } from "../../../node/shard/standby/standby-slot.ts";
@@ -14,7 +15,6 @@ import { findLastNumber, isSameMark, isSamePosition, type Part, surveySlots, typ
 import type { StandbySlots } from "../ports.ts";
 import { digestOf } from "./cut-digest.ts";
 import { Setback } from "./setback.ts";
-import { runLimited } from "./waits.ts";
 
 const CONCURRENT_CALLS = 32;
 /** For all slots together, so that a follower that lags delays a cut only this long. */

@@ -1,25 +1,7 @@
-/** The replicator's ways to wait: for several tasks, for a limited time, and until it is interrupted. */
+/** The replicator's ways to wait: for a limited time, and until it is interrupted. */
 
 import { type Clock, delay } from "../../../node/base/clock.ts";
 import { OperatingError } from "../../../node/base/errors.ts";
-
-/** Runs at most `limit` tasks at once. After a failure it starts no more, waits for the running ones, and throws the first error. */
-export async function runLimited<T>(
-  items: readonly T[],
-  limit: number,
-  run: (item: T) => Promise<void>,
-): Promise<void> {
-  const errors: unknown[] = [];
-  const queue = items.values();
-  const work = async (): Promise<void> => {
-    for (const item of queue) {
-      if (errors.length > 0) return;
-      await run(item).catch((error: unknown) => errors.push(error));
-    }
-  };
-  await Promise.all(Array.from({ length: Math.min(limit, items.length) }, work));
-  if (errors.length > 0) throw errors[0];
-}
 
 /** Rejects with the signal's reason as soon as it aborts, even if the work ignores it. */
 export function untilAborted<T>(work: Promise<T>, signal: AbortSignal): Promise<T> {

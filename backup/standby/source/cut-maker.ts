@@ -3,10 +3,11 @@
 import type { Clock } from "../../../node/base/clock.ts";
 import { OperatingError } from "../../../node/base/errors.ts";
 import type { Logger } from "../../../node/base/log.ts";
+import { formatTime } from "../../../node/base/text/format-time.ts";
 import { nameSome } from "../../archive/catalog.ts";
 import type { Chains } from "../../archive/core/chain.ts";
 import type { MomentPlace } from "../../archive/core/named-place.ts";
-import { covers, formatTime } from "../../archive/core/spans.ts";
+import { covers } from "../../archive/core/spans.ts";
 import { orDamage } from "../../archive/documents.ts";
 import type { LogHeader } from "../../archive/objects.ts";
 import type { CutPlan, SlotStep, Standing } from "../ports.ts";

@@ -10,11 +10,11 @@
 import type { Clock } from "../../../node/base/clock.ts";
 import { OperatingError } from "../../../node/base/errors.ts";
 import type { Logger } from "../../../node/base/log.ts";
+import { formatTime } from "../../../node/base/text/format-time.ts";
 import { comparePositions } from "../../../node/meta/api/backup-moment.ts";
 import type { CatalogTable } from "../../archive/catalog.ts";
 import { isSamePosition } from "../../archive/core/chain.ts";
 import type { MomentPlace } from "../../archive/core/named-place.ts";
-import { formatTime } from "../../archive/core/spans.ts";
 import { isComplete } from "../../archive/log-times.ts";
 import { endsOfCheckpoint } from "../../archive/time-places.ts";
 import type { ObjectStore } from "../../store/object-store.ts";

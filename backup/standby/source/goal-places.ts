@@ -1,10 +1,11 @@
 /** Finds where a restore would end for each of a standby's goals, or says why the archive has no such place. */
 
 import { codeOf, OperatingError } from "../../../node/base/errors.ts";
+import { formatTime } from "../../../node/base/text/format-time.ts";
 import { type CatalogTable, nameSome } from "../../archive/catalog.ts";
 import { brokenMoment } from "../../archive/chains.ts";
 import { type MomentPlace, placeOf } from "../../archive/core/named-place.ts";
-import { covers, formatSpans, formatTime, intersect } from "../../archive/core/spans.ts";
+import { covers, formatSpans, intersect } from "../../archive/core/spans.ts";
 import { orDamage, readNamedBackup } from "../../archive/documents.ts";
 import { findLastLog } from "../../archive/log-times.ts";
 import { findCoveringLog } from "../../archive/moments.ts";

@@ -1,10 +1,10 @@
 /** Finds the archived writes that a promotion to the latest moment lacks. A cut cannot pass a slot whose log ends early. */
 
 import { OperatingError } from "../../../node/base/errors.ts";
+import { formatTime } from "../../../node/base/text/format-time.ts";
 import { comparePositions } from "../../../node/meta/api/backup-moment.ts";
 import { nameSome } from "../../archive/catalog.ts";
 import { isSamePosition } from "../../archive/core/chain.ts";
-import { formatTime } from "../../archive/core/spans.ts";
 import { orDamage } from "../../archive/documents.ts";
 import type { LogHeader } from "../../archive/objects.ts";
 import type { StoreCall } from "../../store/object-store.ts";

@@ -1,12 +1,12 @@
 /** Walks each slot's chain back from a moment to the standby's position, or to a base copy if the position is not on it. */
 
 import { OperatingError } from "../../../node/base/errors.ts";
+import { formatTime } from "../../../node/base/text/format-time.ts";
 import { followChains, type HeadedObject } from "../../archive/backward-log.ts";
 import { nameSome } from "../../archive/catalog.ts";
 import { findSlotBases, type SlotBases } from "../../archive/chains.ts";
 import { type ChainStart, type Chains, type LogPosition, type StoredBase, startAt } from "../../archive/core/chain.ts";
 import type { MomentPlace } from "../../archive/core/named-place.ts";
-import { formatTime } from "../../archive/core/spans.ts";
 import { SMALL_READS } from "../../archive/documents.ts";
 import type { LogHeader, SlotCheckpoint } from "../../archive/objects.ts";
 import { readAhead } from "../../archive/read-ahead.ts";

@@ -38,7 +38,7 @@ export function listTimeLabels({ fromMs, untilMs, widthPixels, endPixels = 0 }: 
     if (stepPixels < GAP_PIXELS) continue;
     const labels: TimeLabel[] = [];
     for (let atMs = Math.ceil((fromMs - offsetMs) / stepMs) * stepMs + offsetMs; atMs <= untilMs; atMs += stepMs)
-      labels.push({ atMs, text: formatTime(atMs, stepMs, spanMs), position: (atMs - fromMs) / spanMs });
+      labels.push({ atMs, text: formatTick(atMs, stepMs, spanMs), position: (atMs - fromMs) / spanMs });
     const labelPixels = CHARACTER_PIXELS * Math.max(0, ...labels.map(({ text }) => text.length));
     if (stepPixels < labelPixels + GAP_PIXELS) continue;
     const [first, last] = [labelPixels / 2, widthPixels - endPixels - labelPixels / 2];
@@ -47,7 +47,7 @@ export function listTimeLabels({ fromMs, untilMs, widthPixels, endPixels = 0 }: 
   return [];
 }
 
-function formatTime(atMs: number, stepMs: number, spanMs: number): string {
+function formatTick(atMs: number, stepMs: number, spanMs: number): string {
   if (stepMs >= DAY_MS) return formatDate(atMs);
   const clock = stepMs < MINUTE_MS ? formatClock(atMs) : formatClock(atMs).slice(0, "00:00".length);
   return spanMs > DAY_MS ? `${formatDate(atMs)}, ${clock}` : clock;

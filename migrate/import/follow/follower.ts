@@ -8,6 +8,7 @@
 
 import { type Clock, delay } from "../../../node/base/clock.ts";
 import type { OperatingError } from "../../../node/base/errors.ts";
+import { SerialQueue } from "../../../node/base/serial-queue.ts";
 import type { Printer } from "../../../operator/redis/patience.ts";
 import { formatKeys } from "../../../operator/redis/writer/progress.ts";
 import { isWorkKey } from "../../../operator/redis/writer/work-keys.ts";
@@ -69,7 +70,7 @@ export class Follower implements FeedListener {
   #nextPass: PassRequest | undefined;
   #resetCount = 0;
   #changesInFlight = 0;
-  #lastExclusive: Promise<unknown> = Promise.resolve();
+  readonly #exclusive = new SerialQueue();
 
   constructor(options: FollowerOptions, deps: FollowerDeps) {
     this.#deps = deps;
@@ -144,9 +145,7 @@ export class Follower implements FeedListener {
 
   /** Runs `work` while nothing else uses the final steps. */
   exclusively<Result>(work: () => Promise<Result>): Promise<Result> {
-    const result = this.#lastExclusive.then(work);
-    this.#lastExclusive = result.catch(() => {});
-    return result;
+    return this.#exclusive.run(work);
   }
 
   async #runPasses(): Promise<void> {

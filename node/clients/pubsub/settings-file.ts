@@ -9,6 +9,7 @@ import { z } from "zod";
 import { codeOf, messageOf } from "../../base/errors.ts";
 import { replaceFileInBackground } from "../../base/files/whole-file.ts";
 import type { Logger } from "../../base/log.ts";
+import { SerialQueue } from "../../base/serial-queue.ts";
 import { MAX_EVENT_CLASSES } from "../../meta/event-classes.ts";
 import { countSchema, tableIdSchema } from "../../meta/schemas.ts";
 import type { EventSetting } from "../../wire/bus/event-settings.ts";
@@ -25,7 +26,7 @@ export class SettingsFile {
   readonly #directory: string;
   readonly #log: Logger;
   #latest: readonly EventSetting[] = [];
-  #writing: Promise<unknown> = Promise.resolve();
+  readonly #writes = new SerialQueue();
   /** The write that has not begun yet. It takes what was saved last. */
   #next: Promise<string | undefined> | undefined;
 
@@ -49,7 +50,7 @@ export class SettingsFile {
   /** Resolves when these or later settings are on disk, or with why they are not. */
   save(settings: readonly EventSetting[]): Promise<string | undefined> {
     this.#latest = settings;
-    this.#next ??= this.#writing.then(() => {
+    this.#next ??= this.#writes.run(() => {
       this.#next = undefined;
       return this.#write().then(
         () => undefined,
@@ -59,13 +60,12 @@ export class SettingsFile {
         },
       );
     });
-    this.#writing = this.#next;
     return this.#next;
   }
 
   /** Resolves when nothing is being written. */
   async idle(): Promise<void> {
-    await this.#writing;
+    await this.#writes.settled();
   }
 
   async #write(): Promise<void> {

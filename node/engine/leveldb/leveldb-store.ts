@@ -9,6 +9,7 @@ import { assert } from "../../base/assert.ts";
 import type { OperatingError } from "../../base/errors.ts";
 import { createLevelDatabase, type LevelDatabase } from "../../base/files/level-database.ts";
 import { findShortTable, listLevelTables } from "../../base/level-files/level-tables.ts";
+import { SerialQueue } from "../../base/serial-queue.ts";
 import { LEVEL_TABLE_BYTES, openTablesWithin } from "../engine-options.ts";
 import {
   type CheckStep,
@@ -165,7 +166,7 @@ export class LevelStore implements DiskStore {
   /** Why the open database takes no writes any more. */
   #refusal: OperatingError | undefined;
   /** One write at a time: the next must know whether this one was refused. */
-  #writing: Promise<unknown> = Promise.resolve();
+  readonly #writes = new SerialQueue();
 
   constructor(options: LevelStoreOptions) {
     this.#options = options;
@@ -194,7 +195,7 @@ export class LevelStore implements DiskStore {
     this.#db = undefined;
     this.#infoLog = undefined;
     this.#spareBatches = [];
-    await this.#writing;
+    await this.#writes.settled();
     if (db) await this.#convert("closing it", () => db.close());
   }
 
@@ -226,8 +227,8 @@ export class LevelStore implements DiskStore {
     assert(batch instanceof LevelBatchWriter, "a batch is written by the store that made it");
     // The native write does not look whether the database is open.
     if (batch.db !== this.#db) throw notOpenError(this.#options.location);
-    const written = this.#writing.then(() => this.#convert("writing", () => this.#writeNext(batch, options)));
-    this.#writing = written.catch((error: OperatingError) => {
+    const written = this.#writes.run(() => this.#convert("writing", () => this.#writeNext(batch, options)));
+    written.catch((error: OperatingError) => {
       if (error.code === "StoreFull") this.#refusal = error;
     });
     await written;

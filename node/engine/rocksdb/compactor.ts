@@ -1,11 +1,12 @@
 /** Runs manual compactions one at a time. Each takes a thread of the pool until it ends. */
 
+import { SerialQueue } from "../../base/serial-queue.ts";
 import type { StoreRange } from "../store/store.ts";
 import type { NativeDatabase } from "./binding.ts";
 
 export class Compactor {
   readonly #database: NativeDatabase;
-  #last: Promise<unknown> = Promise.resolve();
+  readonly #queue = new SerialQueue();
   #wholeCount = 0;
   #isStopped = false;
 
@@ -37,9 +38,7 @@ export class Compactor {
   #enqueue(range: StoreRange | undefined, isForced: boolean): Promise<void> {
     const run = (resolve: () => void, reject: (error: Error) => void): void =>
       this.#isStopped ? resolve() : this.#database.compact(resolve, reject, range?.gte, range?.lt, isForced);
-    const done = this.#last.then(() => new Promise<void>(run));
     // RocksDB keeps a background error, and the next write reports it.
-    this.#last = done.catch(() => undefined);
-    return done;
+    return this.#queue.run(() => new Promise<void>(run));
   }
 }

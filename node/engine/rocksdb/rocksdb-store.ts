@@ -11,6 +11,7 @@
 
 import { assert } from "../../base/assert.ts";
 import type { OperatingError } from "../../base/errors.ts";
+import { SerialQueue } from "../../base/serial-queue.ts";
 import {
   type CheckStep,
   type DiskStore,
@@ -87,8 +88,8 @@ export class RocksStore implements DiskStore {
   readonly #options: RocksStoreOptions;
   readonly #statistics = new StatisticsSum();
   #opening: Opening | undefined;
-  /** Ends when the last batch is committed and its sync has been asked for. */
-  #writing: Promise<unknown> = Promise.resolve();
+  /** A job ends when its batch is committed and its sync has been asked for. */
+  readonly #commits = new SerialQueue();
   #syncing: Promise<unknown> = Promise.resolve();
   #lastId = 0;
 
@@ -123,7 +124,7 @@ export class RocksStore implements DiskStore {
     this.#opening = undefined;
     const { promise: readsEnded, resolve } = Promise.withResolvers<void>();
     opening.onReadsEnded = resolve;
-    await Promise.allSettled([this.#writing, opening.readCount > 0 && readsEnded]);
+    await Promise.allSettled([this.#commits.settled(), opening.readCount > 0 && readsEnded]);
     await this.#syncing;
     opening.database.close();
     await this.#convert("closing it", opening.thread.call("close", [])).finally(() => opening.thread.stop());
@@ -153,7 +154,7 @@ export class RocksStore implements DiskStore {
       opening.refusal ??= error;
     };
     let synced: Promise<void> | undefined;
-    const committed = this.#writing.then(async () => {
+    const committed = this.#commits.run(async () => {
       // An empty batch is not synced, but ends after those before it.
       if (chunks.length === 0) await this.#syncing;
       await this.#commit(opening, chunks, options);
@@ -161,7 +162,7 @@ export class RocksStore implements DiskStore {
       synced = this.#convert("writing", opening.thread.call("sync", []));
       this.#syncing = synced.catch(refuse);
     });
-    this.#writing = committed.catch(refuse);
+    committed.catch(refuse);
     await committed;
     await synced;
   }

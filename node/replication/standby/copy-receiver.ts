@@ -9,6 +9,7 @@
 
 import { OperatingError } from "../../base/errors.ts";
 import type { Logger } from "../../base/log.ts";
+import { SerialQueue } from "../../base/serial-queue.ts";
 import { sizeOfEntries } from "../../shard/copies/copy-ranges.ts";
 import { WRITE_BYTES } from "../../shard/copies/incoming-copy.ts";
 import type { CopyStager } from "../../shard/standby/standby-slot.ts";
@@ -27,8 +28,7 @@ export class CopyReceiver {
   /** Received and not yet given to the stager. */
   readonly #waiting: SnapshotChunk[] = [];
   #receivedCount = 0;
-  /** The last step that was queued. It never rejects. */
-  #tail: Promise<unknown> = Promise.resolve();
+  readonly #steps = new SerialQueue();
   #failure: { readonly error: unknown } | undefined;
   #isEnded = false;
 
@@ -70,9 +70,7 @@ export class CopyReceiver {
   }
 
   #queue(step: (stager: CopyStager) => Promise<void>): Promise<void> {
-    const done = this.#tail.then(() => this.#run(step));
-    this.#tail = done.catch(() => undefined);
-    return done;
+    return this.#steps.run(() => this.#run(step));
   }
 
   async #run(step: (stager: CopyStager) => Promise<void>): Promise<void> {

@@ -1,6 +1,7 @@
 /** The part of `pika status` about backups and restores. */
 
 import { formatBytes } from "../../../node/base/text/format-bytes.ts";
+import { formatTime } from "../../../node/base/text/format-time.ts";
 import type {
   BackupCheck,
   BackupStatus,
@@ -15,11 +16,6 @@ import { listCaveats } from "./backup-caveats.ts";
 
 /** Older ones are counted; `pika backup list` has them all. */
 const MAX_SHOWN_BACKUPS = 20;
-
-/** As `pika restore --time` takes it. Not rounded, since a rounded end of a window may lie outside it. */
-export function formatTime(timeMs: number | undefined): string {
-  return timeMs === undefined ? "-" : new Date(timeMs).toISOString();
-}
 
 /** One line for the head of the status. */
 export function summarizeBackup({ health, url, restorableFromMs, restorableUntilMs }: BackupStatus): string {

@@ -7,12 +7,12 @@ import { randomUUID } from "node:crypto";
 import { delay } from "../../../node/base/clock.ts";
 import { codeOf, messageOf, OperatingError } from "../../../node/base/errors.ts";
 import { formatBytes } from "../../../node/base/text/format-bytes.ts";
+import { formatTime } from "../../../node/base/text/format-time.ts";
 import type { BackupRequest, BackupStatus, NamedBackup, NamedBackupsReply } from "../../../node/meta/api/backup-api.ts";
 import { BACKUP_POSITIONS_LEVEL } from "../../../node/meta/api/backup-moment.ts";
 import type { StatusReply } from "../../../node/meta/api/manager-api.ts";
 import type { StepDeps } from "../steps/at-epoch.ts";
 import { listCaveats } from "./backup-caveats.ts";
-import { formatTime } from "./backup-status.ts";
 
 export interface NamedBackupSource {
   status(): Promise<Pick<StatusReply, "backup" | "featureLevel">>;

@@ -8,6 +8,7 @@ import { readFileSync } from "node:fs";
 import { isDeepStrictEqual } from "node:util";
 import { type Clock, delay } from "../../../node/base/clock.ts";
 import { codeOf, messageOf } from "../../../node/base/errors.ts";
+import { SerialQueue } from "../../../node/base/serial-queue.ts";
 import type { BackupRequest, HeldBackup, NamedBackup, NamedBackupsReply } from "../../../node/meta/api/backup-api.ts";
 import type { StatusReply, TableReply } from "../../../node/meta/api/manager-api.ts";
 import type { ProcessExit } from "../local/exit-reason.ts";
@@ -44,7 +45,7 @@ export class LocalBackups {
   /** Why a restore has given up, by its process. */
   readonly #failures = new Map<string, string>();
   readonly #held: HeldBackups;
-  #holding: Promise<unknown> = Promise.resolve();
+  readonly #holds = new SerialQueue();
 
   constructor(deps: LocalBackupsDeps) {
     this.#deps = deps;
@@ -103,7 +104,7 @@ export class LocalBackups {
     if (backup === undefined) return Promise.resolve([]);
     const idsOf = (all: readonly BackupRequest[]) => all.map(({ id }) => id).toSorted();
     const heldOf = ({ backups }: NamedBackupsReply) => backups.filter(({ isHeld }) => isHeld);
-    const result = this.#holding.then(async () => {
+    return this.#holds.run(async () => {
       const held = this.#held.declare(backup.held);
       const known = await manager.backups();
       const isSame = known.isHeldKnown && isDeepStrictEqual(idsOf(heldOf(known)), idsOf(held));
@@ -111,8 +112,6 @@ export class LocalBackups {
       this.#held.noteMoments(states);
       return states;
     });
-    this.#holding = result.catch(() => undefined);
-    return result;
   }
 
   /** Resolves when the plan's restores have ended and its held backups are ready. @throws only the signal's reason. */

@@ -1,10 +1,10 @@
 /** The plan of `pika apply --recreate`. Pure. */
 
+import { formatTime } from "../../../node/base/text/format-time.ts";
 import type { TableReply } from "../../../node/meta/api/manager-api.ts";
 import type { StandbySpec } from "../../../node/meta/api/standby-api.ts";
 import type { StepPlan } from "../../../node/meta/safety/step-plan.ts";
 import type { LocalRestore } from "./backup-plan.ts";
-import { formatTime } from "./backup-status.ts";
 
 export interface ObservedRecreation {
   readonly table: Pick<TableReply, "name" | "keys" | "spec" | "standby">;

@@ -6,11 +6,13 @@
 import { once } from "node:events";
 import { type Clock, delay } from "../../../node/base/clock.ts";
 import { codeOf, messageOf, OperatingError } from "../../../node/base/errors.ts";
+import { runLimited } from "../../../node/base/run-limited.ts";
 import { resolveTime, type TypedTime } from "../../../node/base/text/typed-time.ts";
 import type { FoundCluster, Stdio } from "../cluster-finder.ts";
-import { forFewAtOnce } from "../few-at-once.ts";
 import { formatLogJson, formatLogLine, type LogLine, parseLogLine } from "./log-line.ts";
 import { LOG_LEVELS, type LogLevel, type LogSource } from "./log-source.ts";
+
+const CONCURRENT_READS = 6;
 
 export interface LogOptions {
   /** Empty: all. */
@@ -91,7 +93,7 @@ class LogPrinter {
 
   async printPast(sources: readonly LogSource[]): Promise<void> {
     const share = Math.floor(MAX_HELD_LINES / Math.max(1, sources.length));
-    await forFewAtOnce(sources, async (source) => {
+    await runLimited(sources, CONCURRENT_READS, async (source) => {
       let lines: Sortable[] = [];
       let count = 0;
       try {

@@ -2,6 +2,7 @@
 
 import { X509Certificate } from "node:crypto";
 import { OperatingError } from "../../../node/base/errors.ts";
+import { listSome } from "../../../node/base/text/list-some.ts";
 import { loginOf } from "../../../node/meta/tables/table-users.ts";
 import type { SecretKeyRef } from "../../api/v1alpha1/passwords.ts";
 import { type Address, readIdentity } from "../../redis/address.ts";
@@ -47,8 +48,7 @@ const MAX_LISTED = 20;
 
 function listNames(kind: string, names: readonly string[]): string {
   if (names.length === 0) return `there are no ${kind}`;
-  const more = names.length > MAX_LISTED ? ` and ${names.length - MAX_LISTED} more` : "";
-  return `the ${kind} are ${names.slice(0, MAX_LISTED).join(", ")}${more}`;
+  return `the ${kind} are ${listSome(names, { max: MAX_LISTED })}`;
 }
 
 /** A table without a password takes any. */

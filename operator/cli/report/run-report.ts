@@ -9,16 +9,19 @@ import { createGzip } from "node:zlib";
 import { pack } from "tar-stream";
 import { aborted, type Clock } from "../../../node/base/clock.ts";
 import { codeOf, messageOf, OperatingError } from "../../../node/base/errors.ts";
+import { runLimited } from "../../../node/base/run-limited.ts";
+import { listSome } from "../../../node/base/text/list-some.ts";
 import { resolveTime, type TypedTime } from "../../../node/base/text/typed-time.ts";
 import type { ManagerClient } from "../../manager/api/client.ts";
 import type { FoundCluster } from "../cluster-finder.ts";
-import { forFewAtOnce } from "../few-at-once.ts";
 import { formatCount, Output } from "../output.ts";
 import { runStatus } from "../status/status.ts";
 import type { StepDeps } from "../steps/at-epoch.ts";
 import { logPart } from "./log-part.ts";
 import { REDACTED, redactText } from "./redaction.ts";
 import { dataPart, type ReportPart } from "./report-part.ts";
+
+const CONCURRENT_READS = 6;
 
 export interface ReportOptions {
   readonly file?: string | undefined;
@@ -60,7 +63,7 @@ export async function runReport(cluster: FoundCluster, options: ReportOptions, d
       ...logs.map((log) => logPart(log.name, (signal) => log.read({ sinceMs, follows: false, signal }))),
     ];
     let doneCount = 0;
-    await forFewAtOnce(parts, async (part) => {
+    await runLimited(parts, CONCURRENT_READS, async (part) => {
       const text = await readInTime(part, clock, deps.signal).catch((error: unknown) => void note(part.path, error));
       if (text !== undefined) await add(part.path, text).then(() => fileCount++);
       output.status(`reading the cluster: ${25 * Math.floor((4 * ++doneCount) / parts.length)} %`);
@@ -76,8 +79,8 @@ export async function runReport(cluster: FoundCluster, options: ReportOptions, d
       `${[...head, "", ...(missing.length > 0 ? missing : ["Every part was read."])].join("\n")}\n`,
     );
   }).finally(() => output.status(""));
-  for (const [why, [first, ...others]] of [...faults].slice(0, MAX_SHOWN_FAULTS)) {
-    output.line(`not read: ${first}${others.length > 0 ? ` and ${others.length} more` : ""}: ${why}`);
+  for (const [why, names] of [...faults].slice(0, MAX_SHOWN_FAULTS)) {
+    output.line(`not read: ${listSome(names, { max: 1 })}: ${why}`);
   }
   if (faults.size > MAX_SHOWN_FAULTS) output.line("more parts were not read: README.txt in the archive lists them");
   output.line(`wrote ${path} with ${formatCount(fileCount + 1, "file")}; look through it before you share it`);

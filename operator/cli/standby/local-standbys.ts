@@ -6,6 +6,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { type Clock, delay } from "../../../node/base/clock.ts";
 import { messageOf } from "../../../node/base/errors.ts";
+import { SerialQueue } from "../../../node/base/serial-queue.ts";
 import type { TableReply } from "../../../node/meta/api/manager-api.ts";
 import { ArchiveProcesses } from "../backup/archive-processes.ts";
 import type { LocalStandby } from "../backup/backup-plan.ts";
@@ -36,7 +37,7 @@ export class LocalStandbys {
   readonly #processes: ArchiveProcesses;
   /** The tables that are or were standbys, by name, as of the last `keep`. */
   #known: ReadonlyMap<string, KnownStandby> = new Map();
-  #keeping: Promise<unknown> = Promise.resolve();
+  readonly #keeps = new SerialQueue();
 
   constructor(deps: LocalStandbysDeps) {
     this.#deps = deps;
@@ -71,9 +72,7 @@ export class LocalStandbys {
 
   /** Starts, restarts and stops replicators. Calls run one after the other. @throws the manager's error. */
   keep(): Promise<void> {
-    const result = this.#keeping.then(() => this.#keep());
-    this.#keeping = result.catch(() => undefined);
-    return result;
+    return this.#keeps.run(() => this.#keep());
   }
 
   async #keep(): Promise<void> {

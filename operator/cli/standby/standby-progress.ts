@@ -2,9 +2,9 @@
 
 import type { Clock } from "../../../node/base/clock.ts";
 import { formatBytes } from "../../../node/base/text/format-bytes.ts";
+import { formatTime } from "../../../node/base/text/format-time.ts";
 import type { Promotion, StandbyStatus } from "../../../node/meta/api/standby-api.ts";
 import { EXPIRY_MODE_NAMES, formatExpired } from "../../../node/meta/tables/expiry-modes.ts";
-import { formatTime } from "../backup/backup-status.ts";
 
 /** Longer than a failover, a new archive's first objects, and a promotion's own wait for a store that does not answer. */
 export const STUCK_MS = 45_000;

@@ -2,6 +2,7 @@
 
 import { codeOf } from "../../../node/base/errors.ts";
 import { formatBytes } from "../../../node/base/text/format-bytes.ts";
+import { formatTime } from "../../../node/base/text/format-time.ts";
 import type { BackupStatus } from "../../../node/meta/api/backup-api.ts";
 import {
   type KeysReply,
@@ -14,7 +15,7 @@ import type { NodeReply, TableReply } from "../../../node/meta/api/manager-api.t
 import { nodeStateOf } from "../../diagnosis/node-state.ts";
 import { readTableFindings } from "../../diagnosis/read-findings.ts";
 import type { ManagerClient } from "../../manager/api/client.ts";
-import { formatTime, listProgress, printArchive } from "../backup/backup-status.ts";
+import { listProgress, printArchive } from "../backup/backup-status.ts";
 import { formatCount, type Output } from "../output.ts";
 import { CHECK_CODES, type CheckCode, checkSlots } from "./check.ts";
 import { printProblems, printRemarks } from "./findings-text.ts";

@@ -1,5 +1,6 @@
 /** What `pika verify` prints: the slots that are not known to be sound, a summary, and what to do. */
 
+import { listSome } from "../../../node/base/text/list-some.ts";
 import { formatCount, type Output } from "../output.ts";
 import { isSound, type ReplicaResult, type SlotVerdict } from "./slot-verdict.ts";
 
@@ -76,9 +77,10 @@ function printNotCompared(slots: readonly SlotVerdict[], output: Output): void {
       ...(missingCount > 0 ? [{ slot, text: `no node for ${formatCount(missingCount, "replica")}` }] : []),
     ]);
   for (const [text, same] of Map.groupBy(reasons, (reason) => reason.text)) {
-    const shown = same.slice(0, SHOWN_SLOTS).map(({ slot }) => slot);
-    const more = same.length > SHOWN_SLOTS ? ` and ${same.length - SHOWN_SLOTS} more` : "";
-    output.line(`not compared: ${text} (${same.length === 1 ? "slot" : "slots"} ${shown.join(", ")}${more})`);
+    const slots = same.map(({ slot }) => slot);
+    output.line(
+      `not compared: ${text} (${same.length === 1 ? "slot" : "slots"} ${listSome(slots, { max: SHOWN_SLOTS })})`,
+    );
   }
 }
 

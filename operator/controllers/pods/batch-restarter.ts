@@ -6,12 +6,12 @@
  */
 
 import { codeOf, messageOf, OperatingError } from "../../../node/base/errors.ts";
+import { listSome } from "../../../node/base/text/list-some.ts";
 import type { RestartBatchReply } from "../../../node/meta/api/restarts-api.ts";
 import { isOtherUid, statusOf } from "../../kube/api-error.ts";
 import { nameOf, RESTARTING_LABEL, selectorOf } from "../../resources/child-names.ts";
 import { DISRUPTION_BUDGETS, PIKA_CLUSTERS, PODS } from "../../resources/kinds.ts";
 import type { Pod } from "../core/cluster-observation.ts";
-import { listNames } from "../core/name-list.ts";
 import { type BatchPlan, findChangedPod } from "./core/plan-batch.ts";
 import type { RenewCall } from "./renew-call.ts";
 
@@ -33,7 +33,7 @@ export async function restartBatch(first: Pod, plan: BatchPlan, call: RenewCall)
   if (names.length === 0) return;
   const figures = `${names.length + 1} of at most ${plan.maxUnavailable} nodes are down, and ${reply.staying + chosen.length - names.length} of ${reply.members} stay`;
   const rest = reply.limit === undefined ? "" : `; others wait: ${reply.limit}`;
-  record(call, "Normal", `restarting ${listNames(names)} together with ${podName(first)}: ${figures}${rest}`);
+  record(call, "Normal", `restarting ${listSome(names)} together with ${podName(first)}: ${figures}${rest}`);
 }
 
 /** Puts the pods of an abandoned batch back under the budget, which counts them as down until then. */

@@ -1,10 +1,11 @@
 /** Clocks that are wrong, and slots whose time is ahead of the clock. Pure. */
 
+import { listSome } from "../../../node/base/text/list-some.ts";
 import type { Finding } from "../../../node/meta/api/findings-api.ts";
 import { isOutvoted, MAX_CLOCK_OFFSET_MS } from "../../../node/meta/reports/clock-report.ts";
 import { listRunning, namesOf, type RuleInput } from "../facts.ts";
 import { makeFinding } from "../finding.ts";
-import { joinNames, listSome, nameTables } from "../wording.ts";
+import { joinNames, nameTables } from "../wording.ts";
 
 export function findWrongClocks(input: RuleInput): Finding[] {
   const nodes = listRunning(input).filter(({ load }) => load?.clock?.isWrong);
@@ -34,7 +35,7 @@ export function findSlotsAhead(input: RuleInput): Finding[] {
   );
   const count = reports.reduce((sum, one) => sum + one.count, 0);
   const text =
-    `the time of ${count === 1 ? "slot" : "slots"} ${listSome(slots, count)} is ahead of the clock, because a leader's clock was ahead: ` +
+    `the time of ${count === 1 ? "slot" : "slots"} ${listSome(slots, { count })} is ahead of the clock, because a leader's clock was ahead: ` +
     "until the clock has caught up, absolute expiries come early and relative ones take twice as long";
   const figures = byTable.map(([table, its]) => {
     const aheadMs = Math.max(...its.map((one) => one.aheadMs));

@@ -1,6 +1,7 @@
 /** Nodes that are short of disk space, cannot write, or have damaged data. Pure. */
 
 import { formatBytes } from "../../../node/base/text/format-bytes.ts";
+import { listSome } from "../../../node/base/text/list-some.ts";
 import type { Finding } from "../../../node/meta/api/findings-api.ts";
 import type { NodeLoad } from "../../../node/meta/api/manager-api.ts";
 import type { TableId } from "../../../node/meta/ids.ts";
@@ -8,7 +9,7 @@ import { describeForecast, NEAR_FULL_SECONDS } from "../../../node/meta/reports/
 import { lowRoomBytes } from "../../../node/meta/reports/disk-report.ts";
 import { listRunning, type Member, namesOf, type RuleInput, type TableFacts } from "../facts.ts";
 import { makeFinding } from "../finding.ts";
-import { joinNames, listSome } from "../wording.ts";
+import { joinNames } from "../wording.ts";
 
 const DISK_REASONS = ["DiskFull", "DiskWriteFailed", "DiskSpaceLow"] as const;
 type DiskReason = (typeof DISK_REASONS)[number];

@@ -1,5 +1,6 @@
 /** Links between running nodes that stay down. A node that cannot reach a leader answers CLUSTERDOWN for its slots. */
 
+import { listSome } from "../../../node/base/text/list-some.ts";
 import type { Finding } from "../../../node/meta/api/findings-api.ts";
 import type { NodeReply, PeerReport } from "../../../node/meta/api/manager-api.ts";
 import type { NodeId } from "../../../node/meta/ids.ts";
@@ -34,12 +35,11 @@ export function listBrokenLinks(
 export function findBrokenLinks(members: readonly NodeReply[], reports: LinkReports): Finding[] {
   const broken = listBrokenLinks(members, reports);
   if (broken.length === 0) return [];
-  const more = broken.length > MAX_LINKS ? ` and ${broken.length - MAX_LINKS} more links are down` : "";
   const links = broken.map(([from, to]) => `${from} cannot reach ${to}`).toSorted();
   return [
     makeFinding("PeerUnreachable", {
       title: "Nodes cannot reach each other",
-      text: `${links.slice(0, MAX_LINKS).join(", ")}${more}: commands that must be forwarded there fail`,
+      text: `${listSome(links, { max: MAX_LINKS, more: "more links are down" })}: commands that must be forwarded there fail`,
       remedy: "check DNS, network policies and the peer port",
       nodes: [...new Set(broken.flat())].toSorted(),
     }),

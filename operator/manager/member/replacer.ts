@@ -6,6 +6,7 @@
 
 import { OperatingError } from "../../../node/base/errors.ts";
 import type { Logger } from "../../../node/base/log.ts";
+import { SerialQueue } from "../../../node/base/serial-queue.ts";
 import type { ReplaceMemberReply } from "../../../node/meta/api/members-api.ts";
 import { type ApiReply, answer, fault } from "../api/api-reply.ts";
 import type { MetadataKeys } from "../store/keys.ts";
@@ -29,7 +30,7 @@ const MAX_STEPS = 8;
 
 export class MemberReplacer {
   readonly #deps: MemberReplacerDeps;
-  #tail: Promise<unknown> = Promise.resolve();
+  readonly #queue = new SerialQueue();
 
   constructor(deps: MemberReplacerDeps) {
     this.#deps = deps;
@@ -42,9 +43,7 @@ export class MemberReplacer {
       const text = "this manager is not allowed to replace members of the metadata store";
       return Promise.resolve(fault("NotSupported", text));
     }
-    const result = this.#tail.then(() => this.#replace(claim, members));
-    this.#tail = result.catch(() => undefined);
-    return result;
+    return this.#queue.run(() => this.#replace(claim, members));
   }
 
   async #replace(claim: MemberClaim, members: StoreMembers): Promise<ApiReply> {

@@ -19,6 +19,7 @@ import {
   type LevelDatabase,
   type LevelOperation,
 } from "../../../node/base/files/level-database.ts";
+import { SerialQueue } from "../../../node/base/serial-queue.ts";
 import { refuseDamagedMetadata } from "./embedded-check.ts";
 import {
   type CommitResult,
@@ -61,7 +62,7 @@ export class EmbeddedMetadataStore implements MetadataStore {
   #history: { readonly revision: number; readonly changes: readonly MetadataChange[] }[] = [];
   #historyFrom = 0;
   #revision = 1;
-  #tail: Promise<unknown> = Promise.resolve();
+  readonly #queue = new SerialQueue();
   #isClosed = false;
   /** What batches that failed would have changed; empty: the database is as the entries in memory. */
   readonly #doubtful = new Set<string>();
@@ -108,7 +109,7 @@ export class EmbeddedMetadataStore implements MetadataStore {
   commit(transaction: MetadataTransaction): Promise<CommitResult> {
     assert(transaction.writes.length <= MAX_TRANSACTION_OPERATIONS, "a transaction has at most 128 writes");
     assert(transactionBytes(transaction) <= MAX_TRANSACTION_BYTES, "a transaction has at most 1 MiB");
-    return this.#enqueue(() => this.#apply(transaction));
+    return this.#queue.run(() => this.#apply(transaction));
   }
 
   async grantLease(ttlMs: number): Promise<MetadataLease> {
@@ -148,7 +149,7 @@ export class EmbeddedMetadataStore implements MetadataStore {
     this.#isClosed = true;
     for (const lease of this.#leases) lease.forget();
     this.#watchers.clear();
-    await this.#tail.catch(() => undefined);
+    await this.#queue.settled();
     await this.#db.close();
   }
 
@@ -175,12 +176,6 @@ export class EmbeddedMetadataStore implements MetadataStore {
       await this.#db.batch([...leased, this.#revisionWrite(this.#revision)], { sync: true });
     }
     this.#historyFrom = this.#revision;
-  }
-
-  #enqueue<T>(run: () => Promise<T>): Promise<T> {
-    const result = this.#tail.then(run);
-    this.#tail = result.catch(() => undefined);
-    return result;
   }
 
   async #apply(transaction: MetadataTransaction): Promise<CommitResult> {
@@ -254,7 +249,7 @@ export class EmbeddedMetadataStore implements MetadataStore {
 
   #endLease(lease: EmbeddedLease): Promise<void> {
     this.#leases.delete(lease);
-    return this.#enqueue(async () => {
+    return this.#queue.run(async () => {
       if (this.#isClosed) return;
       const keys = [...this.#entries.values()].filter((entry) => entry.lease === lease).map(({ key }) => key);
       if (keys.length > 0) {

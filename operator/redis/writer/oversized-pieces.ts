@@ -5,6 +5,7 @@
  */
 
 import { codeOf, messageOf, OperatingError } from "../../../node/base/errors.ts";
+import { SerialQueue } from "../../../node/base/serial-queue.ts";
 import { formatBytes } from "../../../node/base/text/format-bytes.ts";
 import { errorReplyOf } from "../server.ts";
 
@@ -28,7 +29,7 @@ const MAX_SUSPECTS = 10_000;
 export class OversizedPieces {
   /** By key: its last failure, and how often in a row that write has failed. */
   readonly #suspects = new Map<string, FailedWrite & { readonly count: number }>();
-  #lastTry: Promise<unknown> = Promise.resolve();
+  readonly #tries = new SerialQueue();
 
   note(key: Buffer, write: FailedWrite): void {
     const { batch, sizeBytes, error } = write;
@@ -60,9 +61,7 @@ export class OversizedPieces {
 
   /** Suspects are tried one at a time, because they may share a connection that only one of them breaks. */
   tryAlone<Result>(work: () => Promise<Result>): Promise<Result> {
-    const result = this.#lastTry.then(work);
-    this.#lastTry = result.catch(() => {});
-    return result;
+    return this.#tries.run(work);
   }
 
   #find(key: Buffer) {

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { formatTime } from "../../../backup/archive/core/spans.ts";
 import { findMoment, type MomentQuery, momentAt } from "../../../backup/archive/moments.ts";
 import { tableKey } from "../../../backup/archive/names.ts";
+import { formatTime } from "../../../node/base/text/format-time.ts";
 import { MemoryObjectStore } from "../../support/backup/memory-object-store.ts";
 import { HOUR_MS, ModelArchive, START_MS } from "../../support/backup/model-archive.ts";
 

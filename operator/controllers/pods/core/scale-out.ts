@@ -5,13 +5,13 @@
  * number never goes down here; a refusal that a claim has only recorded adds no node, since its cause may be gone.
  */
 
+import { listSome } from "../../../../node/base/text/list-some.ts";
 import type { NodeReply } from "../../../../node/meta/api/manager-api.ts";
 import { BUSY_MINUTES, BUSY_PERCENT, type ReliefBlocker } from "../../../../node/meta/api/pressure-api.ts";
 import { growSpread, totalOf } from "../../../resources/node-spread.ts";
 import type { ClusterObservation, LeadingManager } from "../../core/cluster-observation.ts";
 import { makeCondition, type Why } from "../../core/conditions.ts";
 import { keepConditions, type Report } from "../../core/health/notices.ts";
-import { listNames } from "../../core/name-list.ts";
 import { findDiskNeed } from "../../volumes/core/disk-need.ts";
 import { type ClaimFacts, EXPANSION_DEADLINE_MINUTES, isShort, judgeGrowth } from "../../volumes/core/volume-growth.ts";
 import { wantedNodeCount } from "./node-count.ts";
@@ -114,7 +114,7 @@ function reportWait(
     (node) => isFull(node) && findDiskNeed(node) && judgeGrowth(observation, node, facts) !== "grows",
   );
   if (full.length === 0 || kept.some(({ reason }) => !SCALE_OUT_WAITS.includes(reason))) return { conditions: kept };
-  const message = `the disk is full on ${listNames(full.map(({ name }) => name))}, but no node is added until ${until}`;
+  const message = `the disk is full on ${listSome(full.map(({ name }) => name))}, but no node is added until ${until}`;
   return { conditions: [makeCondition(SCALE_OUT_BLOCKED, true, { reason: NOT_SETTLED, message })] };
 }
 
@@ -255,6 +255,6 @@ function explainBlocker(
 
 function describeNeeds(needs: readonly Need[]): string {
   const reason = needs[0]?.reason;
-  const names = listNames(needs.filter((need) => need.reason === reason).map(({ node }) => node.name));
+  const names = listSome(needs.filter((need) => need.reason === reason).map(({ node }) => node.name));
   return reason === "DisksFilling" ? `disks are filling and cannot grow on ${names}` : `threads stay busy on ${names}`;
 }

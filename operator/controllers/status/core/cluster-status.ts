@@ -1,6 +1,7 @@
 /** The status of a PikaCluster, from the observation, the managers' findings and the tasks' results. Pure. */
 
 import { dropAbsent, isSameData } from "../../../../node/base/plain-data.ts";
+import { listSome } from "../../../../node/base/text/list-some.ts";
 import { MAX_ZONES } from "../../../api/v1alpha1/cluster/status.ts";
 import { type Condition, isWritten } from "../../../kube/core/status-change.ts";
 import { selectorOf } from "../../../resources/child-names.ts";
@@ -16,7 +17,6 @@ import { type Health, healthOfCluster } from "../../core/health/health.ts";
 import { joinReports, type Report, reportedPartOf, type StatusReport } from "../../core/health/notices.ts";
 import { judgeAvailable, judgeReplication } from "../../core/health/readiness.ts";
 import { warningsOfCluster } from "../../core/health/warnings.ts";
-import { listNames } from "../../core/name-list.ts";
 import type { ConditionType } from "../../core/reasons/condition-types.ts";
 import type { AnyReason } from "../../core/reasons/reported-reason.ts";
 import type { OperatorSettings } from "../../core/settings.ts";
@@ -322,7 +322,7 @@ function optionsMissing(manager: LeadingManager, { desired }: ClusterPlan): stri
     return "sending the new node options to the managers";
   }
   const names = manager.status.behind?.config ?? [];
-  return names.length > 0 ? `the options are not applied yet on ${listNames(names)}` : undefined;
+  return names.length > 0 ? `the options are not applied yet on ${listSome(names)}` : undefined;
 }
 
 /** Whether what is wanted is what every node takes: passwords of administrator and tables, and the secret between processes. */
@@ -341,10 +341,10 @@ function judgeCredentials(observation: ClusterObservation, { desired }: ClusterP
   }
   const names = manager.status.behind?.credentials ?? [];
   if (names.length > 0)
-    return condition("False", "Applying", `the passwords are not applied yet on ${listNames(names)}`);
+    return condition("False", "Applying", `the passwords are not applied yet on ${listSome(names)}`);
   const others = processesWithOtherSecrets(manager, secretIds);
   if (others.length > 0) {
-    return condition("False", "Applying", `the current cluster secret is not in use yet on ${listNames(others)}`);
+    return condition("False", "Applying", `the current cluster secret is not in use yet on ${listSome(others)}`);
   }
   return condition("True", "Applied", "every node uses the current passwords and the current cluster secret");
 }

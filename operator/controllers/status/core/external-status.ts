@@ -1,5 +1,6 @@
 /** What a PikaCluster's status says about `spec.service.announce`: addresses, what is pending, and what is exposed. Pure. */
 
+import { listSome } from "../../../../node/base/text/list-some.ts";
 import { EXTERNAL_ACCESS_LEVEL } from "../../../../node/meta/topology/external-access.ts";
 import { ANNOUNCE_FIELD } from "../../../api/v1alpha1/cluster/announce.ts";
 import { MAX_EXTERNAL_ADDRESSES } from "../../../api/v1alpha1/cluster/status.ts";
@@ -13,7 +14,6 @@ import {
 } from "../../cluster/core/external-addresses.ts";
 import type { ClusterObservation, ClusterStatus } from "../../core/cluster-observation.ts";
 import { makeCondition } from "../../core/conditions.ts";
-import { listNames } from "../../core/name-list.ts";
 import { COMPLETE, retry, type TaskResult, waitFor, waitForLevel } from "../../core/task.ts";
 import { ACCESS_AT_RISK } from "../../table/core/table-conditions.ts";
 
@@ -30,7 +30,7 @@ export function judgeExternalAccess(observation: ClusterObservation, spread: Nod
     const isDone = isApplied(observation, planExternalAccess(observation, spread));
     return isDone ? COMPLETE : retry("Applying", "sending the external addresses to the nodes");
   }
-  const names = listNames(pending.filter(({ awaits }) => awaits === first.awaits).map(({ pod }) => pod));
+  const names = listSome(pending.filter(({ awaits }) => awaits === first.awaits).map(({ pod }) => pod));
   switch (first.awaits) {
     case "load balancer":
       return waitFor(
@@ -86,6 +86,6 @@ function judgeAnnounced(observation: ClusterObservation, spread: NodeSpread): Co
 function judgeExposure({ spec, live, openTables = [] }: ClusterObservation): Condition[] {
   const needsCertificate = spec.tls.clientCertificates && live.status?.tls?.clients?.requiresCertificate;
   if (openTables.length === 0 || needsCertificate) return [];
-  const message = `anybody who reaches the external addresses can read and write the tables without a password (${listNames(openTables)}): set spec.passwordSecretRef in their PikaTables`;
+  const message = `anybody who reaches the external addresses can read and write the tables without a password (${listSome(openTables)}): set spec.passwordSecretRef in their PikaTables`;
   return [makeCondition(ACCESS_AT_RISK, true, { reason: "ExposedWithoutPassword", message })];
 }

@@ -3,6 +3,7 @@
  * the status says of both. Nodes mount a copy of the last good certificate, so a bad renewal does not keep one from starting. Pure.
  */
 
+import { listSome } from "../../../../node/base/text/list-some.ts";
 import { findValidityFault } from "../../../../node/base/tls/validity.ts";
 import { CLIENT_CA_FILE, hasCertificateSource } from "../../../api/v1alpha1/cluster/client-tls.ts";
 import { decodeValues } from "../../../api/v1alpha1/passwords.ts";
@@ -13,7 +14,6 @@ import { CLIENT_CERTIFICATES, CLIENT_TLS } from "../../../resources/child-names.
 import type { PlannedChild } from "../../../resources/cluster-blueprint.ts";
 import type { ClusterObservation, ClusterStatus } from "../../core/cluster-observation.ts";
 import { makeCondition, type Why } from "../../core/conditions.ts";
-import { listNames } from "../../core/name-list.ts";
 import { type Unfinished, waitFor } from "../../core/task.ts";
 import { podsOf, setsOf } from "../../pods/core/node-sets.ts";
 import type { GoodCertificate } from "./client-certificate-facts.ts";
@@ -169,7 +169,7 @@ export function judgeClientCertificate(observation: ClusterObservation): Conditi
     const remedy = spec.tls.secretRef
       ? `add them to Secret ${spec.tls.secretRef.name}`
       : "cert-manager is asked to add them";
-    const hosts = `the external hosts ${listNames(uncertifiedHosts)}`;
+    const hosts = `the external hosts ${listSome(uncertifiedHosts)}`;
     return risk("CertificateNameMismatch", `the certificate for clients is not valid for ${hosts}: ${remedy}`);
   }
   if (certificate.host !== undefined) return [];

@@ -3,11 +3,11 @@
  * Its message has no figure that changes with the data, so a blocked volume causes no status writes.
  */
 
+import { listSome } from "../../../../node/base/text/list-some.ts";
 import { CLUSTER_ID, CLUSTER_LABEL, COMPONENT_LABEL } from "../../../resources/child-names.ts";
 import type { Claim, ClusterObservation } from "../../core/cluster-observation.ts";
 import { makeCondition } from "../../core/conditions.ts";
 import { keepConditions, type Report } from "../../core/health/notices.ts";
-import { listNames } from "../../core/name-list.ts";
 import { claimNameOf, memberNamed } from "../../pods/core/node-places.ts";
 import { findDiskNeed, measureDisk, NEED_SHARE, RELIEF_SHARE } from "./disk-need.ts";
 import { EXPANSION_DEADLINE_MINUTES, findGrowthBlocker, findNodeClaim, type GrowthBlocker } from "./volume-growth.ts";
@@ -41,7 +41,7 @@ export function reportGrowth(observation: ClusterObservation): Report {
   const notices = [...Map.groupBy(blocked, ({ blocker }) => blocker.reason)].flatMap(([reason, alike]) => {
     const subjects = alike.map(({ node }) => node);
     return alike.slice(0, 1).map((first) => {
-      const message = `more disk space is needed on ${listNames(subjects)}, but ${explain(observation, first)}`;
+      const message = `more disk space is needed on ${listSome(subjects)}, but ${explain(observation, first)}`;
       return { condition: CONDITION, reason, subjects, isOneEvent: true, message };
     });
   });

@@ -3,6 +3,8 @@
  * Two archivers write the same archive, so each table is shown as the one that is further along reports it.
  */
 
+import { formatTime } from "../../../../node/base/text/format-time.ts";
+import { listSome } from "../../../../node/base/text/list-some.ts";
 import {
   ARCHIVE_DAMAGED,
   type BackupProblem,
@@ -92,10 +94,6 @@ export function listLostSpans({ windows }: TableBackup): RestorableWindow[] {
 
 export function describeLostSpan(table: string, { fromMs, untilMs }: RestorableWindow): string {
   return `table ${table} cannot be restored to a moment between ${formatTime(fromMs)} and ${formatTime(untilMs)}, because the archive lacks that part of its log`;
-}
-
-function formatTime(ms: number): string {
-  return new Date(ms).toJSON() ?? `${ms} ms`;
 }
 
 function untilOf(table: TableBackup | undefined): number {
@@ -203,8 +201,7 @@ function findUnknownTables(state: ClusterState): Finding[] {
 }
 
 function listNames(names: readonly string[]): string {
-  const more = names.length > MAX_LISTED_NAMES ? ` and ${names.length - MAX_LISTED_NAMES} more` : "";
-  return `${names.length === 1 ? "table" : "tables"} ${names.slice(0, MAX_LISTED_NAMES).join(", ")}${more}`;
+  return `${names.length === 1 ? "table" : "tables"} ${listSome(names, { max: MAX_LISTED_NAMES })}`;
 }
 
 /** What people should know although the backup works. */

@@ -5,6 +5,7 @@
 
 import { isSameData } from "../../../../node/base/plain-data.ts";
 import { formatBytes } from "../../../../node/base/text/format-bytes.ts";
+import { listSome } from "../../../../node/base/text/list-some.ts";
 import type { TablePriority } from "../../../../node/meta/tables/table-priority.ts";
 import type { TableQuota } from "../../../../node/meta/tables/table-quota.ts";
 import type { TableUser } from "../../../../node/meta/tables/table-users.ts";
@@ -84,8 +85,7 @@ function describePassword(before: readonly string[], after: readonly string[]): 
 
 function describeUsers(verb: string, names: readonly string[]): string | undefined {
   if (names.length === 0) return undefined;
-  const more = names.length > MAX_NAMES ? ` and ${names.length - MAX_NAMES} more` : "";
-  return `${verb} ${names.length === 1 ? "user" : "users"} ${names.slice(0, MAX_NAMES).join(", ")}${more}`;
+  return `${verb} ${names.length === 1 ? "user" : "users"} ${listSome(names, { max: MAX_NAMES })}`;
 }
 
 function joinParts(parts: readonly (string | undefined)[]): string | undefined {

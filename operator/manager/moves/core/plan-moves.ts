@@ -5,6 +5,7 @@
 
 import { present } from "../../../../node/base/assert.ts";
 import { formatBytes } from "../../../../node/base/text/format-bytes.ts";
+import { listSome } from "../../../../node/base/text/list-some.ts";
 import type { Obstacle } from "../../../../node/meta/api/moves-api.ts";
 import type { ClusterState, TableRecord } from "../../core/cluster-state.ts";
 import { isAllowed } from "../../core/table-nodes.ts";
@@ -96,5 +97,5 @@ export function explainRoom(node: string, roomBytes: number, neededBytes: number
 }
 
 export function listNames(names: readonly string[]): string {
-  return names.slice(0, 3).join(", ") + (names.length > 3 ? ` and ${names.length - 3} more` : "");
+  return listSome(names, { max: 3 });
 }

@@ -8,6 +8,7 @@
  * 3. A confirmation stays until the setting is removed. Later replicas get their roles from topologies that have it.
  */
 
+import { listSome } from "../../../../node/base/text/list-some.ts";
 import type { NodeId, TableId } from "../../../../node/meta/ids.ts";
 import type { ReadOnlyStatus } from "../../../../node/meta/tables/read-only.ts";
 import type { Replica, SlotAssignment, TopologyTable } from "../../../../node/meta/topology/topology.ts";
@@ -126,6 +127,5 @@ export class ReadOnlyWatch {
 
 function nameNodes(state: ClusterState, nodes: readonly NodeId[]): string {
   const names = [...new Set(nodes)].map((node) => state.nodes.get(node)?.node.name ?? node).toSorted();
-  const more = names.length > MAX_NAMED_NODES ? ` and ${names.length - MAX_NAMED_NODES} more nodes` : "";
-  return `${names.slice(0, MAX_NAMED_NODES).join(", ")}${more}`;
+  return listSome(names, { max: MAX_NAMED_NODES, more: "more nodes" });
 }

@@ -1,0 +1,17 @@
+/** Lists in messages, which name only the first few items. Pure. */
+
+interface ListOptions {
+  readonly max?: number;
+  /** How many there are, if `names` has only some. */
+  readonly count?: number;
+  readonly separator?: string;
+  /** The words after the number of those that are left out. */
+  readonly more?: string;
+}
+
+/** `a, b, c, d, e and 2 more`. */
+export function listSome(names: readonly (string | number)[], options: ListOptions = {}): string {
+  const { max = 5, count = names.length, separator = ", ", more = "more" } = options;
+  const shown = names.slice(0, max);
+  return shown.join(separator) + (count > shown.length ? ` and ${count - shown.length} ${more}` : "");
+}
