@@ -28,8 +28,11 @@ export async function scanBases(store: ObjectStore, table: string, call?: StoreC
     if (stamp === undefined) continue;
     const folder = key.slice(0, -name.length);
     const base = bases.getOrInsertComputed(folder, () => ({
-      ...{ ...stamp, slot: Number(slot), folder },
-      ...{ doneBytes: undefined, partBytes: [] },
+      ...stamp,
+      slot: Number(slot),
+      folder,
+      doneBytes: undefined,
+      partBytes: [],
     }));
     if (key === baseDoneKey(folder)) base.doneBytes = sizeBytes;
     else base.partBytes[Number(name)] = sizeBytes;

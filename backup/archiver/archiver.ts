@@ -94,7 +94,11 @@ export class Archiver {
     this.#options = options;
     this.#deps = deps;
     this.#context = {
-      ...{ clock, logger, links, run: options.run, nextCopyMs: options.nextCopyMs },
+      clock,
+      logger,
+      links,
+      run: options.run,
+      nextCopyMs: options.nextCopyMs,
       store: createArchiverStore(deps.store, (sizeBytes) => {
         this.uploadedBytes += sizeBytes;
       }),
@@ -245,7 +249,10 @@ export class Archiver {
     const { nowMs, withdrawnMs, horizonMs } = await this.#retention.clip(tables, pendingMs, signal);
     const deleted = await prune(this.#context.store, {
       clusterId: this.#context.topology().clusterId,
-      ...{ horizonMs, nowMs, signal, memory: this.#pruneMemory },
+      horizonMs,
+      nowMs,
+      signal,
+      memory: this.#pruneMemory,
       withdrawal: { beforeMs: withdrawnMs, level: archiveLevel(this.#context) },
       heldNames: new Set(wanted.filter(({ isHeld }) => isHeld).map(({ name }) => name)),
       archivedFolders: new Set(tables.map(({ folder }) => folder)),

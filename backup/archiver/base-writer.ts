@@ -34,8 +34,14 @@ export class BaseWriter {
     this.folder = baseFolder(context.folder, place.slot, { timeMs: place.timeMs, run: context.run });
     this.#copy = {
       ...place,
-      ...{ partCount: 0, entryCount: 0, sizeBytes: 0, storedBytes: 0 },
-      ...{ position, nowMs, keyCount, expiringCount },
+      partCount: 0,
+      entryCount: 0,
+      sizeBytes: 0,
+      storedBytes: 0,
+      position,
+      nowMs,
+      keyCount,
+      expiringCount,
       ...(termEnds && { termEnds: [...termEnds] }),
       ...(databases && { databases: { ...databases, states: [...databases.states] } }),
     };

@@ -51,7 +51,9 @@ export async function saveRecordedTable(context: ArchiverContext, job: RecordedJ
     const { bases, ends: last, logBytes } = chains;
     const sizes = [...logBytes, ...bases.map(({ copy }) => copy.storedBytes)];
     const saved: SavedTable = {
-      ...{ name, folder, log: log.key },
+      name,
+      folder,
+      log: log.key,
       ends: last.map(({ term, index, crc }, slot) => [term, index, crc, bases[slot]?.copy.timeMs ?? 0]),
     };
     return { saved, sizeBytes: sizes.reduce((sum, sizeBytes) => sum + sizeBytes, 0) };

@@ -23,7 +23,14 @@ const LOCKED_WAIT_MS = 6 * 3_600_000;
 function describeTable(clusterId: ClusterId, table: TopologyTable, level: number): ArchivedTable {
   const { id, name, slots, hashSeed, replicas, consistency, leaders = "Spread", firstKeys } = table;
   return {
-    ...{ clusterId, id, name, slots, hashSeed, replicas, consistency, leaders },
+    clusterId,
+    id,
+    name,
+    slots,
+    hashSeed,
+    replicas,
+    consistency,
+    leaders,
     distribution: firstKeys === undefined ? "Hash" : "Range",
     orderedKeys: table.orderedKeys === true,
     ...(firstKeys && { bounds: [{ fromMs: 0, firstKeys }] }),

@@ -49,7 +49,11 @@ export async function createCursor(
   const firstMs = (await readNewestLog(store, folder, { signal })).log?.header.windows[0]?.fromMs;
   const sinceMs = Math.max(0, wantedMs ?? firstMs ?? 0);
   return {
-    ...{ format: CURSOR_FORMAT, clusterId: table.clusterId, table: table.name, folder, sinceMs },
+    format: CURSOR_FORMAT,
+    clusterId: table.clusterId,
+    table: table.name,
+    folder,
+    sinceMs,
     isSinceKept: wantedMs === undefined || (firstMs !== undefined && firstMs <= sinceMs),
     ...(await new ForwardLog(store, folder).findStart(sinceMs, { signal })),
     slots: Array.from({ length: table.slots }, () => null),

@@ -108,10 +108,14 @@ function printHistory(output: Output, { table, history }: FoundHistory, query: H
 function toJson({ table, history }: FoundHistory): object {
   const { span, windows, items, omissions, gaps, problems } = history;
   return {
-    ...{ clusterId: table.clusterId, name: table.name, id: table.id, ...(span && spansAsText([span])[0]) },
+    clusterId: table.clusterId,
+    name: table.name,
+    id: table.id,
+    ...(span && spansAsText([span])[0]),
     changes: items.map((item) => describeItem(item, windows)),
     omitted: omissions.map(({ count, ...omitted }) => ({ count, ...spansAsText([omitted])[0] })),
-    ...{ gaps: spansAsText(gaps), problems },
+    gaps: spansAsText(gaps),
+    problems,
   };
 }
 

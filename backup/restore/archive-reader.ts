@@ -59,8 +59,10 @@ export class ArchiveReader {
     this.#moment = { ...moment, backup: choice.backup };
     const { bases, ends, logs, logBytes } = await this.#insist(() => walkChains(store, moment, call));
     const slots = bases.map(({ folder, copy }, slot) => ({
-      ...{ folder, base: copy },
-      ...{ last: ends[slot] as LogPosition, logBytes: logBytes[slot] as number },
+      folder,
+      base: copy,
+      last: ends[slot] as LogPosition,
+      logBytes: logBytes[slot] as number,
     }));
     return { moment, slots, logs };
   }

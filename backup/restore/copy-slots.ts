@@ -66,9 +66,16 @@ async function writeSlots(job: CopyJob, { cut, directory, spool }: SortedLog, de
       elapsedMs: deps.clock.monotonicMs() - start.atMs,
     });
   const restorer = new SlotRestorer(journal.tally, {
-    ...{ expiries: job.expiries ?? "keep", closedForMs },
-    ...{ ...deps, directory, spool, writer, status },
-    ...{ table: plan.moment.table, timeMs: plan.moment.timeMs, nowMs: () => target.nowMs() },
+    expiries: job.expiries ?? "keep",
+    closedForMs,
+    ...deps,
+    directory,
+    spool,
+    writer,
+    status,
+    table: plan.moment.table,
+    timeMs: plan.moment.timeMs,
+    nowMs: () => target.nowMs(),
   });
   const firstSlot = journal.tally.doneSlots;
   const parts = archive.readParts(plan.slots.slice(firstSlot));

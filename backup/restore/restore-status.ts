@@ -25,7 +25,10 @@ export class RestoreStatus {
     const { timeMs, doneSlots, totalSlots, keyCount, totalBytes } = this;
     return {
       ...(timeMs === undefined ? {} : { timeMs }),
-      ...{ doneSlots, totalSlots, keyCount, totalBytes },
+      doneSlots,
+      totalSlots,
+      keyCount,
+      totalBytes,
       doneBytes: Math.floor(this.doneBytes),
       bytesPerSecond: Math.round(perSecond?.bytes ?? 0),
       ...(secondsLeft !== undefined && this.download === undefined ? { secondsLeft: Math.ceil(secondsLeft) } : {}),

@@ -49,8 +49,18 @@ export type Position = z.infer<typeof positionSchema>;
 export const START_OF_PASS = { doneMasters: [], master: "", cursor: "0", seen: 0 } as const;
 
 export const START: Position = {
-  ...{ database: 0, isIncomplete: false, pass: "copy", ...START_OF_PASS },
-  ...{ copied: 0, kept: 0, gone: 0, present: 0, late: 0, missing: 0, stale: 0, failures: [] },
+  database: 0,
+  isIncomplete: false,
+  pass: "copy",
+  ...START_OF_PASS,
+  copied: 0,
+  kept: 0,
+  gone: 0,
+  present: 0,
+  late: 0,
+  missing: 0,
+  stale: 0,
+  failures: [],
 };
 
 /**

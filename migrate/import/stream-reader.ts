@@ -103,7 +103,9 @@ export function readPending<Item>(
 /** Converts a row of XPENDING. */
 export function toClaim([id, consumer, idleMs, deliveryCount]: readonly Reply[]): Claim {
   return {
-    ...{ id: toId(id), consumer: consumer as Buffer, deliveryCount: Number(deliveryCount) },
+    id: toId(id),
+    consumer: consumer as Buffer,
+    deliveryCount: Number(deliveryCount),
     delivery: ["IDLE", Number(idleMs)],
     isReleased: Number(idleMs) < 0,
   };

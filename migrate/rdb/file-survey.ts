@@ -74,8 +74,16 @@ class Surveyor {
 
   constructor(file: ByteSource, deps: SurveyDeps) {
     this.survey = {
-      ...{ dialect: readDialect(file), databases: new Map(), templates: new Map(), libraries: new Map() },
-      ...{ aux: new Map(), modules: new Set(), losses: new Set(), checksum: 0n, hasChecksum: false, damage: undefined },
+      dialect: readDialect(file),
+      databases: new Map(),
+      templates: new Map(),
+      libraries: new Map(),
+      aux: new Map(),
+      modules: new Set(),
+      losses: new Set(),
+      checksum: 0n,
+      hasChecksum: false,
+      damage: undefined,
     };
     this.#cursor = new FileCursor(file, HEADER_BYTES);
     this.#checksum = new FileChecksum(file);

@@ -188,7 +188,12 @@ class FileImport {
       const onLoss = noteLossesIn(journal, database);
       const keys = new FileKeys({ file: this.#file, survey, database }, { target, plan, clock, signal, onLoss });
       const job = {
-        ...{ target, targetFacts: plan.target, journal, patience: this.#patience, pages: keys, copier: keys },
+        target,
+        targetFacts: plan.target,
+        journal,
+        patience: this.#patience,
+        pages: keys,
+        copier: keys,
         isReplacing: this.#options.isReplacing,
         from: findStart(resumed, database, isIncomplete),
         totalKeys: survey.databases.get(database)?.keyCount ?? 0,

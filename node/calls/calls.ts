@@ -95,7 +95,14 @@ export class Calls implements Service {
     const blocked = new BlockedCalls(clock, executors);
     executors.serveBlockedBy?.(() => blocked.serve());
     const scripting = new Scripting({
-      ...{ clock, log, executors, account, backlog, routes, bus: this.bus, tables: this.tables },
+      clock,
+      log,
+      executors,
+      account,
+      backlog,
+      routes,
+      bus: this.bus,
+      tables: this.tables,
       attempt: (call, pace, reply) => local.attempt(call, pace, reply),
       ask: (call) => this.ask(call),
     });

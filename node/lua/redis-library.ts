@@ -70,7 +70,11 @@ export class RedisLibrary {
       error_reply: errorReply,
       status_reply: statusReply,
       set_repl: (lua) => setReplication(lua, this.isRedis74),
-      ...{ REPL_NONE: 0, REPL_AOF: 1, REPL_SLAVE: 2, REPL_REPLICA: 2, REPL_ALL: REPLICATE_ALL },
+      REPL_NONE: 0,
+      REPL_AOF: 1,
+      REPL_SLAVE: 2,
+      REPL_REPLICA: 2,
+      REPL_ALL: REPLICATE_ALL,
     };
   }
 

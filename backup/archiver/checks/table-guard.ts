@@ -348,7 +348,11 @@ export class TableGuard {
       }
       const backups = await readBackupsOf(store, table.clusterId, { signal });
       const verdict = await verifyTable(store, {
-        ...{ folder, table, backups, signal, onRead: () => {} },
+        folder,
+        table,
+        backups,
+        signal,
+        onRead: () => {},
         windows: unite(header.windows, this.damage?.withdrawn ?? []),
         onlyBodiesOf: new Set([...suspicions.map(({ key }) => key), ...(this.damage?.damagedKeys ?? [])]),
       });

@@ -156,12 +156,23 @@ export class ArchiveFeed implements ChangeFeed {
 
   #createReader({ table, store }: Pick<Started, "table" | "store">, { header, timeMs, run }: LogEnd): ChangeReader {
     const slots = header.slots.map(({ position: { term, index }, timeMs: completeMs }) => ({
-      ...{ newest: { term, index }, end: { term, index }, newestMs: completeMs + 1, completeMs },
-      ...{ archiver: run, hasBegun: true },
+      newest: { term, index },
+      end: { term, index },
+      newestMs: completeMs + 1,
+      completeMs,
+      archiver: run,
+      hasBegun: true,
     }));
     const cursor: Cursor = {
-      ...{ format: CURSOR_FORMAT, clusterId: table.clusterId as Cursor["clusterId"], table: table.name },
-      ...{ folder: table.folder, sinceMs: 0, isSinceKept: true, floorMs: timeMs, archivers: { [run]: timeMs }, slots },
+      format: CURSOR_FORMAT,
+      clusterId: table.clusterId as Cursor["clusterId"],
+      table: table.name,
+      folder: table.folder,
+      sinceMs: 0,
+      isSinceKept: true,
+      floorMs: timeMs,
+      archivers: { [run]: timeMs },
+      slots,
     };
     return new ChangeReader(store, { cursor, hasArguments: false });
   }

@@ -16,7 +16,8 @@ export function createArchiveFeed(
   { clock, managers, output }: Pick<ArchiveFeedDeps, "clock" | "managers"> & { readonly output: Printer },
 ): ChangeFeed {
   return new ArchiveFeed({
-    ...{ clock, managers },
+    clock,
+    managers,
     openStore: () => openStore(location, { clock }),
     identifySource: () => identifySource(source, clock),
     onWait: (cause) => output.line(`waiting for the archive: ${cause}`),

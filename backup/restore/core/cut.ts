@@ -47,8 +47,12 @@ export class Cut {
   constructor(spans: readonly SlotSpan[], timeMs: number) {
     this.#timeMs = timeMs;
     this.#slots = spans.map(({ base, last }) => ({
-      ...{ base, last, read: base },
-      ...{ dueIndex: base.index, endIndex: base.index, termStarts: [] },
+      base,
+      last,
+      read: base,
+      dueIndex: base.index,
+      endIndex: base.index,
+      termStarts: [],
     }));
   }
 

@@ -148,8 +148,15 @@ class PartialRestore {
       const isNeeded = (slot: number) => slots.has(slot);
       const { spool, cut } = await sortLog({ archive, plan, status, directory, isNeeded }, this.#deps);
       restorer = new SlotRestorer(NOTHING_DONE, {
-        ...{ ...this.#deps, directory, spool, status, table, timeMs, writer: this.#createSink() },
-        ...{ expiries: this.#request.expiries ?? "keep", closedForMs: () => 0 },
+        ...this.#deps,
+        directory,
+        spool,
+        status,
+        table,
+        timeMs,
+        writer: this.#createSink(),
+        expiries: this.#request.expiries ?? "keep",
+        closedForMs: () => 0,
         nowMs: () => this.#target?.lane.target.nowMs() ?? clock.wallMs(),
       });
       for (const [slot, planned] of slots) {

@@ -12,7 +12,13 @@ export function viewRanges(table: TableReply, reply: RangesReply | undefined): R
   const has = (kind: UnevenKind, slot: number): boolean =>
     table.unevenRanges?.some((range) => range.kind === kind && range.slot === slot) ?? false;
   const ranges = reply?.ranges.map(({ slot, firstKey, endKey, leader, keys, bytes, opsPerSecond }) => ({
-    ...{ slot, firstKey, endKey, leader, keys, bytes, opsPerSecond },
+    slot,
+    firstKey,
+    endKey,
+    leader,
+    keys,
+    bytes,
+    opsPerSecond,
     isTooLarge: has("RangeTooLarge", slot),
     isTooHot: has("RangeTooHot", slot),
   }));

@@ -5,112 +5,80 @@
 
 type Fields = Readonly<Record<string, string | number>>;
 
-/** 0 for each of the names. */
-function zeros(names: string): Fields {
-  return Object.fromEntries(names.split(" ").map((name) => [name, 0]));
+/** Reads `name=value` and `name`, which is 0. A value reaches to the next comma, and is a number if it prints as one. */
+function fields(text: string): Fields {
+  const pairs = text.split(",").map((field) => field.trim().split("="));
+  return Object.fromEntries(
+    pairs.map(([name, value = "0"]) => [name, `${Number(value)}` === value ? Number(value) : value]),
+  );
 }
 
 const NO_ID = "0".repeat(40);
 
-const SERVER: Fields = {
-  redis_version: "",
-  redis_git_sha1: "00000000",
-  redis_git_dirty: 0,
-  redis_build_id: "0000000000000000",
-  ...{ redis_mode: "", os: "", arch_bits: 64, monotonic_clock: "POSIX clock_gettime", multiplexing_api: "" },
-  ...{ atomicvar_api: "c11-builtin", gcc_version: "0.0.0", process_id: 0, process_supervised: "no", run_id: NO_ID },
-  ...{ tcp_port: 0, server_time_usec: 0, uptime_in_seconds: 0, uptime_in_days: 0, hz: 10, configured_hz: 10 },
-  ...{ lru_clock: 0, executable: "", config_file: "", io_threads_active: 0, listener0: "" },
-};
-
-const CLIENTS = zeros(
-  "connected_clients cluster_connections maxclients client_recent_max_input_buffer client_recent_max_output_buffer " +
-    "blocked_clients tracking_clients pubsub_clients watching_clients clients_in_timeout_table total_watched_keys " +
-    "total_blocking_keys total_blocking_keys_on_nokey",
-);
-
-const MEMORY: Fields = {
-  ...zeros(
-    "used_memory used_memory_human used_memory_rss used_memory_rss_human used_memory_peak used_memory_peak_human " +
-      "used_memory_peak_perc used_memory_overhead used_memory_startup used_memory_dataset used_memory_dataset_perc " +
-      "allocator_allocated allocator_active allocator_resident allocator_muzzy total_system_memory total_system_memory_human",
-  ),
-  ...{ used_memory_lua: 0, used_memory_vm_eval: 0, used_memory_lua_human: "0B" },
-  ...zeros("used_memory_scripts_eval number_of_cached_scripts number_of_functions number_of_libraries"),
-  ...{ used_memory_vm_functions: 0, used_memory_vm_total: 0, used_memory_vm_total_human: "0B" },
-  ...{ used_memory_functions: 0, used_memory_scripts: 0, used_memory_scripts_human: "0B" },
-  ...{ maxmemory: 0, maxmemory_human: "0B", maxmemory_policy: "noeviction" },
-  ...zeros("allocator_frag_ratio allocator_frag_bytes allocator_rss_ratio allocator_rss_bytes rss_overhead_ratio"),
-  ...zeros("rss_overhead_bytes mem_fragmentation_ratio mem_fragmentation_bytes mem_not_counted_for_evict"),
-  ...zeros("mem_replication_backlog mem_total_replication_buffers mem_clients_slaves mem_clients_normal"),
-  ...zeros("mem_cluster_links mem_aof_buffer mem_allocator mem_overhead_db_hashtable_rehashing"),
-  ...zeros("active_defrag_running lazyfree_pending_objects lazyfreed_objects"),
-};
-
-const PERSISTENCE: Fields = {
-  ...zeros("loading async_loading current_cow_peak current_cow_size current_cow_size_age"),
-  current_fork_perc: "0.00",
-  ...zeros("current_save_keys_processed current_save_keys_total rdb_changes_since_last_save rdb_bgsave_in_progress"),
-  ...{ rdb_last_save_time: 0, rdb_last_bgsave_status: "ok", rdb_last_bgsave_time_sec: -1 },
-  rdb_current_bgsave_time_sec: -1,
-  ...zeros("rdb_saves rdb_last_cow_size rdb_last_load_keys_expired rdb_last_load_keys_loaded"),
-  ...{ aof_enabled: 1, aof_rewrite_in_progress: 0, aof_rewrite_scheduled: 0, aof_last_rewrite_time_sec: -1 },
-  ...{ aof_current_rewrite_time_sec: -1, aof_last_bgrewrite_status: "ok", aof_rewrites: 0 },
-  ...{ aof_rewrites_consecutive_failures: 0, aof_last_write_status: "ok" },
-  ...zeros("aof_last_cow_size module_fork_in_progress module_fork_last_cow_size aof_current_size aof_base_size"),
-  ...zeros("aof_pending_rewrite aof_buffer_length aof_pending_bio_fsync aof_delayed_fsync"),
-};
-
-const STATS: Fields = {
-  ...zeros("total_connections_received total_commands_processed instantaneous_ops_per_sec total_net_input_bytes"),
-  ...zeros("total_net_output_bytes total_net_repl_input_bytes total_net_repl_output_bytes"),
-  ...{ instantaneous_input_kbps: "0.00", instantaneous_output_kbps: "0.00" },
-  ...{ instantaneous_input_repl_kbps: "0.00", instantaneous_output_repl_kbps: "0.00" },
-  ...zeros("rejected_connections sync_full sync_partial_ok sync_partial_err expired_subkeys expired_keys"),
-  expired_stale_perc: "0.00",
-  ...zeros("expired_time_cap_reached_count expire_cycle_cpu_milliseconds evicted_keys evicted_clients evicted_scripts"),
-  ...zeros("total_eviction_exceeded_time current_eviction_exceeded_time keyspace_hits keyspace_misses"),
-  ...zeros("pubsub_channels pubsub_patterns pubsubshard_channels latest_fork_usec total_forks migrate_cached_sockets"),
-  ...zeros("slave_expires_tracked_keys active_defrag_hits active_defrag_misses active_defrag_key_hits"),
-  ...zeros("active_defrag_key_misses total_active_defrag_time current_active_defrag_time tracking_total_keys"),
-  ...zeros("tracking_total_items tracking_total_prefixes unexpected_error_replies total_error_replies"),
-  ...zeros("dump_payload_sanitizations total_reads_processed total_writes_processed io_threaded_reads_processed"),
-  ...zeros("io_threaded_writes_processed client_query_buffer_limit_disconnections"),
-  ...zeros("client_output_buffer_limit_disconnections reply_buffer_shrinks reply_buffer_expands eventloop_cycles"),
-  ...zeros("eventloop_duration_sum eventloop_duration_cmd_sum instantaneous_eventloop_cycles_per_sec"),
-  ...zeros("instantaneous_eventloop_duration_usec acl_access_denied_auth acl_access_denied_cmd"),
-  ...zeros("acl_access_denied_key acl_access_denied_channel"),
-};
-
-const REPLICATION: Fields = {
-  ...{ role: "master", connected_slaves: 0, master_failover_state: "no-failover", master_replid: NO_ID },
-  ...{ master_replid2: NO_ID, master_repl_offset: 0, second_repl_offset: -1 },
-  ...zeros("repl_backlog_active repl_backlog_size repl_backlog_first_byte_offset repl_backlog_histlen"),
-};
-
-const CPU: Fields = {
-  ...{ used_cpu_sys: 0, used_cpu_user: 0, used_cpu_sys_children: "0.000000", used_cpu_user_children: "0.000000" },
-  ...{ used_cpu_sys_main_thread: 0, used_cpu_user_main_thread: 0 },
+/** By section; sections without an entry have no lines of their own. */
+export const INFO_FIELDS: Readonly<Record<string, Fields>> = {
+  server: fields(`
+    redis_version=, redis_git_sha1=00000000, redis_git_dirty, redis_build_id=0000000000000000, redis_mode=, os=,
+    arch_bits=64, monotonic_clock=POSIX clock_gettime, multiplexing_api=, atomicvar_api=c11-builtin, gcc_version=0.0.0,
+    process_id, process_supervised=no, run_id=${NO_ID}, tcp_port, server_time_usec, uptime_in_seconds, uptime_in_days,
+    hz=10, configured_hz=10, lru_clock, executable=, config_file=, io_threads_active, listener0=`),
+  clients: fields(`
+    connected_clients, cluster_connections, maxclients, client_recent_max_input_buffer, client_recent_max_output_buffer,
+    blocked_clients, tracking_clients, pubsub_clients, watching_clients, clients_in_timeout_table, total_watched_keys,
+    total_blocking_keys, total_blocking_keys_on_nokey`),
+  memory: fields(`
+    used_memory, used_memory_human, used_memory_rss, used_memory_rss_human, used_memory_peak, used_memory_peak_human,
+    used_memory_peak_perc, used_memory_overhead, used_memory_startup, used_memory_dataset, used_memory_dataset_perc,
+    allocator_allocated, allocator_active, allocator_resident, allocator_muzzy, total_system_memory,
+    total_system_memory_human, used_memory_lua, used_memory_vm_eval, used_memory_lua_human=0B, used_memory_scripts_eval,
+    number_of_cached_scripts, number_of_functions, number_of_libraries, used_memory_vm_functions, used_memory_vm_total,
+    used_memory_vm_total_human=0B, used_memory_functions, used_memory_scripts, used_memory_scripts_human=0B, maxmemory,
+    maxmemory_human=0B, maxmemory_policy=noeviction, allocator_frag_ratio, allocator_frag_bytes, allocator_rss_ratio,
+    allocator_rss_bytes, rss_overhead_ratio, rss_overhead_bytes, mem_fragmentation_ratio, mem_fragmentation_bytes,
+    mem_not_counted_for_evict, mem_replication_backlog, mem_total_replication_buffers, mem_clients_slaves,
+    mem_clients_normal, mem_cluster_links, mem_aof_buffer, mem_allocator, mem_overhead_db_hashtable_rehashing,
+    active_defrag_running, lazyfree_pending_objects, lazyfreed_objects`),
+  persistence: fields(`
+    loading, async_loading, current_cow_peak, current_cow_size, current_cow_size_age, current_fork_perc=0.00,
+    current_save_keys_processed, current_save_keys_total, rdb_changes_since_last_save, rdb_bgsave_in_progress,
+    rdb_last_save_time, rdb_last_bgsave_status=ok, rdb_last_bgsave_time_sec=-1, rdb_current_bgsave_time_sec=-1,
+    rdb_saves, rdb_last_cow_size, rdb_last_load_keys_expired, rdb_last_load_keys_loaded, aof_enabled=1,
+    aof_rewrite_in_progress, aof_rewrite_scheduled, aof_last_rewrite_time_sec=-1, aof_current_rewrite_time_sec=-1,
+    aof_last_bgrewrite_status=ok, aof_rewrites, aof_rewrites_consecutive_failures, aof_last_write_status=ok,
+    aof_last_cow_size, module_fork_in_progress, module_fork_last_cow_size, aof_current_size, aof_base_size,
+    aof_pending_rewrite, aof_buffer_length, aof_pending_bio_fsync, aof_delayed_fsync`),
+  stats: fields(`
+    total_connections_received, total_commands_processed, instantaneous_ops_per_sec, total_net_input_bytes,
+    total_net_output_bytes, total_net_repl_input_bytes, total_net_repl_output_bytes, instantaneous_input_kbps=0.00,
+    instantaneous_output_kbps=0.00, instantaneous_input_repl_kbps=0.00, instantaneous_output_repl_kbps=0.00,
+    rejected_connections, sync_full, sync_partial_ok, sync_partial_err, expired_subkeys, expired_keys,
+    expired_stale_perc=0.00, expired_time_cap_reached_count, expire_cycle_cpu_milliseconds, evicted_keys,
+    evicted_clients, evicted_scripts, total_eviction_exceeded_time, current_eviction_exceeded_time, keyspace_hits,
+    keyspace_misses, pubsub_channels, pubsub_patterns, pubsubshard_channels, latest_fork_usec, total_forks,
+    migrate_cached_sockets, slave_expires_tracked_keys, active_defrag_hits, active_defrag_misses,
+    active_defrag_key_hits, active_defrag_key_misses, total_active_defrag_time, current_active_defrag_time,
+    tracking_total_keys, tracking_total_items, tracking_total_prefixes, unexpected_error_replies, total_error_replies,
+    dump_payload_sanitizations, total_reads_processed, total_writes_processed, io_threaded_reads_processed,
+    io_threaded_writes_processed, client_query_buffer_limit_disconnections, client_output_buffer_limit_disconnections,
+    reply_buffer_shrinks, reply_buffer_expands, eventloop_cycles, eventloop_duration_sum, eventloop_duration_cmd_sum,
+    instantaneous_eventloop_cycles_per_sec, instantaneous_eventloop_duration_usec, acl_access_denied_auth,
+    acl_access_denied_cmd, acl_access_denied_key, acl_access_denied_channel`),
+  replication: fields(`
+    role=master, connected_slaves, master_failover_state=no-failover, master_replid=${NO_ID}, master_replid2=${NO_ID},
+    master_repl_offset, second_repl_offset=-1, repl_backlog_active, repl_backlog_size, repl_backlog_first_byte_offset,
+    repl_backlog_histlen`),
+  cpu: fields(`
+    used_cpu_sys, used_cpu_user, used_cpu_sys_children=0.000000, used_cpu_user_children=0.000000,
+    used_cpu_sys_main_thread, used_cpu_user_main_thread`),
+  cluster: { cluster_enabled: 1 },
 };
 
 /** What Redis 7.2 and 7.4 added. Only a table with `redisVersion: "7.4"` shows these. */
-export const FIELDS_SINCE_72: ReadonlySet<string> = new Set([
-  ...["listener0", "pubsub_clients", "watching_clients", "total_watched_keys", "total_blocking_keys"],
-  ...["total_blocking_keys_on_nokey", "allocator_muzzy", "mem_overhead_db_hashtable_rehashing", "expired_subkeys"],
-  ...["evicted_scripts", "client_query_buffer_limit_disconnections", "client_output_buffer_limit_disconnections"],
-  ...["eventloop_cycles", "eventloop_duration_sum", "eventloop_duration_cmd_sum"],
-  ...["instantaneous_eventloop_cycles_per_sec", "instantaneous_eventloop_duration_usec"],
-  ...["acl_access_denied_auth", "acl_access_denied_cmd", "acl_access_denied_key", "acl_access_denied_channel"],
-]);
-
-/** By section; sections without an entry have no lines of their own. */
-export const INFO_FIELDS: Readonly<Record<string, Fields>> = {
-  server: SERVER,
-  clients: CLIENTS,
-  memory: MEMORY,
-  persistence: PERSISTENCE,
-  stats: STATS,
-  replication: REPLICATION,
-  cpu: CPU,
-  cluster: { cluster_enabled: 1 },
-};
+export const FIELDS_SINCE_72: ReadonlySet<string> = new Set(
+  `listener0, pubsub_clients, watching_clients, total_watched_keys, total_blocking_keys, total_blocking_keys_on_nokey,
+  allocator_muzzy, mem_overhead_db_hashtable_rehashing, expired_subkeys, evicted_scripts,
+  client_query_buffer_limit_disconnections, client_output_buffer_limit_disconnections, eventloop_cycles,
+  eventloop_duration_sum, eventloop_duration_cmd_sum, instantaneous_eventloop_cycles_per_sec,
+  instantaneous_eventloop_duration_usec, acl_access_denied_auth, acl_access_denied_cmd, acl_access_denied_key,
+  acl_access_denied_channel`.split(/,\s+/),
+);

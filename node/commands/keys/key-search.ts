@@ -99,7 +99,9 @@ function readRange(argv: Argv): OrderedScan | string {
   const search = {
     low: lowest > low ? lowest : low,
     high: highest !== "" && highest < high ? `${highest}\0` : high,
-    ...{ isReverse, pattern, type: typeNamed(range.type) },
+    isReverse,
+    pattern,
+    type: typeNamed(range.type),
   };
   return { kind: "range", search, count, hasValues };
 }

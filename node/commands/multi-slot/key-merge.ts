@@ -136,7 +136,9 @@ class Merge {
     const maxSkipped = Math.max(1, this.#request.maxSkipped - this.#skippedCount);
     for (const source of sources) source.askedCount = this.#countFor(source);
     const pieces = yield sources.map(({ slots, next, askedCount: count }) => ({
-      ...{ slots, count, maxSkipped },
+      slots,
+      count,
+      maxSkipped,
       search: searchFrom(search, next as string),
     }));
     for (const [index, source] of sources.entries()) {

@@ -83,7 +83,9 @@ function describeSlot(stratum: Stratum, found: Found, large: readonly Candidate[
   for (const candidate of own) found.delete(nameOf(candidate));
   const { slot, keys, bytes } = stratum;
   return {
-    ...{ slot, keys, bytes },
+    slot,
+    keys,
+    bytes,
     drawn: [...found.values()],
     large: own.map(({ key, sizeBytes }) => [shorten(key), sizeBytes]),
   };

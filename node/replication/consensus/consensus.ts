@@ -108,7 +108,9 @@ export class Consensus {
       dialled: new Links(),
       claims: new LeaderClaims({ self, accepted, routes, isMissed, onChange: (name) => this.#find(name)?.look() }),
       grants: new StreamGrants({
-        ...{ clock, accepted, lease: host.lease },
+        clock,
+        accepted,
+        lease: host.lease,
         isLarge: deps.isLarge,
         hasStreamsOn: (channel) => leader.hasStreamsOn(channel),
         lastStreamOf: (channel) => follower.lastStreamOf(channel),

@@ -113,8 +113,11 @@ export class IndexWalk {
     const isWithin = (key: Buffer) => key.toString("latin1") >= low && key.toString("latin1") < high;
     const rangeOf = (buf: Buffer) => ({ buf, start: 0, end: buf.length });
     yield* new HashWalk(this.#run, {
-      ...{ database: this.#argv.database, slots: new Set(slots), count: Number.POSITIVE_INFINITY },
-      ...{ pattern: pattern && rangeOf(pattern), type },
+      database: this.#argv.database,
+      slots: new Set(slots),
+      count: Number.POSITIVE_INFINITY,
+      pattern: pattern && rangeOf(pattern),
+      type,
       keep: (keys) => walkSteps(sorter.add(keys.filter(isWithin).map(rangeOf))),
     }).walk();
     return yield* walkSteps(sorter.finish());

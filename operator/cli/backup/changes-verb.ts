@@ -65,8 +65,13 @@ export function addChanges(program: Command, deps: ChangesVerbDeps): void {
   addArchiveOptions(addChangesCommand(program)).action(async (flags: ChangesFlags & ArchiveFlags) => {
     const { clusterId, table, since, cursorFile } = flags;
     const isComplete = await deps.printChanges({
-      ...{ location: await findArchive(flags, deps), clusterId, table, since, cursorFile },
-      ...{ hasArguments: flags.arguments, isFollowing: flags.follow },
+      location: await findArchive(flags, deps),
+      clusterId,
+      table,
+      since,
+      cursorFile,
+      hasArguments: flags.arguments,
+      isFollowing: flags.follow,
     });
     if (!isComplete) deps.setExitCode(INCOMPLETE);
   });

@@ -78,8 +78,16 @@ export function addHistory(
   addArchiveOptions(addHistoryCommand(group)).action(async (flags: HistoryFlags & ArchiveFlags) => {
     const { clusterId, table, match, database, since, until, limit } = flags;
     const isIntact = await deps.showHistory({
-      ...{ location: await findArchive(flags, deps), clusterId, table, match, database, since, until, limit },
-      ...{ isDeletesOnly: flags.deletes, isJson: flags.output === "json" },
+      location: await findArchive(flags, deps),
+      clusterId,
+      table,
+      match,
+      database,
+      since,
+      until,
+      limit,
+      isDeletesOnly: flags.deletes,
+      isJson: flags.output === "json",
     });
     if (!isIntact) deps.setExitCode(1);
   });

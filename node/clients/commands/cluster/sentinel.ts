@@ -47,8 +47,11 @@ function describeInstance(session: Session, { node, isDown }: Instance, role: Ro
     port,
     runid: nodeName(node.id),
     flags: isDown ? `s_down,${role},disconnected` : role,
-    ...{ "link-pending-commands": 0, "link-refcount": 1 },
-    ...{ "last-ping-sent": 0, "last-ok-ping-reply": 0, "last-ping-reply": 0 },
+    "link-pending-commands": 0,
+    "link-refcount": 1,
+    "last-ping-sent": 0,
+    "last-ok-ping-reply": 0,
+    "last-ping-reply": 0,
     ...(isDown && { "s-down-time": 0 }),
     "down-after-milliseconds": session.cluster.current().leases?.detectionMs ?? DEFAULT_DOWN_AFTER_MS,
     ...(role !== "sentinel" && { "info-refresh": 0, "role-reported": role, "role-reported-time": 0 }),
@@ -81,7 +84,9 @@ function describeReplica(session: Session, replica: Instance, master: Master): F
     "master-link-status": replica.isDown || master.isDown ? "err" : "ok",
     "master-host": host,
     "master-port": port,
-    ...{ "slave-priority": 100, "slave-repl-offset": 0, "replica-announced": 1 },
+    "slave-priority": 100,
+    "slave-repl-offset": 0,
+    "replica-announced": 1,
   };
 }
 
@@ -114,7 +119,9 @@ const listReplicas = aboutMaster((session, master, reply) => {
 const listSentinels = aboutMaster((session, _master, reply) => {
   const sentinels = session.node.sentinel.otherSentinels().map((other) => ({
     ...describeInstance(session, other, "sentinel"),
-    ...{ "last-hello-message": 0, "voted-leader": "?", "voted-leader-epoch": 0 },
+    "last-hello-message": 0,
+    "voted-leader": "?",
+    "voted-leader-epoch": 0,
   }));
   replyList(reply, sentinels);
 });

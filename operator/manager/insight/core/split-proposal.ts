@@ -38,7 +38,10 @@ export function* proposeSplitKeys(sample: TableSample, count: number, by: Measur
   });
   const totalKeys = sum(sample.slots, "keys");
   const proposal = {
-    ...{ count, by, sampledKeys: Math.min(keys.length, totalKeys), totalKeys },
+    count,
+    by,
+    sampledKeys: Math.min(keys.length, totalKeys),
+    totalKeys,
     splitKeys: parts.slice(1).map(({ firstKey }) => Buffer.from(firstKey, "latin1").toString()),
     shares: parts.length > 1 ? parts.map(shareOf) : [],
   };
