@@ -95,7 +95,7 @@ export interface DataPlaneDeps {
   readonly resolve: (argv: Argv) => Command<never> | string;
   readonly logger: Logger;
   /**
-   * Is told of damage that the binlog's readers find. If it is given, damage that a command meets fails only that command,
+   * Is notified of damage that the binlog's readers find. If it is given, damage that a command meets fails only that command,
    * and a database that takes no writes because of damage makes the node refuse them.
    */
   readonly onDamage?: (error: unknown) => void;

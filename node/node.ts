@@ -78,7 +78,7 @@ const RESERVE_MEMTABLES = 3;
 const SKETCH_SHARE = 1 / 16;
 
 export interface NodeDeps {
-  /** Told to the managers; default "0.0.0". */
+  /** Reported to the managers; default "0.0.0". */
   readonly programVersion?: string;
   /** SHUTDOWN was asked for (undefined), or the node cannot go on: whoever runs it stops it. */
   readonly onStop: (error: unknown) => void;
@@ -363,7 +363,7 @@ class PikaNode implements RunningNode {
     const { host, port, maxClients, idleSeconds, slowlogMicros } = this.#options;
     const { openFileLimit, openFiles: files, memory } = this.#limits;
     const openFiles = { limit: openFileLimit, clients: files.clients };
-    const told = {
+    const sources = {
       plane,
       storage,
       peering: this.#member?.peering,
@@ -392,7 +392,7 @@ class PikaNode implements RunningNode {
         log: this.#log,
         calls,
         node: {
-          infoLines: (section) => describeNode(section, told),
+          infoLines: (section) => describeNode(section, sources),
           zone: () => this.#options.zone || (this.#member?.machineZone ?? ""),
           setActiveExpiry: (isOn) => plane.setActiveExpiry(isOn),
           time: plane.time,
@@ -413,7 +413,7 @@ class PikaNode implements RunningNode {
       },
     );
     this.#server = server;
-    this.#observe({ server, plane, storage }, told.topology);
+    this.#observe({ server, plane, storage }, sources.topology);
     return server;
   }
 

@@ -2,7 +2,7 @@
  * Retention: deletes from one cluster's folder what no window and no named backup needs (docs/formats/archive.md).
  * It may be interrupted after any delete, and two archivers may run it at once. It leaves files that are not ours.
  *
- * A checkpoint names a base copy that its chain reaches, so a few headers tell what is needed. That matters because the
+ * A checkpoint names a base copy that its chain reaches, so a few headers show what is needed. That matters because the
  * newest copy before a moment may have been voided by a failover.
  *
  * A bucket's lock ends for older objects first. So each kind of object is deleted oldest first, up to the first refusal.
@@ -98,7 +98,7 @@ class Pruner {
     });
     const backups: { readonly key: string; readonly backup: NamedBackup }[] = [];
     for await (const { key, backup } of readAhead(keys, SMALL_READS, read)) {
-      // Nothing tells what a damaged held backup needs, so nothing more may be deleted.
+      // Nothing shows what a damaged held backup needs, so nothing more may be deleted.
       if (backup instanceof OperatingError && heldKeys.has(key)) throw backup;
       if (!(backup instanceof OperatingError || backup === undefined)) backups.push({ key, backup });
     }
@@ -297,7 +297,7 @@ class Pruner {
 }
 
 /**
- * A lock that refuses a delete is no error. `options.memory` tells of it.
+ * A lock that refuses a delete is no error. `options.memory` reports it.
  * @throws OperatingError ArchiveDamaged if a held backup's document is damaged, ArchiveTooNew, or an error of the store.
  */
 export async function prune(store: ObjectStore, options: PruneOptions): Promise<Pruned> {

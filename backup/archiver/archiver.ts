@@ -58,7 +58,7 @@ export interface ArchiverDeps {
     topology(): Promise<Topology>;
     reportBackup(report: BackupReport, signal?: AbortSignal): Promise<BackupReportReply>;
   };
-  /** Is told each topology before it is used, and dials its nodes. */
+  /** Receives each topology before it is used, and dials its nodes. */
   readonly onTopology: (topology: Topology) => void;
 }
 

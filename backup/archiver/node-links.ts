@@ -40,7 +40,7 @@ class Link extends RequestLink<Reply> {
 export interface NodeEnding {
   readonly node: NodeId;
   readonly table: number;
-  /** Tells the node that the archiver is still reading. */
+  /** Notifies the node that the archiver is still reading. */
   readonly hold: () => void;
   readonly release: () => void;
 }

@@ -202,15 +202,15 @@ export class TableArchiver {
     }
   }
 
-  /** Replicas are told of a checkpoint one period late, so that a new leader still has the log that a rewind needs. */
+  /** Replicas are notified of a checkpoint one period late, so that a new leader still has the log that a rewind needs. */
   async #keep(signal: AbortSignal): Promise<void> {
     const { clock, links, topology } = this.#context;
-    for (let told = ""; ; ) {
+    for (let sent = ""; ; ) {
       const { stored } = this;
       await delay(clock, KEEP_MS, signal);
       const state = `${stored?.key} ${topology().epoch} ${links.openedCount}`;
-      if (stored !== undefined && state !== told) this.#sendKeep(stored);
-      told = state;
+      if (stored !== undefined && state !== sent) this.#sendKeep(stored);
+      sent = state;
     }
   }
 

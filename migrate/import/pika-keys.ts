@@ -70,11 +70,11 @@ export class PikaKeys {
     return { keys: streams.slice(0, keyCount), next: streams[keyCount] };
   }
 
-  /** A key with several types is listed under each. It counts once, under the one that TYPE tells. */
+  /** A key with several types is listed under each. It counts once, under the one that TYPE reports. */
   async #keepFirstOfTypes(type: ValueType, keys: readonly Buffer[]): Promise<readonly Buffer[]> {
     if (type === "string" || !isPikaBefore4(this.#facts)) return keys;
-    const told = await Promise.all(keys.map((key) => this.#source.call(["TYPE", key])));
-    return keys.filter((_, index) => [type, "none"].includes(String(told[index])));
+    const replies = await Promise.all(keys.map((key) => this.#source.call(["TYPE", key])));
+    return keys.filter((_, index) => [type, "none"].includes(String(replies[index])));
   }
 }
 

@@ -84,7 +84,7 @@ async function probeTarget(target: Server, facts: ServerFacts): Promise<TargetPl
   return { target: facts, canRestore, canRename: canRename && !(await hidesRanges(target, facts)) };
 }
 
-/** A table that does not tell this user its ranges may have some. No work key is then known to lie in the right slot. */
+/** A table that does not give this user its ranges may have some. No work key is then known to lie in the right slot. */
 async function hidesRanges(target: Server, { product, distribution }: ServerFacts): Promise<boolean> {
   if (product !== "Pika cluster" || distribution !== undefined) return false;
   return (await target.call(ASK_RANGES).then(String, refusal)).startsWith("NOPERM");

@@ -203,16 +203,16 @@ export class ValueReader {
     }
   }
 
-  /** Before version 4, Pika lets one key have a value of each type. TYPE tells only the first, and never a stream. */
+  /** Before version 4, Pika lets one key have a value of each type. TYPE reports only the first, and never a stream. */
   async #readType(key: Buffer): Promise<string> {
-    const told = String(await this.#source.call(["TYPE", key]));
+    const reportedType = String(await this.#source.call(["TYPE", key]));
     // Pika 4 says it in the plural.
-    if (!isPikaBefore4(this.#facts)) return told === "streams" ? "stream" : told;
+    if (!isPikaBefore4(this.#facts)) return reportedType === "streams" ? "stream" : reportedType;
     // A string is always the first, and may be empty.
-    const others = Object.entries(LENGTH_COMMANDS).filter(([type]) => type !== "string" && type !== told);
+    const others = Object.entries(LENGTH_COMMANDS).filter(([type]) => type !== "string" && type !== reportedType);
     const lengths = await Promise.all(others.map(([, name]) => unlessRefused(this.#source.call([name, key]))));
     const found = others.filter((_, index) => Number(lengths[index]) > 0).map(([type]) => type);
-    const types = told === "none" ? found : [told, ...found];
+    const types = reportedType === "none" ? found : [reportedType, ...found];
     if (types.length > 1) throw new OperatingError("Refused", `it has several types at once: ${types.join(", ")}`);
     return types[0] ?? "none";
   }

@@ -97,7 +97,7 @@ function absentValue(spec: OptionSpec): unknown {
 }
 
 /**
- * Kubernetes tells a pod of the Services beside it by variables: one called `pika` sets PIKA_PORT=tcp://10.0.0.1:9221, one called
+ * Kubernetes informs a pod of the Services beside it by variables: one called `pika` sets PIKA_PORT=tcp://10.0.0.1:9221, one called
  * `pika-http` PIKA_HTTP_PORT. Nobody chose these, so they say nothing of this process.
  */
 function isServiceLink(layer: OptionLayer, name: string): boolean {

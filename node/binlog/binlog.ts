@@ -34,7 +34,7 @@ export interface BinlogDeps extends SyncerDeps {
   readonly files: FileSystem;
   /** The node's. Absent: one of its own. */
   readonly account?: TimeAccount;
-  /** Is told of a damaged record, before its reader gets the error. */
+  /** Is notified of a damaged record, before its reader gets the error. */
   readonly onDamage?: ((error: unknown) => void) | undefined;
   /** See StartSource. */
   readonly unstoredPositions: () => Iterable<SlotPositionRecord>;

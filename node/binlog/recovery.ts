@@ -190,7 +190,7 @@ class Recovery {
       recordCount: 0,
     };
     this.#index.addSegment(segment);
-    this.#claimDurable(header.durable);
+    this.#noteDurable(header.durable);
     const view = viewOf(bytes);
     for (let at = SEGMENT_HEADER_BYTES; at < bytes.length; ) {
       const end = recordEnd(bytes, view, at);
@@ -211,7 +211,7 @@ class Recovery {
     const kind = body[0] as number;
     if (kind >= FIRST_LOCAL_KIND) {
       if (!isWellFormedLocal(body)) throw misfit(place, `a local record of kind ${kind} and ${body.length} bytes`);
-      if (kind === KIND_DURABLE) this.#claimDurable(decodeDurable(body));
+      if (kind === KIND_DURABLE) this.#noteDurable(decodeDurable(body));
       if (kind === KIND_CHECKPOINT) for (const state of decodeCheckpoint(body)) this.#raftStates.set(state);
       if (kind === KIND_POSITION) this.#takePosition(body);
       return;
@@ -302,15 +302,15 @@ class Recovery {
     );
   }
 
-  #claimDurable(place: LogPlace): void {
+  #noteDurable(place: LogPlace): void {
     if (isBehind(place, this.#durable)) this.#durable = place;
   }
 
   /** What a segment says was durable: its header, and durable records behind `from`, wherever they begin. */
-  #claimAllIn(path: string, bytes: Buffer, from: number): void {
+  #noteDurableIn(path: string, bytes: Buffer, from: number): void {
     const header = decodeSegmentHeader(bytes, path);
-    if (header) this.#claimDurable(header.durable);
-    for (const place of durablePlacesIn(bytes, from, header?.seal ?? 0)) this.#claimDurable(place);
+    if (header) this.#noteDurable(header.durable);
+    for (const place of durablePlacesIn(bytes, from, header?.seal ?? 0)) this.#noteDurable(place);
   }
 
   /** Refuses to end the log where it is damaged when something behind that place says that more was durable. */
@@ -319,10 +319,10 @@ class Recovery {
     bytes: Buffer,
     laterNames: readonly string[],
   ): void {
-    this.#claimAllIn(damage.path, bytes, damage.offset);
+    this.#noteDurableIn(damage.path, bytes, damage.offset);
     for (const name of laterNames) {
       const path = `${this.#options.directory}/${name}`;
-      this.#claimAllIn(path, this.#readAll(path), 0);
+      this.#noteDurableIn(path, this.#readAll(path), 0);
     }
     const last = this.#index.segments.at(-1);
     const end = { segment: last?.firstSequence ?? damage.firstSequence, offset: last?.sizeBytes ?? 0 };
@@ -373,7 +373,7 @@ class Recovery {
   }
 }
 
-/** Whether the database has switched to the snapshot of a position, as far as its slot record tells. */
+/** Whether the database has switched to the snapshot of a position, as far as its slot record shows. */
 function hasSwitched(stored: StoredSlot | undefined, snapshot: SlotPositionRecord): boolean {
   if (stored?.replica !== snapshot.replica || stored.index < snapshot.index) return false;
   return snapshot.replacedCrc === 0 || stored.crc !== snapshot.replacedCrc;

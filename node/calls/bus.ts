@@ -1,5 +1,5 @@
 /**
- * Tells or asks the other nodes by topic, for state that every node keeps in memory: who listens to what, scripts.
+ * Notifies or asks the other nodes by topic, for state that every node keeps in memory: who listens to what, scripts.
  * A node's own part is not sent to itself. Without peers every question is settled at once, with no answers.
  *
  * Invariants
@@ -14,32 +14,32 @@ import { type BusMessage, TOPICS, type TopicName } from "../wire/bus/bus.ts";
 import type { MessageCodec } from "../wire/message-codec.ts";
 import { readerOf } from "../wire/pieces.ts";
 import { APPLICATIONS_VERSION } from "../wire/protocol-version.ts";
-import { type BusLink, ToldPeer } from "./told-peer.ts";
+import { type BusLink, OutboundPeer } from "./outbound-peer.ts";
 
 const NO_BYTES: Buffer = Buffer.alloc(0);
-/** What is told back is never dropped, so a link on which more waits is closed. It is twice what a link queues. */
+/** What is sent back is never dropped, so a link on which more waits is closed. It is twice what a link queues. */
 const MAX_BACK_QUEUED_BYTES = 128 * 1024 * 1024;
 
 export interface TopicHandler<M> {
   /** A message has come, whose buffers are views of the link's chunk. What is returned is the answer, if one is wanted. */
   take(from: NodeId, message: M): Buffer | undefined | void;
-  /** As `take`, for what the peer has told back. */
+  /** As `take`, for what the peer has sent back. */
   takeBack?(from: NodeId, message: M): void;
-  /** The link on which the peer was told things has ended. */
+  /** The link on which the peer was sent messages has ended. */
   part?(peer: NodeId): void;
-  /** The peer knows nothing of this node: `tell` it the state now. */
+  /** The peer knows nothing of this node: `send` it the state now. */
   greet?(peer: NodeId): void;
-  /** What the peer has told is void, and some of its messages may be lost. If it lives, its greeting follows. */
+  /** What the peer has sent is void, and some of its messages may be lost. If it lives, its greeting follows. */
   forget?(peer: NodeId): void;
 }
 
 /** Messages are encoded before these return, and leave with the link's next write. */
 export interface Topic<M> {
   /** False where the message was dropped: the peer has no link, or is far behind. */
-  tell(peer: NodeId, message: M): boolean;
-  tellAll(message: M): void;
-  /** Sends on the link that the peer tells on, in order with the replies to its forwards. It is lost only with that link. */
-  tellBack(peer: NodeId, message: M): void;
+  send(peer: NodeId, message: M): boolean;
+  broadcast(message: M): void;
+  /** Sends on the link that the peer sends on, in order with the replies to its forwards. It is lost only with that link. */
+  sendBack(peer: NodeId, message: M): void;
   /** The answer; undefined where the peer is not waited for. It never rejects. */
   ask(peer: NodeId, message: M): Promise<Buffer | undefined>;
   /** Resolves when every living peer has taken the message or one answer `isEnough`, with the answers. It never rejects. */
@@ -50,7 +50,7 @@ export class Bus {
   /** Messages that were not sent because their peer was far behind. */
   droppedCount = 0;
   readonly #topics = new Map<number, TopicHandler<Buffer>>();
-  readonly #told = new Map<NodeId, ToldPeer>();
+  readonly #outbound = new Map<NodeId, OutboundPeer>();
   /** The link on which each peer has begun its greeting, and whether it has ended it. */
   readonly #heard = new Map<NodeId, { readonly link: BusLink; isWhole: boolean }>();
   #roomWaiters = new Set<() => void>();
@@ -64,14 +64,14 @@ export class Bus {
     },
     onOpen: (link: BusLink): void => {
       if (link.version < APPLICATIONS_VERSION) return;
-      const peer = new ToldPeer(link);
-      this.#told.set(link.peer as NodeId, peer);
+      const peer = new OutboundPeer(link);
+      this.#outbound.set(link.peer as NodeId, peer);
       this.#greet(peer);
     },
     onClose: (link: BusLink): void => {
-      const peer = this.#toldOn(link);
+      const peer = this.#outboundOn(link);
       if (peer === undefined) return;
-      this.#told.delete(link.peer as NodeId);
+      this.#outbound.delete(link.peer as NodeId);
       peer.giveUp();
       for (const handler of this.#topics.values()) handler.part?.(link.peer as NodeId);
       this.#wake();
@@ -89,9 +89,9 @@ export class Bus {
     onDrain(): void {},
   };
 
-  /** Whether any peer can be told something now. */
+  /** Whether any peer can be sent something now. */
   get hasPeers(): boolean {
-    return this.#told.size > 0;
+    return this.#outbound.size > 0;
   }
 
   /** Takes a topic's messages from now on. To be called before the node has links. */
@@ -105,13 +105,13 @@ export class Bus {
       forget: (peer) => handler.forget?.(peer),
     });
     return {
-      tell: (peer, message) => this.#tell(this.#told.get(peer), topic, encode(codec, message)),
-      tellAll: (message) => {
+      send: (peer, message) => this.#sendTo(this.#outbound.get(peer), topic, encode(codec, message)),
+      broadcast: (message) => {
         if (!this.hasPeers) return;
         const payload = encode(codec, message);
-        for (const peer of this.#told.values()) this.#tell(peer, topic, payload);
+        for (const peer of this.#outbound.values()) this.#sendTo(peer, topic, payload);
       },
-      tellBack: (peer, message) => {
+      sendBack: (peer, message) => {
         const link = this.#heard.get(peer)?.link;
         if (link !== undefined && link.queuedBytes > MAX_BACK_QUEUED_BYTES)
           link.close("the peer is not reading: its send queue is full");
@@ -119,18 +119,18 @@ export class Bus {
       },
       ask: async (peer, message) => (await this.#ask([peer], { topic, payload: encode(codec, message) })).get(peer),
       askAll: (message, isEnough) =>
-        this.#ask([...this.#told.keys()], { topic, payload: encode(codec, message) }, isEnough),
+        this.#ask([...this.#outbound.keys()], { topic, payload: encode(codec, message) }, isEnough),
     };
   }
 
   /** Writes what waits: for who sends at the end of a turn, when it would else wait for the next. */
   flush(): void {
-    for (const peer of this.#told.values()) peer.link.flush();
+    for (const peer of this.#outbound.values()) peer.link.flush();
   }
 
   /** False while the peer lives and is behind. Senders that can wait do so, with `whenRoom`. */
   hasRoom(peer: NodeId): boolean {
-    return this.#told.get(peer)?.hasRoom ?? true;
+    return this.#outbound.get(peer)?.hasRoom ?? true;
   }
 
   /** Calls `again` once, when a peer that had no room may have some. */
@@ -138,23 +138,23 @@ export class Bus {
     this.#roomWaiters.add(again);
   }
 
-  /** Whether this node tells the peer things, but has not heard all of the peer's state yet. */
+  /** Whether this node sends to the peer, but has not heard all of the peer's state yet. */
   awaitsGreeting(peer: NodeId): boolean {
-    return this.#told.has(peer) && this.#heard.get(peer)?.isWhole !== true;
+    return this.#outbound.has(peer) && this.#heard.get(peer)?.isWhole !== true;
   }
 
   /** A heartbeat was answered. */
   noteHeard(link: BusLink): void {
-    this.#toldOn(link)?.noteHeard();
+    this.#outboundOn(link)?.noteHeard();
   }
 
   /** To be called every `roundMs`. A peer that owes an answer and is silent for `detectionMs` is missed. */
   noteRound(roundMs: number, detectionMs: number): void {
-    for (const peer of this.#told.values()) peer.noteRound(roundMs, detectionMs);
+    for (const peer of this.#outbound.values()) peer.noteRound(roundMs, detectionMs);
     this.#wake();
   }
 
-  #tell(peer: ToldPeer | undefined, topic: number, payload: Buffer): boolean {
+  #sendTo(peer: OutboundPeer | undefined, topic: number, payload: Buffer): boolean {
     if (peer === undefined) return false;
     const isSent = peer.send(topic, payload);
     if (!isSent) this.droppedCount++;
@@ -175,14 +175,14 @@ export class Bus {
         if (answer !== undefined) answers.set(node, answer);
         if (--openCount === 0 || (answer !== undefined && isEnough?.(answer))) resolve(answers);
       };
-      const peer = this.#told.get(node);
+      const peer = this.#outbound.get(node);
       if (peer === undefined) take(undefined);
       else if (!peer.send(topic, payload, take)) this.droppedCount++;
     }
     return promise;
   }
 
-  #greet(peer: ToldPeer): void {
+  #greet(peer: OutboundPeer): void {
     peer.hasGap = false;
     peer.isGreeting = true;
     peer.send(TOPICS.greetingBegins, NO_BYTES);
@@ -192,7 +192,7 @@ export class Bus {
   }
 
   #onAnswer(link: BusLink, id: number, answer: Buffer): void {
-    const peer = this.#toldOn(link);
+    const peer = this.#outboundOn(link);
     if (peer === undefined) return;
     peer.onAnswer(id, answer);
     if (peer.hasGap && peer.isCaughtUp) this.#greet(peer);
@@ -213,8 +213,8 @@ export class Bus {
     if (this.#heard.delete(peer)) for (const handler of this.#topics.values()) handler.forget?.(peer);
   }
 
-  #toldOn(link: BusLink): ToldPeer | undefined {
-    const peer = this.#told.get(link.peer as NodeId);
+  #outboundOn(link: BusLink): OutboundPeer | undefined {
+    const peer = this.#outbound.get(link.peer as NodeId);
     return peer?.link === link ? peer : undefined;
   }
 

@@ -409,7 +409,7 @@ export class OpenCall implements AskedCall {
       this.laneNumber = lane.wireNumber();
       this.#wasSentFirst = lane.window.count === 0;
       this.#become("sent");
-      peer.tellOutputLimit(lane.outputLimitBytes);
+      peer.sendOutputLimit(lane.outputLimitBytes);
       peer.send(this);
     } else if (peer === undefined && this.#isOverdue()) this.fail(UNREACHABLE);
     else asker.lookAgain(lane.suspend());
@@ -503,7 +503,7 @@ export class OpenCall implements AskedCall {
     }
   }
 
-  /** Whether the reply only told where the read starts. It is asked again from there. */
+  /** Whether the reply only reported where the read starts. It is asked again from there. */
   #takeStart(reply: Reply): boolean {
     const call = this.call as CommandCall;
     const resolved = startIn(call, reply);

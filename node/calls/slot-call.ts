@@ -62,7 +62,7 @@ export interface WatchCall extends CallBase {
 }
 
 export interface RunningTask {
-  /** Resolves once all that the reply tells of is in the log. */
+  /** Resolves once all that the reply reports is in the log. */
   readonly reply: Promise<Buffer>;
   /** Makes it answer now, with what it knows. */
   readonly hurry?: () => void;

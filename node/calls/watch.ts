@@ -155,7 +155,7 @@ export class Watch {
 
   #isIntactInLog(executor: SlotExecutor): boolean {
     const since = this.#since();
-    // A leader that has restarted while the managers were away leads in a term of its own, and no topology tells of that.
+    // A leader that has restarted while the managers were away leads in a term of its own, and no topology reports that.
     const isAssigned = executor.log.leadTerm === this.#routes.termOf(this.#target.table.id, this.#target.slot);
     return since !== undefined && isAssigned && executor.areUnchanged(since.watched);
   }

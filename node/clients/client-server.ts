@@ -88,7 +88,7 @@ export interface ClientServerOptions {
   readonly memory?: { readonly clientBytes: number; readonly limitBytes: number };
 }
 
-/** What the server tells or asks of the rest of the node, beside its calls. */
+/** What the server reports to or asks of the rest of the node, beside its calls. */
 export interface NodeServices {
   /** Lines for INFO by section. */
   readonly infoLines: (section: string) => InfoLines;

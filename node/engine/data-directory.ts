@@ -215,7 +215,7 @@ export function wasLeftByCrash(path: string): boolean {
   }
 }
 
-/** Whose a directory is, without taking it; undefined where it cannot be told. */
+/** Whose a directory is, without taking it; undefined where it cannot be determined. */
 export function identityOf(path: string): DataIdentity | undefined {
   try {
     return readIdentity(path);
@@ -408,18 +408,18 @@ function lock(path: string): void {
 
 /**
  * Removes the lock of a dead process. Another one may be at it as well, and have put its own lock there meanwhile: so only
- * who holds the claim on that dead process's lock looks again and removes it.
+ * who holds the takeover lock on that dead process's lock looks again and removes it.
  */
 function removeDeadLock(path: string, owner: string): void {
-  const claim = `${LOCK}.of-${owner.trim().replaceAll(/[^0-9]+/g, "-")}`;
-  if (!linkLock(path, claim)) {
-    if (!isHeld(readLock(join(path, claim)))) rmSync(join(path, claim), { force: true });
+  const takeover = `${LOCK}.of-${owner.trim().replaceAll(/[^0-9]+/g, "-")}`;
+  if (!linkLock(path, takeover)) {
+    if (!isHeld(readLock(join(path, takeover)))) rmSync(join(path, takeover), { force: true });
     return;
   }
   try {
     if (readLock(join(path, LOCK)) === owner) unlinkSync(join(path, LOCK));
   } finally {
-    unlinkSync(join(path, claim));
+    unlinkSync(join(path, takeover));
   }
 }
 

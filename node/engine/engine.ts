@@ -66,7 +66,7 @@ export interface EngineDeps {
   readonly account?: TimeAccount;
   readonly log: LogGate;
   readonly fatal: FlusherDeps["fatal"];
-  /** Damage does not end the node if this is given. It is told when the database takes no more writes because of damage. */
+  /** Damage does not end the node if this is given. It is notified when the database takes no more writes because of damage. */
   readonly onUnwritable?: FlusherDeps["onUnwritable"];
   /** See FlusherDeps; no ceiling when absent. */
   readonly ceilingOf?: FlusherDeps["ceilingOf"];

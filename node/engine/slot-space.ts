@@ -134,7 +134,7 @@ export class SlotSpace {
   arriving: ArrivingPages | undefined;
   /** The ordered index, also while it is built or removed. Set by ordered/index-switch.ts alone. */
   index: SlotIndex | undefined;
-  /** Undefined until the slot is told what its table wants. */
+  /** Undefined until the slot learns what its table wants. */
   isIndexWanted: boolean | undefined;
   /** A batch with index entries was refused since the last flush. They may appear when the database is opened again. */
   isIndexInDoubt = false;

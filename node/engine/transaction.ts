@@ -76,7 +76,7 @@ export interface Transaction {
   /**
    * Makes the record's value the bytes of `head` followed by `body[bodyStart, bodyEnd)`.
    * Key and body ranges may lie in the command's input: they are copied at commit; `head` must not change until then.
-   * The first byte of the value tells whether the record has an expiry; the engine keeps the expiry index.
+   * The first byte of the value shows whether the record has an expiry; the engine keeps the expiry index.
    */
   writeRecord(
     key: { readonly buf: Buffer; readonly start: number; readonly end: number },

@@ -1,5 +1,5 @@
 /**
- * What V8's collector has done on this thread. A PerformanceObserver is told of it up to a turn late, and a GCProfiler at once.
+ * What V8's collector has done on this thread. A PerformanceObserver is notified of it up to a turn late, and a GCProfiler at once.
  * Invariant: a profiler runs for one turn at most. A stopped one goes on recording until it is collected itself, and one that
  * has grown old would so add some 60 µs and 10 KiB to each young collection until the next full one.
  */
@@ -21,7 +21,7 @@ export class CollectionLog {
     this.#observer.disconnect();
   }
 
-  /** Tells at the end of the turn whether a full collection is under way in steps at that very moment. */
+  /** Reports at the end of the turn whether a full collection is under way in steps at that very moment. */
   askIfMarking(then: (isMarking: boolean) => void): void {
     const profiler = new GCProfiler();
     profiler.start();

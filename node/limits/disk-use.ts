@@ -10,7 +10,7 @@ import { RESERVE_NAME } from "../shard/disk/reserve.ts";
 /** Ten gigabytes are some five thousand files: a fraction of a second of the thread pool's time, twice a minute. */
 const MEASURE_EVERY_MS = 30_000;
 
-/** How many tables of the database stay open, and who is told when it has more. */
+/** How many tables of the database stay open, and who is notified when it has more. */
 export interface TableLimit {
   readonly openTables: number;
   readonly log: Pick<Logger, "warn">;

@@ -51,7 +51,7 @@ export class LeadershipCalls implements ManagerPort {
     return reply?.grantMs ?? 0;
   }
 
-  async tellSteppedDown(slots: readonly HandedSlot[]): Promise<boolean> {
+  async reportSteppedDown(slots: readonly HandedSlot[]): Promise<boolean> {
     const call = { schema: changedReplySchema, body: { ...this.#agent.caller, slots }, timeoutMs: CALL_TIMEOUT_MS };
     return (await this.#agent.ask("POST", "/v1/nodes/stepped-down", call).catch(() => undefined)) !== undefined;
   }

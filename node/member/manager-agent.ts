@@ -3,7 +3,7 @@
  * directory. It is the node's TopologySource.
  * Invariants: the epoch never goes back; while no manager answers, everything goes on by the topology that is known;
  * a topology is used before it is on disk, since a node that restarts without it
- * asks again; managers that do not know the topology which is known here are told it before another one is taken.
+ * asks again; managers that do not know the topology which is known here are sent it before another one is taken.
  * Refuses: a manager that does not prove the secret, a topology of another cluster, one that does not decode.
  */
 
@@ -25,9 +25,9 @@ import {
   type RegisterRequest,
   type ReplicaPosition,
   registerReplySchema,
+  reportTopologyReplySchema,
   type TellTopologyRequest,
   type TopologyReply,
-  tellTopologyReplySchema,
   topologyReplySchema,
 } from "../meta/api/manager-api.ts";
 import type { ClusterId, NodeId, ReplicaId } from "../meta/ids.ts";
@@ -128,7 +128,7 @@ export class ManagerAgent implements Service, TopologySource {
   readonly #admitted = Promise.withResolvers<void>();
   /** Ends the wait for the next heartbeat. */
   #hurried = new AbortController();
-  readonly #wait = { isTold: false };
+  readonly #wait = { isLogged: false };
   #heartbeatMs = DEFAULT_HEARTBEAT_MS;
   #poll = new AbortController();
   #sequence = 0;
@@ -290,7 +290,7 @@ export class ManagerAgent implements Service, TopologySource {
     await delay(clock, this.#heartbeatMs, this.#hurried.signal).catch(() => undefined);
   }
 
-  /** Two heartbeats in a row that tell of a newer topology: whoever holds the poll hangs, or leads no more. */
+  /** Two heartbeats in a row that report a newer topology: whoever holds the poll hangs, or leads no more. */
   #watchPoll(epoch: number): void {
     const isBehind = epoch > (this.#topology?.epoch ?? 0);
     if (isBehind && this.#wasBehind) this.#poll.abort();
@@ -327,7 +327,7 @@ export class ManagerAgent implements Service, TopologySource {
       });
     } catch (error) {
       if (poll.signal.aborted) return;
-      if (codeOf(error) === "EpochAhead" && this.#topology) return await this.#tell(this.#topology, error);
+      if (codeOf(error) === "EpochAhead" && this.#topology) return await this.#sendTopology(this.#topology, error);
       throw error;
     }
     try {
@@ -340,10 +340,10 @@ export class ManagerAgent implements Service, TopologySource {
   }
 
   /** The managers' metadata were put back from a copy that is older than what this node knows. */
-  async #tell(topology: Topology, refusal: unknown): Promise<void> {
+  async #sendTopology(topology: Topology, refusal: unknown): Promise<void> {
     const body: TellTopologyRequest = { topology: encodeTopology(topology) };
     try {
-      const { epoch } = await this.ask("POST", "/v1/topology", { schema: tellTopologyReplySchema, body });
+      const { epoch } = await this.ask("POST", "/v1/topology", { schema: reportTopologyReplySchema, body });
       this.#deps.logger.info({ told: topology.epoch, epoch }, "sent this node's newer topology to the managers");
     } catch (error) {
       // One of 0.1.0 or older cannot be told.

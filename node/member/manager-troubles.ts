@@ -8,7 +8,7 @@ import { codeOf, messageOf } from "../base/errors.ts";
 import type { Logger } from "../base/log.ts";
 
 /** Different failures in a row that are logged: each manager may have a few. */
-const MAX_TOLD_FAILURES = 16;
+const MAX_LOGGED_FAILURES = 16;
 /** A manager that starts at the same time leads by then. */
 const PATIENCE_MS = 15_000;
 /** Nobody listens there yet, or it has no address yet; and what a manager says that does not lead yet. */
@@ -21,14 +21,14 @@ export class ManagerTroubles {
   readonly #clock: Clock;
   readonly #logger: Logger;
   /** Since the last success: managers fail in different ways, and the first failure may say the least. */
-  readonly #told = new Set<string>();
+  readonly #logged = new Set<string>();
   /** Until when managers are waited for; −Infinity once one has answered. */
   #patientUntilMs: number;
   /** Shared by all that wait for the same managers. */
-  readonly #wait: { isTold: boolean };
+  readonly #wait: { isLogged: boolean };
 
   /** Made when the first call begins. */
-  constructor(clock: Clock, logger: Logger, wait: { isTold: boolean }) {
+  constructor(clock: Clock, logger: Logger, wait: { isLogged: boolean }) {
     this.#clock = clock;
     this.#wait = wait;
     this.#logger = logger;
@@ -37,7 +37,7 @@ export class ManagerTroubles {
 
   /** A call succeeded. */
   end(): void {
-    this.#told.clear();
+    this.#logged.clear();
     this.#patientUntilMs = Number.NEGATIVE_INFINITY;
   }
 
@@ -46,12 +46,12 @@ export class ManagerTroubles {
     const cause = error instanceof Error ? error.cause : undefined;
     const isAwaited = AWAITED.includes(codeOf(error)) || AWAITED.includes(codeOf(cause));
     if (isAwaited && this.#clock.monotonicMs() < this.#patientUntilMs) {
-      if (!this.#wait.isTold) this.#logger.info({ last: text }, "waiting for the managers");
-      this.#wait.isTold = true;
+      if (!this.#wait.isLogged) this.#logger.info({ last: text }, "waiting for the managers");
+      this.#wait.isLogged = true;
       return;
     }
-    if (this.#told.has(text) || this.#told.size >= MAX_TOLD_FAILURES) return;
-    this.#told.add(text);
+    if (this.#logged.has(text) || this.#logged.size >= MAX_LOGGED_FAILURES) return;
+    this.#logged.add(text);
     this.#logger.warn({ error: text }, "a call to the managers failed");
   }
 }

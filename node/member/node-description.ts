@@ -1,4 +1,4 @@
-/** How a node is named and reached by others: what it tells the managers, its peers and smart clients. */
+/** How a node is named and reached by others: what it announces to the managers, its peers and smart clients. */
 
 import { hostname } from "node:os";
 import { isWildcard } from "../base/network/host-port.ts";

@@ -70,7 +70,7 @@ export class NodeReporter implements NodeReport {
   readonly #thread = new ThreadLoad();
   readonly #slotTimes = new SlotTimes();
   #lostSeen = { entries: 0, sinceMs: 0 };
-  #lostTold: NodeLoad["lostWrites"];
+  #reportedLoss: NodeLoad["lostWrites"];
 
   constructor(sources: ReportSources) {
     this.#sources = sources;
@@ -239,10 +239,10 @@ export class NodeReporter implements NodeReport {
     const { clock } = this.#sources;
     if (entries !== this.#lostSeen.entries) this.#lostSeen = { entries, sinceMs: clock.monotonicMs() };
     const ageMs = clock.monotonicMs() - this.#lostSeen.sinceMs;
-    if (entries > (this.#lostTold?.entries ?? 0) && ageMs >= LOST_SETTLE_MS) {
-      this.#lostTold = { entries, atMs: Math.round(clock.wallMs() - ageMs) };
+    if (entries > (this.#reportedLoss?.entries ?? 0) && ageMs >= LOST_SETTLE_MS) {
+      this.#reportedLoss = { entries, atMs: Math.round(clock.wallMs() - ageMs) };
     }
-    return this.#lostTold;
+    return this.#reportedLoss;
   }
 
   peers(): readonly PeerReport[] {

@@ -150,7 +150,7 @@ export class Peering implements Service {
     return this.replication.roles.settled();
   }
 
-  /** Resolves when each peer that can be reached has told its state on the bus, or would be missed by now. */
+  /** Resolves when each peer that can be reached has sent its state on the bus, or would be missed by now. */
   async greeted(): Promise<void> {
     const { clock, calls } = this.#deps;
     const isAwaited = ({ node, wasTried }: PeerStatus) => !wasTried || calls.bus.awaitsGreeting(node);

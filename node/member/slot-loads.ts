@@ -10,15 +10,15 @@ export class SlotLoads {
   /** Commands a second in the last whole period. */
   readonly #rates = new Map<ReplicaId, number>();
   #measuredMs = Number.NEGATIVE_INFINITY;
-  #told: readonly ReplicaId[] = [];
+  #reported: readonly ReplicaId[] = [];
 
-  /** Undefined where nothing is due. A change of leaders is told at once, or the manager would take their slots for empty. */
+  /** Undefined where nothing is due. A change of leaders is reported at once, or the manager would take their slots for empty. */
   report(replicas: readonly SlotReplica[], nowMs: number, isFull: boolean): HeartbeatRequest["slotLoads"] {
     const led = replicas.filter(({ role }) => role === "leader");
-    const isSame = led.length === this.#told.length && led.every(({ replica }, i) => replica === this.#told[i]);
+    const isSame = led.length === this.#reported.length && led.every(({ replica }, i) => replica === this.#reported[i]);
     if (nowMs - this.#measuredMs >= PERIOD_MS) this.#measure(replicas, nowMs);
     else if (isSame && !isFull) return undefined;
-    this.#told = led.map(({ replica }) => replica);
+    this.#reported = led.map(({ replica }) => replica);
     return led
       .map(({ replica, sizeBytes }): [ReplicaId, number, number] => [replica, sizeBytes, this.#rates.get(replica) ?? 0])
       .filter(([, sizeBytes, rate]) => sizeBytes > 0 || rate > 0);

@@ -29,7 +29,7 @@ export function releaseOfLevel(level: number): string | undefined {
   return RELEASE_OF_LEVEL[level];
 }
 
-/** Tells a user which versions a cluster at this level can no longer be rolled back to. */
+/** Shows a user which versions a cluster at this level can no longer be rolled back to. */
 export function rollbackLimitText(level: number): string {
   return `no way back to a version before ${releaseOfLevel(level) ?? `the one that introduced level ${level}`}`;
 }

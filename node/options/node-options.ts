@@ -2,7 +2,7 @@
  * The options of `pika node`, one row each. A row gives the flag, the environment variable, the line of `--help`, the
  * reference and the limits. A `live` row is also a parameter of CONFIG with the same limits, and a cluster can change it
  * for all its running nodes (member/live-options.ts); it compiles once clients/admin/parameters.ts says what a change does.
- * The other options are chosen at the start: ports and names are told to others, and the sizes of the cache's parts
+ * The other options are chosen at the start: ports and names are announced to others, and the sizes of the cache's parts
  * follow from `cacheBytes`.
  */
 

@@ -114,7 +114,7 @@ export class PeerLink {
   #version = 0;
   #isFlushScheduled = false;
   #isHeld = false;
-  /** The queues of which someone was told that they are full. `onDrain` is owed for each. */
+  /** The queues of which someone was notified that they are full. `onDrain` is owed for each. */
   #wasSmallFull = false;
   #wasLargeFull = false;
   #wasBulkFull = false;
@@ -213,7 +213,7 @@ export class PeerLink {
 
   /**
    * Puts a message on the link, to be written at the end of the turn. On a link that is not open it does nothing:
-   * `onClose` has told, or will tell. The caller looks at `hasRoom` where it can hold back.
+   * `onClose` was called, or will be. The caller looks at `hasRoom` where it can hold back.
    */
   send<N extends MessageName>(name: N, id: number, message: MessageOf<N>): void {
     if (this.#state !== "open") return;
@@ -306,7 +306,7 @@ export class PeerLink {
     // A held link reads no answers to its Marks, and its release may depend on what it writes.
     this.#writer.pump(this.#isHeld ? undefined : this.#options.limits.windowBytes);
     if (!this.#isTls) this.#isBlocked = this.#socket.writableLength > 0;
-    if (this.#wasSmallFull || this.#wasLargeFull || this.#wasBulkFull) this.#tellRoom();
+    if (this.#wasSmallFull || this.#wasLargeFull || this.#wasBulkFull) this.#notifyOfRoom();
   }
 
   #drained(): void {
@@ -315,7 +315,7 @@ export class PeerLink {
     this.#pump();
   }
 
-  #tellRoom(): void {
+  #notifyOfRoom(): void {
     const hasSmall = this.#wasSmallFull && this.hasRoom;
     const hasLarge = this.#wasLargeFull && this.hasLargeRoom;
     const hasBulk = this.#wasBulkFull && this.hasBulkRoom;

@@ -51,7 +51,7 @@ export interface PeerPoolDeps {
   readonly random: () => number;
   readonly atTurnEnd: (run: () => void) => void;
   readonly handlers: Omit<HandlersOf<"acceptor", PeerLink>, "pong" | OwnMessage>;
-  /** Who is told of links in the order given. */
+  /** Who is notified of links in the order given. */
   readonly listeners: readonly PeerLinkEvents[];
   /** What peers are shown and known by, each by the host that was dialled; undefined: plain TCP. */
   readonly tls?: TlsSource | undefined;
@@ -78,7 +78,7 @@ interface Peer {
   wasTried: boolean;
   lastFailure: string | undefined;
   /** What the log says of it since it was linked last. */
-  told: string | undefined;
+  logged: string | undefined;
 }
 
 /** Nodes that start at the same time listen by then; so long their ports may be closed, or their names unknown. */
@@ -163,7 +163,7 @@ export class PeerPool implements Service {
       attempts: 0,
       wasTried: false,
       lastFailure: undefined,
-      told: undefined,
+      logged: undefined,
     };
     this.#peers.set(node.id, peer);
     if (this.#isRunning) this.#dial(peer);
@@ -225,7 +225,7 @@ export class PeerPool implements Service {
         peer.wasTried = true;
         peer.attempts = 0;
         peer.lastFailure = undefined;
-        peer.told = undefined;
+        peer.logged = undefined;
         this.#deps.logger.info({ peer: peer.node.name, node: peer.node.id }, "linked to peer");
         for (const listener of listeners) listener.onOpen(link);
       },
@@ -258,19 +258,19 @@ export class PeerPool implements Service {
     peer.wasTried = true;
     if (!this.#isRunning || this.#peers.get(peer.node.id) !== peer) return;
     peer.lastFailure = reason;
-    this.#tell(peer, reason);
+    this.#logFailure(peer, reason);
     const waitMs = backoffMs(this.#options.backoff ?? DEFAULT_BACKOFF, peer.attempts++, this.#deps.random());
     peer.timer = this.#deps.clock.after(waitMs, () => this.#dial(peer));
   }
 
   /** Once for each reason. In the first seconds a node that does not listen yet is waited for. */
-  #tell(peer: Peer, reason: string): void {
+  #logFailure(peer: Peer, reason: string): void {
     const { clock, logger } = this.#deps;
     const isAwaited = NOT_THERE_YET.test(reason) && clock.monotonicMs() < this.#startedMs + START_MS;
     const text = isAwaited ? "waiting for a peer" : "no link to peer";
-    const told = isAwaited ? text : reason;
-    if (peer.told === told) return;
-    peer.told = told;
+    const logged = isAwaited ? text : reason;
+    if (peer.logged === logged) return;
+    peer.logged = logged;
     logger[isAwaited ? "info" : "warn"]({ peer: peer.node.name, node: peer.node.id, reason }, text);
   }
 

@@ -43,7 +43,7 @@ export interface PeerServerDeps {
   readonly isRetired: (node: NodeId) => boolean;
   readonly atTurnEnd: (run: () => void) => void;
   readonly handlers: Omit<HandlersOf<"dialer", PeerLink>, "ping" | OwnMessage>;
-  /** Who is told of links in the order given. */
+  /** Who is notified of links in the order given. */
   readonly listeners: readonly PeerLinkEvents[];
   /** What dialers are shown and known by; undefined: plain TCP. */
   readonly tls?: TlsSource | undefined;

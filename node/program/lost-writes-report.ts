@@ -1,7 +1,7 @@
 /**
  * `pika lost-writes FILE...`: says what files of set-aside entries hold (shard/replica/lost-writes.ts, docs/formats/binlog.md).
  * One line an entry: text for people, with long arguments cut, or one JSON object with whole arguments.
- * Invariants: one record is held at a time; what lies before a fault is told before the fault is.
+ * Invariants: one record is held at a time; what lies before a fault is reported before the fault is.
  * Refuses, with an OperatingError that names file and offset: a torn tail, a damaged record, a file that is no such file.
  */
 
@@ -40,7 +40,7 @@ export interface LostWritesReport {
 }
 
 /**
- * Tells the entries of each file, in order. A file with a fault does not keep the others from being read.
+ * Reports the entries of each file, in order. A file with a fault does not keep the others from being read.
  * A directory stands for its files, since a pod has no shell that would expand `*.log`.
  * @throws OperatingError `LostWritesUnreadable` at the end, with one line for each faulty file.
  */

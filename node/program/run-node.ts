@@ -170,7 +170,7 @@ function loggerOf({ logLevel }: NodeOptions): Logger {
 }
 
 function setAside(options: NodeOptions, reason: unknown): void {
-  // It tells of the files that go.
+  // It reports the files that go.
   CrashCheck.forget(options.dataDir);
   const aside = setAsideRetired(options.dataDir);
   loggerOf(options).warn(

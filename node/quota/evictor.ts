@@ -71,7 +71,7 @@ export class Evictor {
     return this.#search.coldness;
   }
 
-  /** The coldness that the other nodes are told. */
+  /** The coldness that the other nodes are sent. */
   get reportedColdness(): number {
     return this.#isLate ? WARMEST_STEP : this.coldness;
   }

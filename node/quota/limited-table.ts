@@ -37,7 +37,7 @@ export class LimitedTable implements TableLimits, SlotQuota {
   /** The last count of evictions that each peer has reported, and what they have added up to here. */
   readonly #peerEvictions = new Map<NodeId, number>();
   #otherEvictedKeys = 0;
-  #toldEvictedKeys = 0;
+  #reportedEvictedKeys = 0;
   /** What was read here after READONLY, by the leader that must hear of it. */
   #followerReads = new Map<NodeId, Set<number>>();
   #stopping: Promise<unknown> = Promise.resolve();
@@ -77,7 +77,9 @@ export class LimitedTable implements TableLimits, SlotQuota {
   }
 
   get hasNews(): boolean {
-    return Boolean(this.size?.hasNews || this.throttle?.hasNews) || this.counts.evictedKeys !== this.#toldEvictedKeys;
+    return (
+      Boolean(this.size?.hasNews || this.throttle?.hasNews) || this.counts.evictedKeys !== this.#reportedEvictedKeys
+    );
   }
 
   /** For the managers. */
@@ -192,7 +194,7 @@ export class LimitedTable implements TableLimits, SlotQuota {
   /** For all other nodes. */
   takeReport(): QuotaMessage {
     const { evictedKeys } = this.counts;
-    this.#toldEvictedKeys = evictedKeys;
+    this.#reportedEvictedKeys = evictedKeys;
     const limits = { ...(this.size?.takeReport() ?? NO_SIZES), ...(this.throttle?.takeReport() ?? NO_OPS) };
     return { table: this.view.id, evictedKeys, readKeys: [], ...limits };
   }

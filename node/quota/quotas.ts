@@ -103,7 +103,7 @@ export class Quotas implements Service {
     const sketchCount = tables.filter(({ size }) => size?.evictor?.ranking.sketch && size.ledKeyCount > 0).length;
     for (const table of tables) {
       table.tick(nowMs, this.#options.sketchBytes / Math.max(1, sketchCount));
-      for (const [leader, reads] of table.takeFollowerReads() ?? []) this.#topic.tell(leader, [reads]);
+      for (const [leader, reads] of table.takeFollowerReads() ?? []) this.#topic.send(leader, [reads]);
     }
     this.#report(tables);
     if (this.#verifying !== undefined || nowMs < this.#verifyAtMs) return;
@@ -127,7 +127,7 @@ export class Quotas implements Service {
 
   #report(tables: readonly LimitedTable[]): void {
     const reports = tables.filter(({ hasNews }) => hasNews).map((table) => table.takeReport());
-    if (reports.length > 0) this.#topic.tellAll(reports);
+    if (reports.length > 0) this.#topic.broadcast(reports);
     for (const table of tables) this.#confirm(table);
   }
 

@@ -48,8 +48,8 @@ export class SizeLimit {
   #stopping: Promise<unknown> = Promise.resolve();
   /** Undefined after a change. */
   #canEvictHere: boolean | undefined;
-  #toldCanEvict = false;
-  #toldColdness = 0;
+  #sentCanEvict = false;
+  #sentColdness = 0;
   #wantsSizes = true;
   #repeatedMs = Number.NEGATIVE_INFINITY;
   #tickUsedBytes = 0;
@@ -79,10 +79,10 @@ export class SizeLimit {
 
   get hasNews(): boolean {
     if (this.ledger.hasChanges || this.#wantsSizes) return true;
-    if (this.evictor === undefined) return this.#toldCanEvict;
-    if (this.#canEvictLocally !== this.#toldCanEvict || this.evictor.reportedColdness !== this.#toldColdness)
+    if (this.evictor === undefined) return this.#sentCanEvict;
+    if (this.#canEvictLocally !== this.#sentCanEvict || this.evictor.reportedColdness !== this.#sentColdness)
       return true;
-    return this.ledger.isOver && this.#toldCanEvict;
+    return this.ledger.isOver && this.#sentCanEvict;
   }
 
   get #canEvictLocally(): boolean {
@@ -162,9 +162,9 @@ export class SizeLimit {
   takeReport(): Pick<QuotaMessage, "flags" | "sizes" | "coldness"> {
     const flags = { wantsSizes: this.#wantsSizes, canEvict: this.#canEvictLocally };
     this.#wantsSizes = false;
-    this.#toldCanEvict = flags.canEvict;
-    this.#toldColdness = this.evictor?.reportedColdness ?? 0;
-    return { flags, sizes: this.ledger.takeChanges(), coldness: this.#toldColdness };
+    this.#sentCanEvict = flags.canEvict;
+    this.#sentColdness = this.evictor?.reportedColdness ?? 0;
+    return { flags, sizes: this.ledger.takeChanges(), coldness: this.#sentColdness };
   }
 
   noteReport(from: NodeId, { flags, sizes, coldness }: QuotaMessage): void {
@@ -215,7 +215,7 @@ export class SizeLimit {
       if (isEvicting(peer)) coldest = Math.max(coldest, peer.coldness || COLDEST_STEP);
     this.ledger.compareColdness(coldness, this.#ignoresColdPeers ? 0 : coldest, ranking.toleranceSteps);
     // With older figures, two nodes could each wait for the other.
-    const hasChanged = 2 * Math.abs(reportedColdness - this.#toldColdness) > ranking.toleranceSteps;
+    const hasChanged = 2 * Math.abs(reportedColdness - this.#sentColdness) > ranking.toleranceSteps;
     if (hasChanged && this.ledger.isOver && this.#peers.size > 0) this.#owner.reportSoon();
   }
 

@@ -12,7 +12,7 @@ export interface Channel {
   /** The protocol version of the link. Absent: the newest. */
   readonly version?: number;
   readonly isOpen: boolean;
-  /** Whether more bulk may be put on it now; `onDrain` of its listener tells when there is room again. */
+  /** Whether more bulk may be put on it now; `onDrain` of its listener reports when there is room again. */
   readonly hasBulkRoom: boolean;
   /** Counts the messages sent, except those that an idle link also carries. */
   readonly workCount?: number;

@@ -10,8 +10,8 @@ export interface ManagerPort {
   onKept(changed: () => void): () => void;
   /** For how many ms from this call the leading manager grants a lease; 0 if it refuses or cannot be asked. */
   askGrant(epoch: number): Promise<number>;
-  /** Tells that this node has stopped leading the slots. False: the manager may not have heard it. */
-  tellSteppedDown(slots: readonly HandedSlot[]): Promise<boolean>;
+  /** Reports that this node has stopped leading the slots. False: the manager may not have heard it. */
+  reportSteppedDown(slots: readonly HandedSlot[]): Promise<boolean>;
   /** The next heartbeat has news, and is sent at once. */
   hurry(): void;
 }

@@ -1,5 +1,5 @@
 /**
- * The replicas of this node as peers are told of them: without those of displaced tables (meta/topology/displaced-tables.ts). A peer
+ * The replicas of this node as peers see them: without those of displaced tables (meta/topology/displaced-tables.ts). A peer
  * that asks for a slot of the table that has the id now must not be given the data of the one that had it.
  */
 

@@ -82,7 +82,7 @@ export class ScriptCache {
     this.#tables.delete(table);
   }
 
-  /** Gives a function that tells whether the table's scripts were flushed since this call. */
+  /** Gives a function that shows whether the table's scripts were flushed since this call. */
   watchFlushes(table: number): () => boolean {
     const scripts = this.#obtain(table);
     return () => this.#tables.get(table) !== scripts;

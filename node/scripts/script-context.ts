@@ -55,7 +55,7 @@ export interface CommandDirectory {
   resolve(argv: Argv): Command<never> | string;
   /** By name. Scripts may call no other command of the connection or the node, but for SELECT. */
   readonly nodeCommands: ReadonlyMap<string, NodeCommand>;
-  /** Is told once the transaction of the script has ended, because a script may begin several times. */
+  /** Is notified once the transaction of the script has ended, because a script may begin several times. */
   readonly onDenial?: (table: number, denial: ScriptDenial) => void;
 }
 
@@ -163,7 +163,7 @@ export class ScriptContext implements ScriptWorld, CallingScript {
     else if (command.scope === "data") error = this.#callData(command, argv, reply);
     else error = command.name === "select" ? this.#select(argv, reply) : this.#callNode(command.name, argv, reply);
     if (error !== undefined) reply.error(error);
-    else if (this.#parts.watch !== undefined) this.#tell(this.#parts.watch, command as Command<never>, argv);
+    else if (this.#parts.watch !== undefined) this.#notify(this.#parts.watch, command as Command<never>, argv);
   }
 
   mayCall(argv: Argv): boolean | undefined {
@@ -192,7 +192,7 @@ export class ScriptContext implements ScriptWorld, CallingScript {
     this.run.afterCommit(() => this.#hasEffects && effect());
   }
 
-  #tell(watch: ScriptWatch, command: Command<never>, argv: Argv): void {
+  #notify(watch: ScriptWatch, command: Command<never>, argv: Argv): void {
     if (!this.#isCommitAwaited) this.afterCommit(() => watch.onCommit(), 0);
     this.#isCommitAwaited = true;
     watch.onCommand(command, argv);

@@ -76,7 +76,7 @@ export interface ShardNodeDeps {
   readonly level: () => number;
   /** See `Executors.diskReadCount`. */
   readonly diskReadCount?: () => number;
-  /** A command threw what it must not; its client is told, nothing was changed. */
+  /** A command threw what it must not; its client is notified, nothing was changed. */
   readonly onCommandFailed: (error: unknown) => void;
   /** Ends the process: the database or the log cannot be read any more. */
   readonly fatal: (error: unknown) => void;
@@ -90,7 +90,7 @@ export class ShardNode {
   readonly activity: Activity;
   /** Data commands executed here since the start, including those inside scripts and EXEC. Replays do not count. */
   executedCount = 0;
-  readonly leaderships = new Leaderships(() => this.tellServing());
+  readonly leaderships = new Leaderships(() => this.notifyServing());
   readonly changes = new KeyChanges();
   /** See `Executors.onServing`. */
   readonly servingListeners = new Set<() => void>();
@@ -168,7 +168,7 @@ export class ShardNode {
     this.activity = deps.activity ?? new Activity();
     this.#nodeTime = deps.time ?? new NodeTime();
     this.lease = new Lease(deps.clock);
-    this.lease.onRegained(() => this.tellServing());
+    this.lease.onRegained(() => this.notifyServing());
     this.account = deps.account ?? new TimeAccount(deps.clock);
   }
 
@@ -218,7 +218,7 @@ export class ShardNode {
     return this.#leaseNowMs;
   }
 
-  tellServing(): void {
+  notifyServing(): void {
     for (const listener of this.servingListeners) listener();
   }
 

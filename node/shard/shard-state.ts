@@ -209,7 +209,7 @@ export abstract class ShardState implements RunSlot {
     if (!this.#isReady) return;
     this.node.stages.adopt(this);
     this.#watchers?.notify();
-    this.node.tellServing();
+    this.node.notifyServing();
   }
 
   /** A leader that is promoted with entries left to replay stops serving. The replicator's last call makes it ready again. */

@@ -1,4 +1,4 @@
-/** What INFO tells of a node beyond its clients: lines by section, read from the parts when they are asked for. */
+/** What INFO reports about a node beyond its clients: lines by section, read from the parts when they are asked for. */
 
 import type { InfoLines } from "../clients/admin/info.ts";
 import type { DataPlane } from "../data-plane.ts";

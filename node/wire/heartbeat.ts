@@ -14,7 +14,7 @@ export const heartbeatCodec = record({
   epoch: U64,
   /** How long a grant is asked for; 0 for none. */
   grantMs: U32,
-  /** The set of slots it is asked for, told by GrantSet; 0 for none. */
+  /** The set of slots it is asked for, given by GrantSet; 0 for none. */
   grantSet: U32,
 });
 export type Heartbeat = ValueOf<typeof heartbeatCodec>;

@@ -42,7 +42,7 @@ export const APPLICATIONS_VERSION: number = HISTORY[5].version;
 /** From this version on a peer knows the standing `suspect`. */
 export const SUSPECT_VERSION: number = HISTORY[6].version;
 
-/** From this version on a node tells a leader the output limit of its clients. */
+/** From this version on a node sends a leader the output limit of its clients. */
 export const OUTPUT_LIMIT_VERSION: number = HISTORY[6].version;
 
 /** From this version on a peer knows the messages of consistent tables. */
@@ -51,13 +51,13 @@ export const CONSENSUS_VERSION: number = HISTORY[6].version;
 /** From this version on a node serves archivers. */
 export const ARCHIVE_VERSION: number = HISTORY[6].version;
 
-/** From this version on a node tells its clock in the reply to each heartbeat. */
+/** From this version on a node reports its clock in the reply to each heartbeat. */
 export const CLOCK_VERSION: number = HISTORY[7].version;
 
-/** From this version on a node tells its peers that it stops, and where its logs end. */
+/** From this version on a node notifies its peers that it stops, and where its logs end. */
 export const STOP_NOTICE_VERSION: number = HISTORY[7].version;
 
-/** From this version on a leader tells the history of its slot. */
+/** From this version on a leader reports the history of its slot. */
 export const HISTORY_VERSION: number = HISTORY[7].version;
 
 /** From this version on a node lets an archiver read its last entries before it stops or drops a table. */

@@ -164,7 +164,7 @@ export class Caches {
     return [...this.#byNamespace.values()].flatMap(({ backups }) => [...backups.keys()]);
   }
 
-  /** Tells which PikaBackups a change is about, and wakes the PikaCluster of one that comes or goes. */
+  /** Determines which PikaBackups a change is about, and wakes the PikaCluster of one that comes or goes. */
   onBackupChange(wakeBackup: Wake, wakeCluster: Wake): void {
     for (const { backups, clusters } of this.#byNamespace.values()) {
       backups.onChange((change) => {
@@ -203,7 +203,7 @@ export class Caches {
     }
   }
 
-  /** Tells which PikaClusters and PikaTables a change is about. What a cache has at first is nobody's edit. */
+  /** Determines which PikaClusters and PikaTables a change is about. What a cache has at first is nobody's edit. */
   onChange(wakeCluster: Wake, wakeTable: Wake): void {
     for (const caches of this.#byNamespace.values()) {
       const { clusters, tables } = caches;

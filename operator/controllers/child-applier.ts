@@ -1,5 +1,5 @@
 /**
- * Applies planned children one after another. What the API server refuses is told and does not stop the others; what it
+ * Applies planned children one after another. What the API server refuses is reported and does not stop the others; what it
  * could not answer is thrown, and the reconcile comes again. No StatefulSet is made or changed while a Secret or ConfigMap
  * is not as planned: its pods would start with what is somebody else's. And none is made whose owner is gone: Kubernetes
  * would collect it, but not the volumes that it had made for its pods by then.

@@ -1,7 +1,7 @@
 /**
  * One look at a cluster's managers serves the PikaCluster and all its PikaTables: status, desired state, nodes and tables
  * are asked for together, at most once a second.
- * Invariants: who asks while a look is on its way gets its answer, a failure too; what somebody told a manager is noted, so
+ * Invariants: who asks while a look is on its way gets its answer, a failure too; what somebody sent a manager is noted, so
  * that a look which began before is not taken for an answer to it; a manager that was just elected and did not hear all
  * its nodes yet is taken for none, as what it says of them may all be wrong.
  */
@@ -43,7 +43,7 @@ const REST_MS = 5000;
 /** With many clusters they are compared less often: so much of a core goes into looks, and no more. */
 const LOOKS_PER_SECOND = 40;
 
-/** Managers that do not answer for less long are not told of: another one begins to lead, or a machine is busy. */
+/** Managers that do not answer for less long are not reported: another one begins to lead, or a machine is busy. */
 const BRIEF_MS = 15_000;
 /** Why a look fails that the next one may not. */
 const PASSING: ReadonlySet<string | undefined> = new Set(["ManagerUnavailable", "NoLeader", SETTLING]);
@@ -69,8 +69,8 @@ export class ManagerLooks {
   readonly #kept = new Map<string, Kept>();
   /** By cluster: when the first look began of those that failed since one was answered. */
   readonly #failingSinceMs = new Map<string, number>();
-  /** By cluster and object: when it last told a manager something. */
-  readonly #toldMs = new Map<string, Map<string, number>>();
+  /** By cluster and object: when it last sent a manager something. */
+  readonly #sentMs = new Map<string, Map<string, number>>();
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -83,7 +83,7 @@ export class ManagerLooks {
   look(port: ManagerPort, asker: Asker): Promise<ManagerLook> {
     const kept = this.#kept.get(asker.cluster);
     const isNew = kept?.port === port && (kept.isUnderWay || this.#ageMs(kept) < SHARED_MS);
-    const isShared = isNew && kept.startedMs > this.#told(asker);
+    const isShared = isNew && kept.startedMs > this.#lastSentMs(asker);
     return (isShared ? kept : this.#begin(port, asker.cluster)).answer;
   }
 
@@ -93,7 +93,7 @@ export class ManagerLooks {
    */
   behindMs(asker: Asker): number {
     const kept = this.#kept.get(asker.cluster);
-    if (!kept || kept.startedMs > this.#told(asker)) return 0;
+    if (!kept || kept.startedMs > this.#lastSentMs(asker)) return 0;
     return Math.max(0, SHARED_MS - this.#ageMs(kept));
   }
 
@@ -129,13 +129,13 @@ export class ManagerLooks {
 
   /** Something has happened that the asker's next look must be newer than. */
   outdate({ cluster, object }: Asker): void {
-    const told = this.#toldMs.get(cluster) ?? new Map<string, number>();
-    this.#toldMs.set(cluster, told.set(object, this.#clock.monotonicMs()));
+    const sent = this.#sentMs.get(cluster) ?? new Map<string, number>();
+    this.#sentMs.set(cluster, sent.set(object, this.#clock.monotonicMs()));
   }
 
   forget(cluster: string): void {
     this.#kept.delete(cluster);
-    this.#toldMs.delete(cluster);
+    this.#sentMs.delete(cluster);
     this.#failingSinceMs.delete(cluster);
   }
 
@@ -155,7 +155,7 @@ export class ManagerLooks {
     );
     this.#kept.set(cluster, kept);
     // It is newer than all that was noted until now.
-    this.#toldMs.delete(cluster);
+    this.#sentMs.delete(cluster);
     return kept;
   }
 
@@ -163,8 +163,8 @@ export class ManagerLooks {
     return this.#clock.monotonicMs() - startedMs;
   }
 
-  #told({ cluster, object }: Asker): number {
-    return this.#toldMs.get(cluster)?.get(object) ?? Number.NEGATIVE_INFINITY;
+  #lastSentMs({ cluster, object }: Asker): number {
+    return this.#sentMs.get(cluster)?.get(object) ?? Number.NEGATIVE_INFINITY;
   }
 }
 
@@ -173,7 +173,7 @@ export function mayPass(error: unknown): boolean {
   return PASSING.has(codeOf(error));
 }
 
-/** The status first: what is decided on is at least as new as the epoch that it tells. */
+/** The status first: what is decided on is at least as new as the epoch that it reports. */
 async function ask(port: ManagerPort): Promise<ManagerLook> {
   const status = await port.status();
   if (status.isSettling) throw new OperatingError(SETTLING, status.notes[0] ?? JUST_ELECTED);

@@ -1,5 +1,5 @@
 /**
- * Tells people what happens to their objects, as Events. Recording never waits and never fails: events go out one after
+ * Shows people what happens to their objects, as Events. Recording never waits and never fails: events go out one after
  * another behind it, from a queue with a limit; what cannot be sent is logged and left.
  * They are written as Events of the core API, since only these may have the older fields by which `kubectl describe`,
  * `kubectl get events`, Lens and k9s order them. Where that is forbidden, as by roles that were made for an earlier
@@ -29,7 +29,7 @@ export interface ObjectNews {
   readonly message: string;
 }
 
-/** Where events can be told, as a port. */
+/** Where events can be reported, as a port. */
 export interface EventSink {
   record(news: ObjectNews): void;
 }

@@ -14,7 +14,7 @@ export interface ReadCall extends CallOptions {
   readonly store: ObjectStore<KubeObject>;
 }
 
-/** Whoever waits for a change that nobody tells waits this long at most. */
+/** Whoever waits for a change that nobody reports waits this long at most. */
 export const REREAD_MS = 10_000;
 /** The children of some hundred clusters; of more, some are read more often. */
 const MAX_REMEMBERED = 10_000;
@@ -58,7 +58,7 @@ export class ObjectReader {
   }
 }
 
-/** Which version its end has nobody told. */
+/** Which version its end has nobody reported. */
 function endOf(object: KubeObject): KubeObject {
   const { resourceVersion: _, ...metadata } = object.metadata;
   return { ...object, metadata };

@@ -3,7 +3,7 @@
  * what was written is read.
  * Invariants: an object is never replaced by an older version of itself, and a deleted one never comes back, however
  * late, twice or out of order the events come: nothing of its UID is newer than its end. One that only left what is
- * selected, which is told in the same way, comes back in a newer version. Ends are remembered up to a limit.
+ * selected, which is reported in the same way, comes back in a newer version. Ends are remembered up to a limit.
  * Objects are shared with all readers: nobody changes them.
  */
 

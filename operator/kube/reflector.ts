@@ -47,7 +47,7 @@ const MIN_WATCH_SECONDS = 300;
 /** The bookmark that ends the objects of a streamed list has this annotation. */
 const INITIAL_END = "k8s.io/initial-events-end";
 
-/** We gave a watch up: it was silent, or ended or told old things where it should have listed. */
+/** We gave a watch up: it was silent, or ended or reported old things where it should have listed. */
 class UselessWatch extends Error {}
 
 export class Reflector implements Service {
@@ -224,7 +224,7 @@ export class Reflector implements Service {
       else if (event.object.metadata.annotations?.[INITIAL_END] === "true") {
         const { resourceVersion = "" } = event.object.metadata;
         // Objects only got newer so far. What is missing is believed only of a list that isn't stale; whether an older
-        // one is the truth after all is decided with pages, which tell their version first.
+        // one is the truth after all is decided with pages, which report their version first.
         if (this.#state.judgeList(resourceVersion) !== "take") throw new UselessWatch("the streamed list was stale");
         listing.finish(resourceVersion);
         this.#allow();

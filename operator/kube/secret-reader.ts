@@ -20,7 +20,7 @@ export const SECRETS: Resource = { group: "", version: "v1", plural: "secrets", 
 export const MAX_SECRETS = 4096;
 
 export class SecretReader {
-  /** The metadata of all that are watched: tells changes to controllers. */
+  /** The metadata of all that are watched: reports changes to controllers. */
   readonly metadata: ObjectStore<KubeObject>;
   readonly #deps: { readonly client: KubeClient; readonly clock: Clock };
   readonly #read = new Map<string, { readonly secret: Secret; readonly readAtMs: number }>();

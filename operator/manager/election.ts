@@ -44,7 +44,7 @@ const STOP_TIMEOUT_MS = 2000;
 const STARVED_WITHIN_MS = 60_000;
 const STARVED_TTL_MS = 6000;
 const STARVED_FOR_MS = 600_000;
-/** How often the log tells of a store that stays away. */
+/** How often the log reports a store that stays away. */
 const WARN_EVERY_MS = 60_000;
 
 export class Election implements Service {

@@ -115,7 +115,7 @@ export class HeartbeatBook {
         ),
       secretIds: request.secretIds,
       displacedTables: request.displacedTables ?? [],
-      // A full report tells of long ago, too.
+      // A full report covers long ago, too.
       lastSyncMs: isMerged && caughtUp.length > 0 ? nowMs : (before?.lastSyncMs ?? Number.NEGATIVE_INFINITY),
       replicas: isMerged ? before.replicas : new Set(),
       synced,

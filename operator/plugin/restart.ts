@@ -51,15 +51,15 @@ export async function runRestart(link: ClusterLink, options: RestartOptions, dep
     `the operator restarts the ${formatCount(listPodNames(sets).length, "pod")} of ${names.join(", ")}, ${pace}`,
   );
   if (!options.waits) return;
-  const told = new Set<string>();
+  const printed = new Set<string>();
   const poll = async (): Promise<string | undefined> => {
     const [present, pods] = await Promise.all([listSets(), link.listPods()]);
     // After the pods, so that its conditions are no older than they are.
     const cluster = await kubectl.get<ClusterObject>(CLUSTERS, name);
     const wanted = listPodNames(present);
     const done = pods.filter((pod) => isRestarted(pod, present)).map(({ metadata }) => metadata.name);
-    for (const pod of done.filter((one) => !told.has(one))) {
-      output.line(`${pod} has restarted (${told.add(pod).size} of ${wanted.length})`);
+    for (const pod of done.filter((one) => !printed.has(one))) {
+      output.line(`${pod} has restarted (${printed.add(pod).size} of ${wanted.length})`);
     }
     const [ready, updating] = [conditionOf(cluster, "Ready"), conditionOf(cluster, "Updating")];
     if (wanted.every((pod) => done.includes(pod)) && ready?.status === "True") return undefined;

@@ -63,8 +63,8 @@ async function logIn(connection: Connection, address: Address, node: ClusterNode
     const reply = await connection.send(command, SMALL_REPLY_BYTES);
     if (!(reply instanceof ErrorReply)) return;
     // A server without AUTH repeats the arguments in its error, shortened.
-    const told = reply.text.replace(/, with args beginning with.*/, "");
-    const text = password === "" ? told : told.replaceAll(password, "…");
+    const message = reply.text.replace(/, with args beginning with.*/, "");
+    const text = password === "" ? message : message.replaceAll(password, "…");
     // A refusal at an announced address may come from an unrelated server.
     const code = isTemporary(address, text) || node.id !== undefined ? "Interrupted" : "NotLoggedIn";
     throw new OperatingError(code, `the ${side} refuses ${what}: ${text}`);

@@ -120,9 +120,9 @@ export class RoutedServer extends Server {
     lane.disconnect();
     const [seconds, microseconds] = itemsOf(await lane.call(this.entry, ["TIME"]));
     this.#clockOffsetMs = Math.round(1000 * Number(seconds) + Number(microseconds) / 1000) - this.clock.wallMs();
-    const [told = null] = await lane.send(this.entry, [ASK_RANGES], 0);
-    this.hidesRanges = errorReplyOf(told).startsWith("NOPERM");
-    const distribution = parseRanges(told instanceof OperatingError ? [] : told);
+    const [answer = null] = await lane.send(this.entry, [ASK_RANGES], 0);
+    this.hidesRanges = errorReplyOf(answer).startsWith("NOPERM");
+    const distribution = parseRanges(answer instanceof OperatingError ? [] : answer);
     const { leaders, nodes } = distribution ?? (await this.#readHashSlots(lane));
     const direct = new Set(leaders.filter((leader) => leader !== undefined));
     // A single node needs no second address, and the one that it announces may be that inside a container.

@@ -39,7 +39,7 @@ export async function readInfo(server: Server, node: ClusterNode, section: strin
   return new Map([...text.matchAll(/^(\w+):(.*?)\r?$/gm)].map(([, name = "", value = ""]) => [name, value]));
 }
 
-/** Also tells `server` of the other nodes of its cluster. */
+/** Also informs `server` of the other nodes of its cluster. */
 export async function identify(server: Server): Promise<ServerFacts> {
   const info = await readInfo(server, server.entry, "server");
   const mode = info.get("redis_mode") ?? info.get("server_mode");

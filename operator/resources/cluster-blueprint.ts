@@ -39,7 +39,7 @@ export interface ClusterBlueprint {
   readonly nodeMemoryBytes?: number | undefined;
   /** Whether pods leave their user and groups to the platform, as OpenShift requires. */
   readonly omitsUserIds?: boolean | undefined;
-  /** Whether nodes are told the name of their Kubernetes node, which releases before 0.3.0 do not use. */
+  /** Whether nodes are given the name of their Kubernetes node, which releases before 0.3.0 do not use. */
   readonly reportsMachine?: boolean;
   /** The engine that nodes convert their data to at startup; undefined: they keep theirs. */
   readonly engine?: PikaCluster["spec"]["nodes"]["storage"]["engine"];

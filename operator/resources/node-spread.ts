@@ -58,9 +58,9 @@ export function placesToGo(spread: NodeSpread, zones: readonly string[], total: 
  */
 export function shareOut(
   current: NodeSpread,
-  wish: { readonly zones: readonly string[]; readonly added: readonly string[]; readonly total: number },
+  desired: { readonly zones: readonly string[]; readonly added: readonly string[]; readonly total: number },
 ): NodeSpread {
-  const { zones, added, total } = wish;
+  const { zones, added, total } = desired;
   const next = new Map(current);
   for (const { zone, ordinal } of placesToGo(current, zones, total)) next.set(zone, ordinal);
   const countOf = (zone: string) => next.get(zone) ?? 0;

@@ -198,7 +198,7 @@ type ClientTlsParts = Required<Pick<PodParts, "annotations" | "mounts" | "volume
 
 const CLIENT_TLS_FOLDER = "/etc/pika/client-tls";
 
-/** What nodes get for TLS to clients. The mode is declared while they run; one that is told none serves both kinds. */
+/** What nodes get for TLS to clients. The mode is declared while they run; one that is given none serves both kinds. */
 export function clientTlsParts({ name, spec }: ClusterBlueprint): ClientTlsParts {
   if (!hasCertificateSource(spec.tls)) return { flags: {}, annotations: {}, mounts: [], volumes: [] };
   const { clientCertificates } = spec.tls;

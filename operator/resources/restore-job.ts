@@ -42,7 +42,7 @@ export function restoreJobName(objectName: string): string {
   return `${objectName}-restore`;
 }
 
-/** A Job's template cannot change. Its annotation `pika.io/input-hash` tells whether the Job must be replaced. */
+/** A Job's template cannot change. Its annotation `pika.io/input-hash` shows whether the Job must be replaced. */
 export function restoreJob(place: PodPlace, blueprint: RestoreBlueprint): ChildIntent {
   const parts = withArchive(partsOf(place, blueprint), blueprint);
   const pod = restrictedPod(place, parts);
@@ -89,7 +89,7 @@ function partsOf(place: PodPlace, blueprint: RestoreBlueprint): PodParts {
     "target-cert-file": certificate && `${CERTIFICATE_FOLDER}/tls.crt`,
     "target-key-file": certificate && `${CERTIFICATE_FOLDER}/tls.key`,
   };
-  // The Service that faces outside tells external addresses, which a pod may be unable to reach.
+  // The Service that faces outside announces external addresses, which a pod may be unable to reach.
   const { type, announce } = place.spec.service;
   const service = announce && type !== "ClusterIP" ? nameOf(place.name, "node") : place.name;
   const host = `${service}.${place.namespace}.svc.${place.clusterDomain}`;

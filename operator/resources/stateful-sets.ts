@@ -317,7 +317,7 @@ function memberContainer(blueprint: ClusterBlueprint, flags: Readonly<Record<str
 
 /**
  * etcd reads certificate and key at each handshake, and the authorities at its start alone: they are an input of its pods.
- * Nodes have certificates of the same authority and must not get in: clients and members are told by their names.
+ * Nodes have certificates of the same authority and must not get in: clients and members are recognized by their names.
  */
 function etcdTlsFlags(blueprint: ClusterBlueprint) {
   const { ca, certificate, key } = tlsFiles;

@@ -130,7 +130,7 @@ export const LIMIT_SOURCES: Record<string, readonly (string | number | typeof ME
     "monitor-line: MAX_SHOWN_BYTES",
     "monitors: MAX_BATCH_BYTES",
     "script-watch: MAX_KEPT_BYTES",
-    "told-peer: WINDOW_BYTES",
+    "outbound-peer: WINDOW_BYTES",
   ],
   "| SLOWLOG": [
     "slow-log: {maxLength = #}",
@@ -166,7 +166,7 @@ export const LIMIT_SOURCES: Record<string, readonly (string | number | typeof ME
   "that wait for delivery": ["outbox: MAX_WAITING_BYTES"],
   "keyspace events of one": ["table-run: MAX_EVENTS"],
   "unacknowledged messages": [
-    "told-peer: WINDOW_BYTES",
+    "outbound-peer: WINDOW_BYTES",
     "remote-delivery: MAX_QUEUED_BYTES",
     "UNWAITED_BYTES",
     "MAX_UNCONFIRMED_BYTES",

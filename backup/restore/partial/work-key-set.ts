@@ -25,7 +25,7 @@ export class WorkKeySet {
     this.#lane = lane;
   }
 
-  /** The forms to try, in this order. A user who may not read every key is not told a table's ranges. */
+  /** The forms to try, in this order. A user who may not read every key is not given a table's ranges. */
   get forms(): readonly WorkKeyForm[] {
     return this.#lane.target.hidesRanges ? ["beside", "own"] : ["own", "beside"];
   }

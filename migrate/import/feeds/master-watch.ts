@@ -292,7 +292,7 @@ export class MasterWatch {
     }
   }
 
-  /** A connection in RESP2 is not told when its redirection breaks. Redis 6.0 has no TRACKINGINFO. */
+  /** A connection in RESP2 is not notified when its redirection breaks. Redis 6.0 has no TRACKINGINFO. */
   async #checkTracking(): Promise<void> {
     const reply = this.#tracking && (await unlessRefused(this.#ask(this.#tracking, ["CLIENT", "TRACKINGINFO"])));
     if (reply === undefined) return;

@@ -180,7 +180,7 @@ export class Follower implements FeedListener {
 
   #syncListed(key: Buffer, database: number): Promise<void> | undefined {
     const name = toName(key, database);
-    if (this.backlog.claim(name)) return this.sync.run({ name, key, database }).catch(this.#deps.fail);
+    if (this.backlog.acquire(name)) return this.sync.run({ name, key, database }).catch(this.#deps.fail);
     // A copy in flight may have read the key before the change that this pass is for.
     this.add(name);
     return undefined;

@@ -162,7 +162,7 @@ async function sampleEnds(keyspaces: ServerKeyspaces, markerSalt: string): Promi
   return sample;
 }
 
-/** Empty only if the database is, which the counts of some servers do not tell. */
+/** Empty only if the database is, which the counts of some servers do not show. */
 async function readFirstKeys(keyspace: ServerKeyspace, side: Side): Promise<readonly Buffer[]> {
   for (let position: ScanPosition = START_OF_PASS; ; ) {
     const page = await keyspace.readPage(side, position);

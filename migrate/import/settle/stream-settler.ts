@@ -192,7 +192,7 @@ function noteBusy({ key, database }: KeyName, { busyKeys }: Walk): void {
   if (busyKeys.length < NAMED_STREAMS) busyKeys.push({ key, database });
 }
 
-/** A key whose type the server refuses to tell counts as one. */
+/** A key whose type the server refuses to report counts as one. */
 async function isStream({ source, key }: StreamKey): Promise<boolean> {
   return String((await unlessRefused(source.call(["TYPE", key]))) ?? "stream").startsWith("stream");
 }

@@ -1,7 +1,7 @@
 /**
  * The cluster's secret, by which nodes and managers prove themselves to each other: a file with one secret a line, two
  * during a rotation. The first is used, both are accepted. The file is read again while the process runs, so that a
- * rotation (docs/operations/security.md) restarts nothing; a file that is wrong later is told once and left until it is right.
+ * rotation (docs/operations/security.md) restarts nothing; a file that is wrong later is reported once and left until it is right.
  */
 
 import { readFileSync } from "node:fs";

@@ -239,7 +239,7 @@ export class CallerProof {
     const text = replyText({ nonce: asked.nonce, status, challenge, bodyHash });
     if (!isSameSecret(hmacSha256(asked.secret, text), proof)) return "unproven";
     this.#challenges.set(baseUrl, challenge);
-    // Compared with what this request used: of several at once all are told the new challenge.
+    // Compared with what this request used: of several at once all are given the new challenge.
     return status === 401 && asked.challenge !== challenge ? "stale" : "proven";
   }
 }

@@ -1,4 +1,4 @@
-/** Tells whoever frees buffers (limits/buffer-sweeper.ts) how much this thread has read from its sockets in long chunks, and from the database. */
+/** Notifies whoever frees buffers (limits/buffer-sweeper.ts) how much this thread has read from its sockets in long chunks, and from the database. */
 
 /** Shorter chunks are of small commands, which make so many objects that the collector comes by itself. */
 const LARGE_CHUNK_BYTES = 16 * 1024;

@@ -7,7 +7,7 @@ const text = Buffer.alloc(64);
 let descriptor: number | undefined;
 let lastMs = 0;
 
-/** How long this thread has been ready to run without running, since its start. It stands still where nobody tells. */
+/** How long this thread has been ready to run without running, since its start. It stands still where nothing reports it. */
 export function measureCoreWaitMs(): number {
   try {
     descriptor ??= openSync("/proc/thread-self/schedstat", "r");

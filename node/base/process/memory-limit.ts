@@ -8,7 +8,7 @@
 
 const MIB = 1024 * 1024;
 
-/** The cache of a node that is told none, where its limit allows it. */
+/** The cache of a node that is given none, where its limit allows it. */
 export const DEFAULT_CACHE_BYTES = 256 * MIB;
 /** The least that a cache can be. */
 export const LEAST_CACHE_BYTES = 4 * MIB;

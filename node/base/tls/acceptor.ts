@@ -1,7 +1,7 @@
 /**
  * The TLS side of a port: takes accepted connections, and gives them on once their handshake is done, with what is wrong
  * with the caller's certificate. Who listens decides whether to talk to such a caller, so that it can be told why not.
- * Limits: a handshake takes as long as the settings allow; how many are under way is told, so that who listens can turn others away.
+ * Limits: a handshake takes as long as the settings allow; how many are under way is reported, so that who listens can turn others away.
  */
 
 import type { Socket } from "node:net";
@@ -32,7 +32,7 @@ export class TlsAcceptor {
       this.#pending.delete(addressOf(socket));
       events.onSecure(socket, refusalOf(socket));
     });
-    // Where the connection was closed its address is gone: then its own event tells it.
+    // Where the connection was closed its address is gone: then its own event reports it.
     server.on("tlsClientError", (error, socket) => {
       this.#failed(addressOf(socket), explainFailure(error), error);
       socket.destroy();

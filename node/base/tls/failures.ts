@@ -1,6 +1,6 @@
 /**
  * What went wrong between two sides that speak TLS, in words that say whose certificate it is and what to do. Node and
- * OpenSSL give codes; where a code is not known here, their own text is told.
+ * OpenSSL give codes; where a code is not known here, their own text is reported.
  */
 
 import type { TLSSocket } from "node:tls";

@@ -2,7 +2,7 @@
  * The certificates of links within a cluster, from a directory with `ca.crt`, `tls.crt` and `tls.key` (PEM), as Kubernetes
  * mounts a Secret. The files are read again while the process runs: what is renewed there is used for new connections.
  * Invariant: what is current was whole and right when it was read. A set that is torn, malformed, or expired while the
- * one in use is not, is refused, told once, and looked at again; the one in use stays.
+ * one in use is not, is refused, reported once, and looked at again; the one in use stays.
  */
 
 import { readFile } from "node:fs/promises";
@@ -114,7 +114,7 @@ export class InnerTls implements Service, TlsSource {
     for (const listener of [...this.#listeners]) listener();
   }
 
-  /** Tells each fault once. */
+  /** Reports each fault once. */
   #refuse(error: string): void {
     if (error === this.#fault) return;
     this.#fault = error;

@@ -24,7 +24,7 @@ import { RESTORING } from "../replies/refusals.ts";
 import { type Reply, render } from "../replies/replies.ts";
 import type { CommandCall } from "../slot-call.ts";
 
-/** Is told what becomes of a call that stays on this node for a while: exactly one of these. */
+/** Learns what becomes of a call that stays on this node for a while: exactly one of these. */
 export interface LocalOwner {
   /** It was executed in the current turn. */
   onExecuted(reply: Reply): void;
@@ -40,7 +40,7 @@ export interface BlockedOwner extends LocalOwner {
 
 /** A waiter, as its owner sees it. */
 export interface BlockedWait {
-  /** Ends the wait without telling the owner. */
+  /** Ends the wait without notifying the owner. */
   forget(): void;
   /** Ends the wait as its timeout does. */
   expire(): void;
@@ -59,8 +59,8 @@ const WANTED_TYPES: Readonly<Record<string, string>> = { list: "+list\r\n", "sor
 
 /** When to ask again for an expiry that cannot be read now. */
 const EXPIRY_RETRY_MS = 100;
-/** When the next node is told of an element, if the one that was told has not come for it. */
-const TELL_NEXT_MS = 100;
+/** When the next node is notified of an element, if the one that was notified has not come for it. */
+const NOTIFY_NEXT_MS = 100;
 
 /** All who wait for one key, in the order of arrival. */
 interface WatchedKey extends DatabaseKey {
@@ -69,7 +69,7 @@ interface WatchedKey extends DatabaseKey {
   /** Each with its attempt, once the key has been touched. */
   readonly waiters: Map<Waiter, Retry | undefined>;
   forget: () => void;
-  /** Runs until the key expires, where that ends a wait, or until the next node is told of it. */
+  /** Runs until the key expires, where that ends a wait, or until the next node is notified of it. */
   expiry: Timer | undefined;
 }
 
@@ -181,7 +181,7 @@ export class BlockedCalls {
     watched.expiry?.cancel();
     watched.expiry = undefined;
     if (isTakerDue && watched.waiters.size > 0) {
-      watched.expiry = this.#clock.after(TELL_NEXT_MS, () => this.#serveAgain(watched));
+      watched.expiry = this.#clock.after(NOTIFY_NEXT_MS, () => this.#serveAgain(watched));
     } else if (watched.waiters.keys().some(needsKey)) this.#awaitExpiry(watched);
   }
 
@@ -221,7 +221,7 @@ export class BlockedCalls {
     if (call.isAcross) call.writtenSlots = isAcross ? executor.writtenSlots : [executor.slot];
     if (outcome === "done" || outcome === "refused") this.#forget(waiter);
     if (outcome === "done") waiter.owner.onExecuted([bytes]);
-    if (outcome === "refused") tellRefusal(executor, waiter.owner);
+    if (outcome === "refused") reportRefusal(executor, waiter.owner);
     return outcome;
   }
 
@@ -246,7 +246,7 @@ export class BlockedCalls {
     const wanted = WANTED_TYPES[group];
     if (wanted === undefined) return true;
     const type = render(2, (reply) => watched.executor.execute(this.#typeCommand, askOf("TYPE", watched), reply));
-    // Where the type cannot be told now, the waiter's own command finds out why.
+    // Where the type cannot be determined now, the waiter's own command finds out why.
     return type.length === 0 || type.toString("latin1") === wanted;
   }
 
@@ -304,7 +304,7 @@ export function awaitedKeys({ command, argv }: Pick<CommandCall, "command" | "ar
 }
 
 /** The executor has just refused the owner's command. */
-export function tellRefusal({ refusal }: SlotExecutor, owner: LocalOwner): void {
+export function reportRefusal({ refusal }: SlotExecutor, owner: LocalOwner): void {
   if (refusal?.reason === "limit") owner.fail(refusal.error);
   else owner.onMoved();
 }

@@ -1,6 +1,6 @@
 /**
  * The keys that this node's clients wait for in commands over several slots (spread-wait.ts). All who wait for the same
- * thing share one lookout: a blocking READY at the key's leader, which takes nothing and tells how much there is.
+ * thing share one lookout: a blocking READY at the key's leader, which takes nothing and reports how much there is.
  *
  * Invariants
  * 1. While a key has a waiter that is not busy, its READY is in flight or takers that it woke are. READY answers whenever

@@ -1,4 +1,4 @@
-/** Tells from two topologies, between which epochs may be missing, which slots changed their term without a hand-over. Pure. */
+/** Determines from two topologies, between which epochs may be missing, which slots changed their term without a hand-over. Pure. */
 
 import type { NodeId, TableId } from "../../meta/ids.ts";
 import { isBarred } from "../../meta/lease-rules.ts";
@@ -26,7 +26,7 @@ export function findTakeovers(before: Topology, now: Topology, self: NodeId): Ta
       if (next === old) continue;
       const node = old.replicas[old.leader]?.node;
       if (next.consensus !== undefined) {
-        // An election loses nothing that a client was told of. A failover before the first one may.
+        // An election loses nothing that a client was notified of. A failover before the first one may.
         const wasAsynchronous = (old.consensus ?? "joining") === "joining";
         if (wasAsynchronous && next.term > old.term && node !== undefined && wasBarred(node))
           takeovers.push({ table, slot, replaced: undefined });

@@ -36,7 +36,7 @@ export class AskedPeer {
   readonly #onRoom: () => void;
   readonly #room: ForwardRoom;
   #lastId = 0;
-  #toldLimitBytes = Number.POSITIVE_INFINITY;
+  #sentLimitBytes = Number.POSITIVE_INFINITY;
 
   /** @param onRoom is called when answers have made room for calls that had none. */
   constructor(link: PeerLink, onRoom: () => void) {
@@ -77,9 +77,9 @@ export class AskedPeer {
   }
 
   /** To be called before `send`, so that the peer stops building a reply which the client would not get. */
-  tellOutputLimit(bytes: number): void {
-    if (bytes === this.#toldLimitBytes || this.link.version < OUTPUT_LIMIT_VERSION) return;
-    this.#toldLimitBytes = bytes;
+  sendOutputLimit(bytes: number): void {
+    if (bytes === this.#sentLimitBytes || this.link.version < OUTPUT_LIMIT_VERSION) return;
+    this.#sentLimitBytes = bytes;
     this.#runs.send();
     this.link.send("outputLimit", 0, { bytes: Number.isFinite(bytes) ? bytes : 0 });
   }

@@ -52,7 +52,7 @@ export class PeerLanes {
     this.#spareShared = new Lane(world, "shared");
   }
 
-  /** As `Lane.call`. Whatever the call is answered, `noteAnswer` is to be told. */
+  /** As `Lane.call`. Whatever the call is answered, `noteAnswer` is to be called. */
   call(key: number, call: SlotCall, reply: ReplyWriter): OpenCall | undefined {
     const repliedBytes = this.#replied.size === 0 ? 0 : (this.#replied.get(key) ?? 0);
     if (repliedBytes > CUT_BYTES && key >= 0) return undefined;

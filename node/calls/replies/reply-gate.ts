@@ -14,7 +14,7 @@ import type { HeldReplies } from "./held-replies.ts";
 import { UNCOMMITTED_READ, UNCOMMITTED_WRITE } from "./refusals.ts";
 
 /** `lost`: this node is not the elected leader any more. */
-type Obstacle = Leadership | "lease" | "lost" | undefined;
+type Blocker = Leadership | "lease" | "lost" | undefined;
 
 export class ReplyGate implements TurnGate {
   readonly #held: HeldReplies;
@@ -39,16 +39,16 @@ export class ReplyGate implements TurnGate {
   }
 
   holds(claim: Claim): boolean {
-    return this.#findObstacle(claim) !== undefined;
+    return this.#findBlocker(claim) !== undefined;
   }
 
   hold(claim: Claim, settle: Settle): void {
-    const obstacle = this.#findObstacle(claim);
+    const blocker = this.#findBlocker(claim);
     const error = claim % 2 === 1 ? UNCOMMITTED_WRITE : UNCOMMITTED_READ;
-    if (obstacle === undefined) settle(undefined);
-    else if (obstacle === "lease") this.#held.holdForLease(claim, settle);
-    else if (obstacle === "lost") settle(error);
-    else obstacle.hold((isKept) => settle(isKept ? undefined : error));
+    if (blocker === undefined) settle(undefined);
+    else if (blocker === "lease") this.#held.holdForLease(claim, settle);
+    else if (blocker === "lost") settle(error);
+    else blocker.hold((isKept) => settle(isKept ? undefined : error));
   }
 
   holdForTable(table: TableId, settle: Settle): void {
@@ -64,7 +64,7 @@ export class ReplyGate implements TurnGate {
     }
   }
 
-  #findObstacle(claim: Claim): Obstacle {
+  #findBlocker(claim: Claim): Blocker {
     if (claim === NO_CLAIM) return undefined;
     const { table, slot } = readClaim(claim);
     const executor = this.#executors.find(table, slot);

@@ -14,7 +14,7 @@ import { replyLimit } from "../../resp/limits.ts";
 import { isShortage } from "../../resp/memory-shortage.ts";
 import { OUTPUT_LIMIT_TEXT, replyTooLong } from "../../resp/reply.ts";
 import type { LongRun, SlotExecutor } from "../../shard/executor.ts";
-import { type BlockedCalls, type LocalOwner, tellRefusal } from "../blocking/blocked.ts";
+import { type BlockedCalls, type LocalOwner, reportRefusal } from "../blocking/blocked.ts";
 import { NO_MEMORY } from "../replies/refusals.ts";
 import { render } from "../replies/replies.ts";
 import type { TableHolds } from "../scripts/table-holds.ts";
@@ -146,7 +146,7 @@ export class LongRuns {
     progress.sizeBytes += piece.length;
     if (outcome === "refused" && this.#running.size > 1 && hasMetShortage(entry.executor)) this.#runAloneLater(entry);
     else if (outcome === "refused") {
-      tellRefusal(entry.executor, entry.owner);
+      reportRefusal(entry.executor, entry.owner);
       this.#end(entry);
     } else if (outcome === "done") {
       this.#shortSinceMs = undefined;

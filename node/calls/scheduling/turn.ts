@@ -2,7 +2,7 @@
  * One turn of the event loop, as the replies see it: all that was executed since the last log append.
  * Replies are written into one shared buffer; nothing of them leaves the node before the append of the turn,
  * which is done once, after the sockets of the turn were read.
- * Invariants: each participant is told of the end of each turn that it joined exactly once; what is executed while
+ * Invariants: each participant is notified of the end of each turn that it joined exactly once; what is executed while
  * the turn ends belongs to the next one.
  */
 
@@ -10,7 +10,7 @@ import type { TableId } from "../../meta/ids.ts";
 import { ReplyWriter } from "../../resp/reply.ts";
 import { type Claim, NO_CLAIM, TurnClaims } from "../replies/claims.ts";
 
-/** Is told once that a reply may leave (`error` undefined), or which error takes its place. */
+/** Learns once that a reply may leave (`error` undefined), or which error takes its place. */
 export type Settle = (error: string | undefined) => void;
 
 /** Keeps replies from leaving while the lease has lapsed, or what they show is not committed (reply-gate.ts). */
@@ -73,7 +73,7 @@ export class Turn {
   /** What `copyAhead` has copied, and where the copy begins. */
   #ahead: { readonly buf: Buffer; readonly start: number; readonly end: number; readonly at: number } | undefined;
 
-  /** @param append ends the turn in the log; @param fail is told what was thrown: the node must stop. */
+  /** @param append ends the turn in the log; @param fail is given what was thrown: the node must stop. */
   constructor(append: () => string | undefined, fail: (error: unknown) => void, gate?: TurnGate) {
     this.#gate = gate;
     this.#append = append;
@@ -159,7 +159,7 @@ export class Turn {
     this.join({ onTurnEnd: (_, error, lapse) => (lapse ? lapse.gate.hold(claim, settle) : settle(error)) });
   }
 
-  /** Settles what tells of changes in a table: once this turn is in the log and, in a consistent table, committed. */
+  /** Settles what reports changes in a table: once this turn is in the log and, in a consistent table, committed. */
   whenCommitted(table: TableId, settle: Settle): void {
     this.join({ onTurnEnd: (_, error, lapse) => (lapse ? lapse.gate.holdForTable(table, settle) : settle(error)) });
   }

@@ -18,7 +18,7 @@ const MAX_UNPAUSED_MS = 1_000;
 const RECENT_MS = 1_000;
 /** A node that is blocked for 30 s loses its slots (peers/busy-peers.ts). */
 const RISKY_STALL_MS = 20_000;
-/** How often the other nodes are told the script's CPU time. */
+/** How often the other nodes are sent the script's CPU time. */
 const REPORT_EVERY_MS = 50;
 const KILLED: unique symbol = Symbol("killed");
 const UNKILLABLE =

@@ -1,4 +1,4 @@
-/** What this node tells and asks the others about scripts, and how it answers them (docs/formats/peer-wire.md). */
+/** What this node sends to and asks the others about scripts, and how it answers them (docs/formats/peer-wire.md). */
 
 import { type Clock, delay } from "../../base/clock.ts";
 import type { ScriptKind } from "../../lua/sandbox.ts";
@@ -39,7 +39,7 @@ export class ScriptPeers implements ScriptSharing, FunctionSharing {
     this.#topic = deps.bus.open("scripts", scriptMessageCodec, {
       take: (from, message) => Buffer.from(this.#take(from, message) ?? "", "latin1"),
       greet: (peer) => {
-        for (const script of deps.running.own) this.#topic.tell(peer, this.#describe(script));
+        for (const script of deps.running.own) this.#topic.send(peer, this.#describe(script));
       },
       forget: (peer) => {
         deps.running.remove(peer);
@@ -100,7 +100,7 @@ export class ScriptPeers implements ScriptSharing, FunctionSharing {
   }
 
   announceRunning(script: RunningScript): void {
-    this.#topic.tellAll(this.#describe(script));
+    this.#topic.broadcast(this.#describe(script));
   }
 
   /** Resolves when no living node answers BUSY for the script any more: at once, unless it has run long enough for that. */

@@ -28,7 +28,7 @@ import { NOT_BUSY, type RunningScript, RunningScripts, type ScriptTimes } from "
 import { ScriptPeers } from "./script-peers.ts";
 import { TableHolds } from "./table-holds.ts";
 
-/** So much of a running script's command is told to other nodes, for FUNCTION STATS. */
+/** So much of a running script's command is sent to other nodes, for FUNCTION STATS. */
 const SHOWN_ARGUMENTS = 32;
 const SHOWN_BYTES = 128;
 

@@ -21,7 +21,7 @@ export interface Parameter {
   readonly apply?: (value: string) => void;
   /** Cannot be set. */
   readonly isFixed?: boolean;
-  /** Told only to who asks for its full name. */
+  /** Reported only to who asks for its full name. */
   readonly isHidden?: boolean;
   /** Another name of the same parameter. */
   readonly alias?: string;

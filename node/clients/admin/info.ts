@@ -1,5 +1,5 @@
 /**
- * The text of INFO: Redis's sections and fields (info-fields.ts), from what the parts of the node tell. The data plane adds
+ * The text of INFO: Redis's sections and fields (info-fields.ts), from what the parts of the node report. The data plane adds
  * lines of its own. The figures are the node's. The asker's table decides about the version, the mode, the modules and the quota.
  */
 
@@ -50,7 +50,7 @@ const ALL_SECTIONS = [
 ];
 const DEFAULT_SECTIONS = ALL_SECTIONS.filter((section) => section !== "commandstats" && section !== "latencystats");
 const TITLES: Readonly<Record<string, string>> = { cpu: "CPU" };
-/** What INFO latencystats tells. */
+/** What INFO latencystats reports. */
 const PERCENTILES = [50, 99, 99.9];
 
 /** Which sections a call of INFO asks for, in Redis's order. */

@@ -52,11 +52,11 @@ export class LatencyHistogram {
   cumulative(): readonly (readonly [micros: number, count: number])[] {
     const rows: [number, number][] = [];
     let seen = 0;
-    let told = 0;
+    let printed = 0;
     for (const [bucket, count] of this.#buckets.entries()) {
       seen += count;
-      if (bucket % PARTS !== 0 || seen === told) continue;
-      told = seen;
+      if (bucket % PARTS !== 0 || seen === printed) continue;
+      printed = seen;
       rows.push([Math.round(endOf(bucket)), seen]);
     }
     return rows;

@@ -67,7 +67,7 @@ export class Monitors {
       take: (from, message) => (message.kind === "lines" ? this.#show(message.lines) : this.#note(from, message)),
       greet: (peer) => {
         const own = this.#audiences.get(deps.calls.routes.self);
-        if (own !== undefined) this.#topic.tell(peer, own.interest);
+        if (own !== undefined) this.#topic.send(peer, own.interest);
       },
       forget: (peer) => this.#note(peer, { kind: "none" }),
     });
@@ -119,7 +119,7 @@ export class Monitors {
     this.#batchBytes.add(id, command.length + LINE_BYTES);
   }
 
-  /** The monitors are told so with the next lines. */
+  /** The monitors are notified with the next lines. */
   noteMissed(table: TableView | undefined, count: number): void {
     for (const audience of this.#audiences.values()) {
       if (sees(audience.interest, table)) miss(audience, table?.id ?? NO_TABLE, count);
@@ -164,7 +164,7 @@ export class Monitors {
       }
       const lines = [...seen, ...this.#takeMissed(audience)];
       if (node === routes.self) this.#show(lines);
-      else if (lines.length > 0 && !this.#topic.tell(node, { kind: "lines", lines })) {
+      else if (lines.length > 0 && !this.#topic.send(node, { kind: "lines", lines })) {
         for (const { table } of seen) miss(audience, table);
       }
     }

@@ -1,5 +1,5 @@
 /**
- * SAVE and BGSAVE, and the time that LASTSAVE tells: that of the last durable flush, or of the last save that was asked for
+ * SAVE and BGSAVE, and the time that LASTSAVE reports: that of the last durable flush, or of the last save that was asked for
  * if that was later. Scripts ask for LASTSAVE, call BGSAVE and wait until the number is another one: so it stands still while
  * a save in the background goes on, and is a later second once that is done.
  */
@@ -15,7 +15,7 @@ export interface SaveTarget {
   save(): Promise<void>;
 }
 
-/** What INFO tells of saves in the background. */
+/** What INFO reports about saves in the background. */
 export interface SaveState {
   readonly isRunning: boolean;
   readonly isLastFailed: boolean;
@@ -31,7 +31,7 @@ export class Saves {
   readonly #clock: Clock;
   readonly #target: SaveTarget;
   /** The last answer of `lastSeconds`. */
-  #toldSeconds = 0;
+  #reportedSeconds = 0;
   #savedMs = 0;
   #runsSinceMs: number | undefined;
   #lastTookMs: number | undefined;
@@ -46,9 +46,9 @@ export class Saves {
   lastSeconds(): number {
     if (this.#runsSinceMs === undefined) {
       const lastMs = Math.max(this.#target.lastSaveMs, this.#savedMs);
-      this.#toldSeconds = Math.max(this.#toldSeconds, Math.floor(lastMs / SECOND_MS));
+      this.#reportedSeconds = Math.max(this.#reportedSeconds, Math.floor(lastMs / SECOND_MS));
     }
-    return this.#toldSeconds;
+    return this.#reportedSeconds;
   }
 
   get state(): SaveState {
@@ -76,13 +76,13 @@ export class Saves {
   /** BGSAVE: undefined where it has begun, or the error. */
   saveInBackground(): string | undefined {
     if (this.#runsSinceMs !== undefined) return IN_PROGRESS;
-    const toldSeconds = this.lastSeconds();
+    const reportedSeconds = this.lastSeconds();
     this.#runsSinceMs = this.#clock.monotonicMs();
-    void this.#run(toldSeconds);
+    void this.#run(reportedSeconds);
     return undefined;
   }
 
-  async #run(toldSeconds: number): Promise<void> {
+  async #run(reportedSeconds: number): Promise<void> {
     const sinceMs = this.#clock.monotonicMs();
     this.#isLastFailed = await this.#target.save().then(
       () => false,
@@ -90,7 +90,7 @@ export class Saves {
     );
     this.#lastTookMs = this.#clock.monotonicMs() - sinceMs;
     if (!this.#isLastFailed) {
-      const laterMs = (toldSeconds + 1) * SECOND_MS;
+      const laterMs = (reportedSeconds + 1) * SECOND_MS;
       const waitMs = Math.min(laterMs - this.#clock.wallMs(), SECOND_MS);
       if (waitMs > 0) await delay(this.#clock, waitMs);
       // A clock that was set back is no reason to wait for long.

@@ -76,7 +76,7 @@ export class Statistics implements ReplyWatcher<AwaitedCommand> {
   /** Commands that take at least so long are noted, in the slow log or as events of latency. */
   slowMs = 10;
   readonly latencyEvents: LatencyEvents;
-  /** Is told of each EXEC with queued commands when it has its reply. */
+  /** Is notified of each EXEC with queued commands when it has its reply. */
   onExec: (exec: AwaitedCommand, hasRun: boolean) => void = () => {};
   /** Called with each error reply, which is valid only during the call. */
   onError: (reply: Buffer, client: Client, plan: CommandPlan | undefined) => void = () => {};

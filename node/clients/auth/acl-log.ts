@@ -2,7 +2,7 @@
  * Refused logins and denied commands: the entries of ACL LOG, their counters, and log lines for refused logins.
  * - Each table's are kept apart, and its logins apart from its denials, so that nobody pushes out the entries of others.
  *   Logins of users that do not exist share one list.
- * - What repeats within a minute is one entry with a count, as in Redis: it tells of the last of them.
+ * - What repeats within a minute is one entry with a count, as in Redis: it describes the last of them.
  * - A password never gets here.
  */
 

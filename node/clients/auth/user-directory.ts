@@ -1,5 +1,5 @@
 /**
- * The port SessionAcl: which logins a connection is told of, and which users it may change.
+ * The port SessionAcl: which logins a connection may see, and which users it may change.
  * - Users are changed by the administrator, or by a login that gave their table's password.
  * - A password is hashed here, so only its hash leaves the node.
  * - Hashes of passwords from Secrets are shown to the administrator alone.
@@ -81,7 +81,7 @@ export class UserDirectory implements SessionAcl {
     let table: TableView | undefined;
     for (const login of logins) {
       const place = this.#findManaged(login);
-      // What the connection is not told of is as good as deleted.
+      // What the connection may not see is as good as deleted.
       if (typeof place === "string" && !this.#access.knowsUser(login)) continue;
       if (typeof place === "string") return place;
       if (table !== undefined && table !== place.table) return SEVERAL_TABLES;

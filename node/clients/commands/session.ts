@@ -177,7 +177,7 @@ export interface SyncCounts {
   readonly followers: number;
 }
 
-/** What the node does for administrators, and what it tells about itself. */
+/** What the node does for administrators, and what it reports about itself. */
 export interface NodeControl {
   /** The text of INFO's sections (lower case; empty: the default ones). */
   info(sections: readonly string[]): Promise<string>;

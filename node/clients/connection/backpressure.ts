@@ -6,7 +6,7 @@
  * 1. A client whose input is full, and that takes none of its output, is read on while there is memory.
  * 2. Its commands are kept unexecuted up to the size of its output, and run beyond that. Whether its commands or its replies
  *    are larger, it thus holds about twice the smaller of the two.
- * 3. When there is no memory to go on, the connection is told. Both sides never wait for each other for long.
+ * 3. When there is no memory to go on, the connection is notified. Both sides never wait for each other for long.
  */
 
 import type { Clock, Timer } from "../../base/clock.ts";

@@ -87,11 +87,11 @@ export class ClientTls implements Service, TlsSource {
     };
     return listOptionParameters<"tlsMode">({ tlsMode: this.mode }, { tlsMode }).map((parameter) => ({
       ...parameter,
-      check: (value) => parameter.check?.(value) ?? this.#findObstacle(value),
+      check: (value) => parameter.check?.(value) ?? this.#findBlocker(value),
     }));
   }
 
-  #findObstacle(mode: string): string | undefined {
+  #findBlocker(mode: string): string | undefined {
     if (this.#clientCaFile !== "" && mode !== "required") return "--tls-client-ca-file needs the mode required";
     if (mode === "disabled") return undefined;
     try {

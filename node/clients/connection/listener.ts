@@ -268,7 +268,7 @@ export class Listener implements Service {
     connection.open();
   }
 
-  /** Tells the client, and lets go of the socket whatever it does: one that is not read would never end. */
+  /** Notifies the client, and lets go of the socket whatever it does: one that is not read would never end. */
   #refuse(socket: ClientSocket, text = TOO_MANY_CLIENTS): void {
     this.#deps.statistics.rejectedConnections++;
     socket.on("error", () => socket.destroy());

@@ -16,7 +16,7 @@ export const PROTECTED_TEXT =
 export const PROTECTED_HINT =
   "refused a remote client in protected mode: start the node with --password-file, or with --protected-mode false";
 
-/** @param address of the other end, as a socket tells it. */
+/** @param address of the other end, as a socket reports it. */
 export function isLoopback(address: string | undefined): boolean {
   return address === "::1" || /^(::ffff:)?127\./.test(address ?? "");
 }

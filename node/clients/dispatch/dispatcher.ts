@@ -51,7 +51,7 @@ import { ERRORS, noPermissionText } from "../../resp/error-texts.ts";
 import type { AwaitedCommand, Statistics } from "../admin/statistics.ts";
 import type { UserGate } from "../auth/user-gate.ts";
 import type { Client, Verdict } from "../client.ts";
-import { redirectionFor } from "../commands/cluster/told-addresses.ts";
+import { redirectionFor } from "../commands/cluster/announced-addresses.ts";
 import type { Session } from "../commands/session.ts";
 import type { PendingReply } from "../state/reply-queue.ts";
 import { CommandPlan } from "./command-plan.ts";

@@ -30,11 +30,11 @@ export class EventSettings {
       take: (_from, settings) => {
         const news = this.#merge(settings);
         if (news.length === 0) return;
-        this.#topic.tellAll(news);
+        this.#topic.broadcast(news);
         void this.#save();
       },
       greet: (peer) => {
-        if (this.#settings.size > 0) this.#topic.tell(peer, [...this.#settings.values()]);
+        if (this.#settings.size > 0) this.#topic.send(peer, [...this.#settings.values()]);
       },
     });
   }

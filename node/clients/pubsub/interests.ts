@@ -28,7 +28,7 @@ export class Interests {
   readonly #topic: Topic<readonly Interest[]>;
   /** The audiences whose local count has not been reported to the peers yet. */
   #changed = new Set<Audience>();
-  #told: Promise<unknown> | undefined;
+  #announced: Promise<unknown> | undefined;
 
   constructor(deps: { readonly bus: Bus; readonly turn: Turn }) {
     this.#bus = deps.bus;
@@ -41,7 +41,7 @@ export class Interests {
       },
       greet: (peer) => {
         const own = [...this.#all()].filter(({ localCount }) => localCount > 0);
-        for (const interests of describe(own)) this.#topic.tell(peer, interests);
+        for (const interests of describe(own)) this.#topic.send(peer, interests);
       },
       forget: (peer) => {
         for (const audience of this.#all()) if (audience.remote?.has(peer)) this.#setRemote(audience, peer, 0);
@@ -70,8 +70,8 @@ export class Interests {
   }
 
   /** Resolves when every living node knows of all changes so far. Undefined: it is so now. */
-  told(): Promise<unknown> | undefined {
-    return this.#told;
+  announced(): Promise<unknown> | undefined {
+    return this.#announced;
   }
 
   #noteLocal(audience: Audience, change: 1 | -1): void {
@@ -82,18 +82,18 @@ export class Interests {
     const isFirstOrLast = audience.localCount === (change === 1 ? 1 : 0);
     if (isFirstOrLast && !isOfVisitors(audience.table)) this.localCounts[audience.kind] += change;
     if (!this.#bus.hasPeers) return;
-    if (this.#changed.size === 0) this.#tellAtTurnEnd();
+    if (this.#changed.size === 0) this.#announceAtTurnEnd();
     this.#changed.add(audience);
   }
 
-  #tellAtTurnEnd(): void {
+  #announceAtTurnEnd(): void {
     const { promise, resolve } = Promise.withResolvers<void>();
-    this.#told = promise;
+    this.#announced = promise;
     this.#turn.atEnd(() => {
       const changed = [...this.#changed];
       this.#changed = new Set();
       void Promise.all(describe(changed).map((interests) => this.#topic.askAll(interests))).then(() => {
-        if (this.#told === promise) this.#told = undefined;
+        if (this.#announced === promise) this.#announced = undefined;
         resolve();
       });
       this.#bus.flush();
@@ -129,7 +129,7 @@ export class Interests {
   }
 }
 
-/** The messages that tell the local counts of these audiences. */
+/** The messages that report the local counts of these audiences. */
 function describe(audiences: readonly Audience[]): Interest[][] {
   const messages: Interest[][] = [];
   for (let at = 0; at < audiences.length; at += MESSAGE_INTERESTS) {

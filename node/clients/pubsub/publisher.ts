@@ -60,7 +60,7 @@ export class Publisher {
     return this.#local.deliveredCount;
   }
 
-  /** Messages that a limit kept from some of their listeners without a client being told. */
+  /** Messages that a limit kept from some of their listeners without a client being notified. */
   get droppedCount(): number {
     return this.#droppedCount + this.#remote.droppedCount;
   }

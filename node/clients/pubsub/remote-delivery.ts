@@ -124,7 +124,7 @@ export class RemoteDelivery {
 
   #sendFrame(node: NodeId, { publications, queuedBytes }: Frame): void {
     this.#frames.delete(node);
-    if (!this.#topic.tell(node, publications)) this.droppedCount += publications.length;
+    if (!this.#topic.send(node, publications)) this.droppedCount += publications.length;
     if (queuedBytes !== undefined) this.#releaseWhenConfirmed(node, queuedBytes);
   }
 

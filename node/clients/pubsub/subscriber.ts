@@ -15,7 +15,7 @@ import type { Protocol, ReplyWriter } from "../../resp/reply.ts";
 import type { Publication } from "../../shard/changes/announcer.ts";
 import { MAX_NAME_BYTES, SUBSCRIPTION_KINDS, type SubscriptionKind } from "../../wire/bus/pubsub.ts";
 import type { SessionPubSub } from "../commands/connection/pubsub-port.ts";
-import { TOO_MANY_VISITS, type Visitor, type Wish } from "../state/visits.ts";
+import { TOO_MANY_VISITS, type Visitor, type VisitRequest } from "../state/visits.ts";
 import type { Audience, Hearer } from "./audience.ts";
 import { findReach, visitorsOf } from "./event-channels.ts";
 import type { EventSettings } from "./event-settings.ts";
@@ -61,7 +61,7 @@ export class Subscriber implements SessionPubSub, Hearer {
   readonly #deps: SubscriberDeps;
   readonly #held: Partial<Record<SubscriptionKind, Map<string, Audience>>> = {};
   /** One for each subscription that may hear the keyspace events of other tables. */
-  #wishes: Map<Audience, Wish> | undefined;
+  #visitRequests: Map<Audience, VisitRequest> | undefined;
   /** The table of its subscriptions. */
   #table: TableView | undefined;
   #isReleased = false;
@@ -89,11 +89,11 @@ export class Subscriber implements SessionPubSub, Hearer {
     if (error !== undefined) return reply.error(error);
     const held = this.#held[kind] ?? new Map<string, Audience>();
     const texts = names.map((name) => name.toString("latin1"));
-    const wishes = this.#wishesOf(table, kind, texts);
+    const visits = this.#visitsOf(table, kind, texts);
     const noRoom = this.#refusalForRoom(
       table,
       texts.filter((name) => !held.has(name)),
-      [...wishes.values()],
+      [...visits.values()],
     );
     if (noRoom !== undefined) return reply.error(noRoom);
     this.#held[kind] = held;
@@ -103,10 +103,10 @@ export class Subscriber implements SessionPubSub, Hearer {
     });
     this.#table = table;
     this.#noteChange();
-    if (wishes.size > 0) {
-      this.#wishes ??= new Map();
-      for (const [name, wish] of wishes) this.#wishes.set(held.get(name) as Audience, wish);
-      this.#session.visitor.add([...wishes.values()]);
+    if (visits.size > 0) {
+      this.#visitRequests ??= new Map();
+      for (const [name, visitRequest] of visits) this.#visitRequests.set(held.get(name) as Audience, visitRequest);
+      this.#session.visitor.add([...visits.values()]);
     }
     return this.#confirm(`${PREFIXES[kind]}subscribe`, confirmations, reply);
   }
@@ -202,14 +202,14 @@ export class Subscriber implements SessionPubSub, Hearer {
   }
 
   /** @param names are new to the connection. */
-  #refusalForRoom(table: TableView, names: readonly string[], wishes: readonly Wish[]): string | undefined {
+  #refusalForRoom(table: TableView, names: readonly string[], visits: readonly VisitRequest[]): string | undefined {
     if (names.length === 0) return undefined;
-    if (wishes.length > 0 && !this.#session.visitor.hasRoomFor(wishes)) return TOO_MANY_VISITS;
+    if (visits.length > 0 && !this.#session.visitor.hasRoomFor(visits)) return TOO_MANY_VISITS;
     const { interests, limitBytes } = this.#deps;
     const { subscribedBytes = 0, remoteBytes = 0 } = interests.of(table.id) ?? {};
     const newBytes = names.reduce((sum, { length }) => sum + length + SUBSCRIPTION_BYTES, 0);
     const { visitor } = this.#session;
-    const newVisitBytes = wishes.length > 0 ? visitor.sizeOf(wishes) : 0;
+    const newVisitBytes = visits.length > 0 ? visitor.sizeOf(visits) : 0;
     const localBytes = subscribedBytes + newBytes;
     const totalBytes = interests.sizeBytes + newBytes + newVisitBytes;
     // A table's visits include those for tracking, which the total does not count.
@@ -231,16 +231,16 @@ export class Subscriber implements SessionPubSub, Hearer {
 
   #leaveAudience(audience: Audience): void {
     this.#deps.interests.leave(this, audience);
-    const wish = this.#wishes?.get(audience);
-    if (wish === undefined) return;
-    this.#wishes?.delete(audience);
-    this.#session.visitor.remove(wish);
+    const visitRequest = this.#visitRequests?.get(audience);
+    if (visitRequest === undefined) return;
+    this.#visitRequests?.delete(audience);
+    this.#session.visitor.remove(visitRequest);
   }
 
   /** By the names that are new to the connection, and may hear other tables. */
-  #wishesOf(home: TableView, kind: SubscriptionKind, names: readonly string[]): Map<string, Wish> {
+  #visitsOf(home: TableView, kind: SubscriptionKind, names: readonly string[]): Map<string, VisitRequest> {
     const { interests } = this.#deps;
-    const wishes = new Map<string, Wish>();
+    const visits = new Map<string, VisitRequest>();
     for (const name of names) {
       const reach = findReach(kind, name);
       if (reach === undefined || this.#held[kind]?.has(name)) continue;
@@ -248,9 +248,9 @@ export class Subscriber implements SessionPubSub, Hearer {
         const audience = interests.join(this, { table: visitorsOf(id), kind, name });
         return () => interests.leave(this, audience);
       };
-      wishes.set(name, { ...reach, home, nameBytes: name.length, visit });
+      visits.set(name, { ...reach, home, nameBytes: name.length, visit });
     }
-    return wishes;
+    return visits;
   }
 
   /** Channels and patterns are counted together, and shard channels by themselves. */
@@ -273,8 +273,8 @@ export class Subscriber implements SessionPubSub, Hearer {
     const isMuted = this.#session.replyMode !== "on";
     if (isMuted) this.#pushConfirmations(word, confirmations);
     const write: LaterReply = (out) => writeConfirmations(out, word, isMuted ? [] : confirmations);
-    const told = this.#deps.interests.told();
-    return told === undefined ? write(reply) : told.then(() => write);
+    const announced = this.#deps.interests.announced();
+    return announced === undefined ? write(reply) : announced.then(() => write);
   }
 
   #pushConfirmations(word: string, confirmations: readonly Confirmation[]): void {

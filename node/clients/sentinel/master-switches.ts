@@ -1,6 +1,6 @@
 /**
  * Sends `+switch-master` when a Standalone table gets another master. Jedis, rueidis and Lettuce's master/replica mode leave a dead
- * node only on this message. Like a Sentinel, each node tells only its own subscribers, and only what it sees itself.
+ * node only on this message. Like a Sentinel, each node notifies only its own subscribers, and only what it sees itself.
  *
  * The table's own subscribers hear it, also by patterns. Sentinel connections that did not log in are in the table `default`.
  * They hear it of every table that they could enter, but not by a pattern, so an application there gets no new messages.
@@ -12,7 +12,7 @@ import { render } from "../../calls/replies/replies.ts";
 import { DEFAULT_TABLE, type TableView } from "../../calls/tables.ts";
 import type { TopologyNode } from "../../meta/topology/topology.ts";
 import type { ClientList } from "../admin/client-list.ts";
-import { addressFor } from "../commands/cluster/told-addresses.ts";
+import { addressFor } from "../commands/cluster/announced-addresses.ts";
 import type { Audience } from "../pubsub/audience.ts";
 import type { Interests } from "../pubsub/interests.ts";
 import { MAX_MATCH_STEPS } from "../pubsub/publisher.ts";

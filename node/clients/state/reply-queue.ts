@@ -17,7 +17,7 @@ const COMPACT_AT = 4096;
 const NO_BYTES = Buffer.alloc(0);
 const OVER_LIMIT = errorReply(OUTPUT_LIMIT_TEXT);
 
-/** Told when the reply at the head is there. */
+/** Notified when the reply at the head is there. */
 export interface ReplyQueueOwner {
   onHeadReady(): void;
   /** Takes the head's reply `buf[start, end)` in this call; false, with nothing done, where it cannot now. */
@@ -27,7 +27,7 @@ export interface ReplyQueueOwner {
   close(why: string): void;
 }
 
-/** Told of the replies to commands when they are known. */
+/** Notified of the replies to commands when they are known. */
 export interface ReplyWatcher<Command> {
   /** `buf[start, end)` is the reply, or the beginning of a long one. It is to be read in this call. */
   onReply(command: Command, buf: Buffer, start: number, end: number): void;
@@ -47,7 +47,7 @@ export class PendingReply implements ReplyTaker {
     this.#queue = queue;
   }
 
-  /** Tells `watcher` of the reply to `command` when it comes. */
+  /** Notifies `watcher` of the reply to `command` when it comes. */
   watch<Command>(watcher: ReplyWatcher<Command>, command: Command): void {
     this.#watcher = watcher as ReplyWatcher<unknown>;
     this.#command = command;
@@ -55,14 +55,14 @@ export class PendingReply implements ReplyTaker {
 
   answer(reply: Reply): void {
     const [first = NO_BYTES] = reply;
-    this.#tell(first, 0, first.length);
+    this.#notify(first, 0, first.length);
     this.reply = reply;
     this.#queue.onAnswered(this);
   }
 
   /** As `answer`, with a reply that lies in memory of others: copied only where it has to wait. */
   answerRange(buf: Buffer, start: number, end: number): void {
-    this.#tell(buf, start, end);
+    this.#notify(buf, start, end);
     if (!this.#queue.handOver(this, buf, start, end)) this.answer([Buffer.from(buf.subarray(start, end))]);
   }
 
@@ -70,7 +70,7 @@ export class PendingReply implements ReplyTaker {
     this.#queue.hangUp(why);
   }
 
-  #tell(buf: Buffer, start: number, end: number): void {
+  #notify(buf: Buffer, start: number, end: number): void {
     if (end - start === OVER_LIMIT.length && OVER_LIMIT.compare(buf, start, end) === 0) this.hangUp(OVER_HARD_LIMIT);
     const watcher = this.#watcher;
     if (watcher === undefined) return;

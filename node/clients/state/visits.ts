@@ -1,6 +1,6 @@
 /**
  * How a connection listens to tables other than its own, for keyspace notifications and tracking. Each of its
- * subscriptions (a `Wish`) has a visit to each table that it matches.
+ * subscriptions (a `VisitRequest`) has a visit to each table that it matches.
  *
  * Invariant: a connection visits only tables that it could enter. That is looked at again after each login, and whenever
  * a table comes, goes, or gets or loses its password.
@@ -15,10 +15,10 @@ const VISIT_BYTES = 400;
 export const TOO_MANY_VISITS =
   "ERR the clients of this table have too many subscriptions or tracking prefixes in other tables on this node";
 
-export interface Wish {
+export interface VisitRequest {
   /** The table in which the connection has said it. Its clients share one limit. */
   readonly home: TableView;
-  /** A table's name, or `*`. A wish that names none is the administrator's for all other tables, and means nothing for anybody else. */
+  /** A table's name, or `*`. A request that names none is the administrator's for all other tables, and means nothing for anybody else. */
   readonly tableName: string | undefined;
   readonly nameBytes: number;
   /** Begins to listen to a table. Returns what ends that. */
@@ -48,16 +48,16 @@ export class Visitors {
 export class Visitor {
   readonly #session: VisitorSession;
   readonly #all: Visitors;
-  readonly #wishes = new Map<Wish, Map<TableView, () => void>>();
+  readonly #requests = new Map<VisitRequest, Map<TableView, () => void>>();
 
   constructor(session: VisitorSession, all: Visitors) {
     this.#session = session;
     this.#all = all;
   }
 
-  /** Whether these wishes of one home may be added. */
-  hasRoomFor(wishes: readonly Wish[]): boolean {
-    return wishes[0] === undefined || this.usedBytesOf(wishes[0].home) + this.sizeOf(wishes) <= MAX_VISIT_BYTES;
+  /** Whether these requests of one home may be added. */
+  hasRoomFor(requests: readonly VisitRequest[]): boolean {
+    return requests[0] === undefined || this.usedBytesOf(requests[0].home) + this.sizeOf(requests) <= MAX_VISIT_BYTES;
   }
 
   /** What the visits of all clients of a table are counted as at this node, in bytes. */
@@ -65,63 +65,63 @@ export class Visitor {
     return this.#all.usedBytes.get(home) ?? 0;
   }
 
-  /** What the visits of these wishes would be counted as, in bytes. */
-  sizeOf(wishes: readonly Wish[]): number {
+  /** What the visits of these requests would be counted as, in bytes. */
+  sizeOf(requests: readonly VisitRequest[]): number {
     const tablesOf = this.#lookUp();
-    return wishes.reduce((sum, wish) => sum + tablesOf(wish).length * (wish.nameBytes + VISIT_BYTES), 0);
+    return requests.reduce((sum, request) => sum + tablesOf(request).length * (request.nameBytes + VISIT_BYTES), 0);
   }
 
-  add(wishes: readonly Wish[]): void {
-    if (wishes.length === 0) return;
-    for (const wish of wishes) this.#wishes.set(wish, new Map());
+  add(requests: readonly VisitRequest[]): void {
+    if (requests.length === 0) return;
+    for (const request of requests) this.#requests.set(request, new Map());
     this.#all.active.add(this);
-    this.#fulfil(wishes);
+    this.#fulfil(requests);
   }
 
-  remove(wish: Wish): void {
-    this.#keepOnly(wish, []);
-    this.#wishes.delete(wish);
-    if (this.#wishes.size === 0) this.#all.active.delete(this);
+  remove(request: VisitRequest): void {
+    this.#keepOnly(request, []);
+    this.#requests.delete(request);
+    if (this.#requests.size === 0) this.#all.active.delete(this);
   }
 
   /** The tables that the connection could enter may be others now. */
   follow(): void {
-    this.#fulfil([...this.#wishes.keys()]);
+    this.#fulfil([...this.#requests.keys()]);
   }
 
-  #fulfil(wishes: readonly Wish[]): void {
+  #fulfil(requests: readonly VisitRequest[]): void {
     const tablesOf = this.#lookUp();
-    for (const wish of wishes) this.#keepOnly(wish, tablesOf(wish));
-    for (const wish of wishes) {
-      const visits = this.#wishes.get(wish) as Map<TableView, () => void>;
-      for (const table of tablesOf(wish)) {
+    for (const request of requests) this.#keepOnly(request, tablesOf(request));
+    for (const request of requests) {
+      const visits = this.#requests.get(request) as Map<TableView, () => void>;
+      for (const table of tablesOf(request)) {
         if (visits.has(table)) continue;
-        if (this.usedBytesOf(wish.home) + wish.nameBytes + VISIT_BYTES > MAX_VISIT_BYTES) {
+        if (this.usedBytesOf(request.home) + request.nameBytes + VISIT_BYTES > MAX_VISIT_BYTES) {
           this.#session.receiver?.close(
             "its table's clients have too many subscriptions or tracking prefixes in other tables",
           );
           return;
         }
-        this.#count(wish, 1);
-        visits.set(table, wish.visit(table));
+        this.#count(request, 1);
+        visits.set(table, request.visit(table));
       }
     }
   }
 
-  #keepOnly(wish: Wish, tables: readonly TableView[]): void {
-    const visits = this.#wishes.get(wish);
+  #keepOnly(request: VisitRequest, tables: readonly TableView[]): void {
+    const visits = this.#requests.get(request);
     if (visits === undefined || visits.size === 0) return;
     const kept = new Set(tables);
     for (const [table, end] of visits) {
       if (kept.has(table)) continue;
       visits.delete(table);
-      this.#count(wish, -1);
+      this.#count(request, -1);
       end();
     }
   }
 
-  /** Gives the tables that a wish is about. All wishes for `*` share one look through the tables. */
-  #lookUp(): (wish: Wish) => readonly TableView[] {
+  /** Gives the tables that a request is about. All requests for `*` share one look through the tables. */
+  #lookUp(): (request: VisitRequest) => readonly TableView[] {
     const { tables } = this.#all;
     const { access } = this.#session;
     let enterable: readonly TableView[] | undefined;
@@ -136,7 +136,7 @@ export class Visitor {
     };
   }
 
-  #count(wish: Wish, change: 1 | -1): void {
-    this.#all.usedBytes.set(wish.home, this.usedBytesOf(wish.home) + change * (wish.nameBytes + VISIT_BYTES));
+  #count(request: VisitRequest, change: 1 | -1): void {
+    this.#all.usedBytes.set(request.home, this.usedBytesOf(request.home) + change * (request.nameBytes + VISIT_BYTES));
   }
 }

@@ -11,7 +11,7 @@ export const KEY_BYTES = 96;
 const RESP3_HEAD = ">2\r\n$10\r\ninvalidate\r\n";
 const RESP2_HEAD = "*3\r\n$7\r\nmessage\r\n$20\r\n__redis__:invalidate\r\n";
 
-/** A connection in RESP2 can be told only as the target of a redirection, and only while it is subscribed to something. */
+/** A connection in RESP2 can be notified only as the target of a redirection, and only while it is subscribed to something. */
 export function pushInvalidation(client: Client, keys: Invalidation, isRedirected: boolean): void {
   const { protocol, isSubscribed } = client.session;
   if (protocol === 2 && !(isRedirected && isSubscribed)) return;

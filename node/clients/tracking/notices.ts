@@ -1,6 +1,6 @@
 /**
- * Gathers what there is to tell while commands run, and tells it as soon as they have stopped. That is before their
- * replies leave, and when each reply has its place. What follows each other and is alike is told as one.
+ * Gathers what there is to report while commands run, and reports it as soon as they have stopped. That is before their
+ * replies leave, and when each reply has its place. What follows each other and is alike is reported as one.
  */
 
 import type { TrackingKind } from "../../wire/bus/tracking.ts";
@@ -17,15 +17,15 @@ export interface Notice<By> {
 }
 
 export class Notices<To, By> {
-  readonly #tell: (to: To, notice: Notice<By>) => void;
+  readonly #notify: (to: To, notice: Notice<By>) => void;
   #waiting = new Map<To, Notice<By>[]>();
 
-  constructor(tell: (to: To, notice: Notice<By>) => void) {
-    this.#tell = tell;
+  constructor(notify: (to: To, notice: Notice<By>) => void) {
+    this.#notify = notify;
   }
 
   add(to: To, { kind, by }: Pick<Notice<By>, "kind" | "by">, name?: string): void {
-    if (this.#waiting.size === 0) queueMicrotask(this.#tellAll);
+    if (this.#waiting.size === 0) queueMicrotask(this.#notifyAll);
     const notices = this.#waiting.get(to) ?? [];
     let last = notices.at(-1);
     if (last?.kind !== kind || last.by !== by || last.sizeBytes >= NOTICE_BYTES) {
@@ -38,9 +38,9 @@ export class Notices<To, By> {
     last.sizeBytes += name.length + 1;
   }
 
-  readonly #tellAll = (): void => {
+  readonly #notifyAll = (): void => {
     const waiting = this.#waiting;
     this.#waiting = new Map();
-    for (const [to, notices] of waiting) for (const notice of notices) this.#tell(to, notice);
+    for (const [to, notices] of waiting) for (const notice of notices) this.#notify(to, notice);
   };
 }

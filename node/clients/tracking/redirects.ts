@@ -65,14 +65,14 @@ export class Redirects {
 
   detach(table: TableId, target: RedirectTarget | undefined): void {
     if (target?.peer === undefined) return;
-    this.#deps.topic.tell(target.peer, { kind: "detach", table, id: target.id, names: [] });
+    this.#deps.topic.send(target.peer, { kind: "detach", table, id: target.id, names: [] });
   }
 
   /** False where the target is known to be gone. */
   send(table: TableId, { id, peer }: RedirectTarget, keys: Invalidation): boolean {
     if (peer === undefined) return this.#push(table, id, keys);
     const [kind, names]: [TrackingKind, readonly string[]] = keys === "all" ? ["redirectAll", []] : ["redirect", keys];
-    return this.#deps.topic.tell(peer, { kind, table, id, names });
+    return this.#deps.topic.send(peer, { kind, table, id, names });
   }
 
   take(peer: NodeId, { kind, table, id, names }: TrackingMessage): Buffer | undefined {
@@ -84,7 +84,7 @@ export class Redirects {
       attachment.trackerCount += kind === "attach" ? 1 : -1;
       if (attachment.trackerCount <= 0) attachments.delete(name);
     } else if (!this.#push(table, id, kind === "redirectAll" ? "all" : names)) {
-      this.#deps.topic.tellBack(peer, { kind: "gone", table, id, names: [] });
+      this.#deps.topic.sendBack(peer, { kind: "gone", table, id, names: [] });
     }
     return undefined;
   }

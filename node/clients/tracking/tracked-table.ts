@@ -22,7 +22,7 @@ export class TrackedTable {
   readonly view: TableView;
   readonly trackers = new Set<Listener>();
   readonly prefixes = new PrefixIndex<Set<Listener>>();
-  /** The routes by which the leaders were told of the keys. */
+  /** The routes by which the leaders were notified of the keys. */
   routes: RouteTable | undefined;
   /** Resolves when the peers know the prefixes. */
   announced: Promise<unknown> = Promise.resolve();
@@ -45,7 +45,7 @@ export class TrackedTable {
     return this.#keys.has(name) || this.prefixes.covers(name);
   }
 
-  /** True where nobody had the key, so that its leader has to be told. */
+  /** True where nobody had the key, so that its leader has to be notified. */
   add(name: string, tracker: Tracker): boolean {
     const readers = this.#keys.get(name);
     if (readers === tracker || (readers instanceof Set && readers.has(tracker))) return false;
@@ -77,7 +77,7 @@ export class TrackedTable {
     return this.prefixes.size < countBefore;
   }
 
-  /** Tells readers and listeners of keys that have changed. @param writer made the change, where that is known. */
+  /** Notifies readers and listeners of keys that have changed. @param writer made the change, where that is known. */
   noteChanged(names: readonly string[], writer: Tracker | undefined): void {
     const spared = writer?.isNoLoop ? writer : undefined;
     for (const name of names) this.invalidate(name, spared);
@@ -113,7 +113,7 @@ export class TrackedTable {
     for (const name of this.#keys.keys().take(count).toArray()) this.invalidate(name);
   }
 
-  /** Tells all who may have cached something to forget it. As in Redis, a flush is told to the others, too. */
+  /** Tells all who may have cached something to forget it. As in Redis, a flush is reported to the others, too. */
   invalidateAll(why: "flushed" | "lost"): void {
     this.#keys.clear();
     this.readerCount = 0;

@@ -11,7 +11,7 @@ import { permitsKey } from "../../commands/table/permit.ts";
 import { READ } from "../../meta/acl/selector.ts";
 import type { Client } from "../client.ts";
 import type { RedirectTarget, TrackingOptions, TrackingState } from "../commands/connection/tracking-port.ts";
-import type { Wish } from "../state/visits.ts";
+import type { VisitRequest } from "../state/visits.ts";
 import { type Invalidation, KEY_BYTES, pushBrokenRedirect, pushInvalidation } from "./invalidation.ts";
 
 /** What may wait for the replies of one connection. A connection whose replies never leave is closed beyond it. */
@@ -46,7 +46,7 @@ export class Tracker implements TrackingState {
   isNoLoop = false;
   prefixes: readonly string[] = [];
   /** For those of its prefixes that are about other tables. */
-  readonly wishes: Wish[] = [];
+  readonly visitRequests: VisitRequest[] = [];
   target: RedirectTarget | undefined;
   isRedirectBroken = false;
   isCachingSaid = false;
@@ -164,7 +164,7 @@ export class Tracker implements TrackingState {
     const leftCount = queue.leftCount + (client.blocking?.isBlocked ? 1 : queue.length);
     this.#held.push({ keys, leftCount, sizeBytes, hasPassed: false });
     this.#heldBytes += sizeBytes;
-    // The queue tells of a reply just before the connection takes it.
+    // The queue reports a reply just before the connection takes it.
     queue.onLeft ??= () => queueMicrotask(() => this.#release(queue.leftCount));
     if (client.blocking?.isBlocked)
       this.#passTimer ??= this.#deps.clock.after(PASS_BLOCKED_MS, () => this.#pass(client));

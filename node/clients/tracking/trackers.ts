@@ -16,7 +16,7 @@ import {
 } from "../commands/connection/tracking-port.ts";
 import type { CommandPlan } from "../dispatch/command-plan.ts";
 import type { ClientSession } from "../state/session.ts";
-import { TOO_MANY_VISITS, type Wish } from "../state/visits.ts";
+import { TOO_MANY_VISITS, type VisitRequest } from "../state/visits.ts";
 import { Guest, groupByTable } from "./guest.ts";
 import { KEY_BYTES } from "./invalidation.ts";
 import { Tracker } from "./tracker.ts";
@@ -99,20 +99,20 @@ export class Trackers {
 
   /** Resolves when the peers know of the prefixes, in whichever tables they are. */
   #listen(session: ClientSession, tracker: Tracker, prefixes: readonly string[]): Promise<unknown> {
-    const wishes = this.#wishesOf(session, prefixes);
+    const visits = this.#visitsOf(session, prefixes);
     const announced = this.#add(tracker, prefixes);
-    if (wishes.length === 0) return announced;
-    tracker.wishes.push(...wishes);
-    session.visitor.add(wishes);
+    if (visits.length === 0) return announced;
+    tracker.visitRequests.push(...visits);
+    session.visitor.add(visits);
     return this.#tracking.announced();
   }
 
-  /** A table that has no room for the prefixes tells of all its keys. */
+  /** A table that has no room for the prefixes reports all its keys. */
   #add(listener: Tracker | Guest, prefixes: readonly string[]): Promise<unknown> {
     return this.#tracking.add(listener, this.#hasRoomFor(listener.table, prefixes) ? prefixes : [""]);
   }
 
-  #wishesOf(session: ClientSession, prefixes: readonly string[]): Wish[] {
+  #visitsOf(session: ClientSession, prefixes: readonly string[]): VisitRequest[] {
     const known = this.#bySession.get(session)?.prefixes ?? [];
     return [...groupByTable(prefixes.filter((prefix) => !known.includes(prefix)))].map(([tableName, within]) => ({
       home: session.access.table,
@@ -147,7 +147,7 @@ export class Trackers {
     if (table.featureLevel < NEW_COMMANDS_LEVEL) return levelTooLowText("client|tracking", NEW_COMMANDS_LEVEL);
     const prefixes = options.isBroadcast && options.prefixes.length === 0 ? [""] : options.prefixes;
     if (!this.#hasRoomFor(table, prefixes)) return TOO_MANY_PREFIXES;
-    if (options.isBroadcast && !session.visitor.hasRoomFor(this.#wishesOf(session, prefixes))) return TOO_MANY_VISITS;
+    if (options.isBroadcast && !session.visitor.hasRoomFor(this.#visitsOf(session, prefixes))) return TOO_MANY_VISITS;
     const isNew = !this.#bySession.has(session);
     const tracker = this.#bySession.get(session) ?? this.#begin(session, options);
     if (tracker === undefined) return undefined;
@@ -185,7 +185,7 @@ export class Trackers {
     if (tracker === undefined) return;
     this.#bySession.delete(session);
     tracker.end();
-    for (const wish of tracker.wishes.splice(0)) session.visitor.remove(wish);
+    for (const visitRequest of tracker.visitRequests.splice(0)) session.visitor.remove(visitRequest);
     this.#tracking.redirects.detach(tracker.table.id, tracker.target);
     this.#tracking.remove(tracker);
     this.#onChange();

@@ -1,8 +1,8 @@
 /**
  * A leader's half of tracking: which keys and prefixes each peer wants to hear of. It knows nodes, and none of their clients.
- * A peer tells of a key ahead of the read on the same link, and hears of its next change ahead of that write's reply.
+ * A peer reports a key ahead of the read on the same link, and hears of its next change ahead of that write's reply.
  *
- * Invariant: whatever a peer has told is kept until the peer is told that it has changed or is forgotten, or its link ends.
+ * Invariant: whatever a peer has reported is kept until the peer is notified that it has changed or is forgotten, or its link ends.
  */
 
 import type { CallOrigin } from "../../calls/call-origin.ts";
@@ -71,7 +71,7 @@ export class TrackingPeers {
       const isRead = interest.keys.has(name);
       if (!isRead && !interest.prefixes.covers(name)) continue;
       const lane = origin?.peer === interest.peer ? origin.lane : 0;
-      // The writer may have asked for NOLOOP, and then its node goes on tracking the key without telling again.
+      // The writer may have asked for NOLOOP, and then its node goes on tracking the key without reporting again.
       if (isRead && lane === 0) this.#delete(interest, name);
       this.#notices.add(interest, { kind: "changed", by: lane }, name);
     }
@@ -108,7 +108,7 @@ export class TrackingPeers {
 
   #add(interest: Interest, names: readonly string[]): void {
     for (const name of names) {
-      // A key that is told again becomes the newest.
+      // A key that is reported again becomes the newest.
       this.#delete(interest, name);
       interest.keys.add(name);
       this.#grow(interest, name.length + KEY_BYTES);

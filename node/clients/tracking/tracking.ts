@@ -3,7 +3,7 @@
  * key's leader remembers which nodes have (tracking-peers.ts). This file joins the levels and watches the chain.
  *
  * Invariants
- * 1. A key is noted, and its leader told, before its read is made. So every change behind the read is heard of.
+ * 1. A key is noted, and its leader notified, before its read is made. So every change behind the read is heard of.
  * 2. Wherever a change may go unheard, the clients are told to forget all: a link to a leader ends or has a gap, a slot
  *    has another leader or term, or a leader steps down, loses its lease or undoes a turn.
  */
@@ -77,7 +77,7 @@ export class Tracking implements KeyListener {
       },
     });
     const toPeers = new Notices<PeerTable, number>(({ peer, table }, { kind, by, names }) =>
-      this.#topic.tellBack(peer, { kind, table, id: by, names }),
+      this.#topic.sendBack(peer, { kind, table, id: by, names }),
     );
     this.#peers = new TrackingPeers(toPeers, deps.limitBytes);
     this.redirects = new Redirects({ clients, topic: this.#topic });
@@ -127,8 +127,8 @@ export class Tracking implements KeyListener {
     const hasFewerPrefixes = table.remove(tracker);
     if (table.trackers.size === 0) {
       this.#tables.delete(id);
-      this.#topic.tellAll({ kind: "end", table: id, id: 0, names: [] });
-    } else if (hasFewerPrefixes) this.#topic.tellAll(beginningOf(table));
+      this.#topic.broadcast({ kind: "end", table: id, id: 0, names: [] });
+    } else if (hasFewerPrefixes) this.#topic.broadcast(beginningOf(table));
     this.#noteUse();
   }
 
@@ -145,7 +145,7 @@ export class Tracking implements KeyListener {
       if (leader) byLeader.get(leader)?.push(name) ?? byLeader.set(leader, [name]);
     }
     for (const [leader, names] of byLeader) {
-      if (!this.#topic.tell(leader, { kind: "read", table: id, id: 0, names })) this.#lose(table);
+      if (!this.#topic.send(leader, { kind: "read", table: id, id: 0, names })) this.#lose(table);
     }
     this.checkLimits();
   }
@@ -181,16 +181,16 @@ export class Tracking implements KeyListener {
 
   onChanged(id: TableId, name: string): void {
     const { origin } = this.#deps.calls.local;
-    if (this.#commits.mustWait(id)) this.#commits.add(id, () => this.#tellChanged(id, name, origin));
-    else this.#tellChanged(id, name, origin);
+    if (this.#commits.mustWait(id)) this.#commits.add(id, () => this.#notifyChanged(id, name, origin));
+    else this.#notifyChanged(id, name, origin);
   }
 
   onFlushed(id: TableId): void {
-    if (this.#commits.mustWait(id)) this.#commits.add(id, () => this.#tellFlushed(id));
-    else this.#tellFlushed(id);
+    if (this.#commits.mustWait(id)) this.#commits.add(id, () => this.#notifyFlushed(id));
+    else this.#notifyFlushed(id);
   }
 
-  #tellChanged(id: TableId, name: string, origin: CallOrigin | undefined): void {
+  #notifyChanged(id: TableId, name: string, origin: CallOrigin | undefined): void {
     const table = this.#tables.get(id);
     if (table?.wants(name)) {
       const by = origin?.peer === undefined ? (origin as Tracker | undefined) : undefined;
@@ -199,7 +199,7 @@ export class Tracking implements KeyListener {
     this.#peers.noteChanged(id, name, origin);
   }
 
-  #tellFlushed(id: TableId): void {
+  #notifyFlushed(id: TableId): void {
     const table = this.#tables.get(id);
     if (table !== undefined) this.#own.add(table, { kind: "flushed", by: undefined });
     this.#peers.noteAll("flushed", id);
@@ -249,7 +249,7 @@ export class Tracking implements KeyListener {
 
   #greet(peer: NodeId): void {
     this.#linked.add(peer);
-    for (const table of this.#tables.values()) this.#topic.tell(peer, beginningOf(table));
+    for (const table of this.#tables.values()) this.#topic.send(peer, beginningOf(table));
     this.#loseLedBy(peer);
   }
 

@@ -25,16 +25,16 @@ export class UncommittedChanges {
     return this.#calls.tables.get(table)?.isConsistent === true;
   }
 
-  /** `tell` is called also if the commit fails, since the next leader may have the change. */
-  add(table: TableId, tell: () => void): void {
+  /** `notify` is called also if the commit fails, since the next leader may have the change. */
+  add(table: TableId, notify: () => void): void {
     const { turn } = this.#calls;
     const known = this.#batches.get(table);
     if (known?.turn === turn.reply) {
-      known.due.push(tell);
+      known.due.push(notify);
       return;
     }
-    const batch: Batch = { turn: turn.reply, due: [tell] };
-    const tellAll = (): void => {
+    const batch: Batch = { turn: turn.reply, due: [notify] };
+    const notifyAll = (): void => {
       for (const one of batch.due) one();
     };
     this.#batches.set(table, batch);
@@ -42,7 +42,7 @@ export class UncommittedChanges {
       onTurnEnd: (_reply, _error, lapse) => {
         if (this.#batches.get(table) === batch) this.#batches.delete(table);
         // Behind all replies of the turn, but with the same commit: a writer must not be answered a turn earlier.
-        turn.atEnd(() => (lapse === undefined ? tellAll() : lapse.gate.holdForTable(table, tellAll)));
+        turn.atEnd(() => (lapse === undefined ? notifyAll() : lapse.gate.holdForTable(table, notifyAll)));
       },
     });
   }

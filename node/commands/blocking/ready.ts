@@ -1,5 +1,5 @@
 /**
- * READY tells how much a pop or a read of streams would find in one key, and takes nothing. Nodes ask it of each other for
+ * READY reports how much a pop or a read of streams would find in one key, and takes nothing. Nodes ask it of each other for
  * clients that wait for keys of several slots. No client can send it.
  *
  *     READY NOW|WAIT LIST|ZSET key              +3         three elements

@@ -60,7 +60,7 @@ export class CommandEvents {
     for (const story of this.stories) if (story.isWritten) this.#noteExpiries(story);
   }
 
-  /** A record or a field whose time is over is told of by who removes it: this write, or else the expirer. */
+  /** A record or a field whose time is over is reported by who removes it: this write, or else the expirer. */
   #noteExpiries(story: KeyStory): void {
     if (story.wasEmptied || story.fieldChanges?.has("expired")) this.emit("h", "hexpired", story);
     if (story.wasEmptied) this.emit("g", "del", story);

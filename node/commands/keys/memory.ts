@@ -1,6 +1,6 @@
 /**
- * MEMORY USAGE: what a key takes, estimated from its record and the sizes that its trees' descriptors tell
- * (docs/formats/keys.md); nothing is sampled, nothing is read but the record. What MEMORY tells of the node is in memory-report.ts.
+ * MEMORY USAGE: what a key takes, estimated from its record and the sizes that its trees' descriptors give
+ * (docs/formats/keys.md); nothing is sampled, nothing is read but the record. What MEMORY reports about the node is in memory-report.ts.
  * Source: redis.io/docs/latest/commands/memory-usage.
  */
 
@@ -18,7 +18,7 @@ import { oneKey } from "../table/keys.ts";
 
 /** The overhead of a record or a page in the cache: its header, and its place in the index. */
 const ENTRY_BYTES = 48;
-/** Where a descriptor tells the next page number, and the bytes of its elements. */
+/** Where a descriptor gives the next page number, and the bytes of its elements. */
 const NEXT_PAGE_OFFSET = 12;
 const SIZE_OFFSET = 26;
 
@@ -42,7 +42,7 @@ function executeUsage({ argv, reply, tx }: DataContext): void {
     const { buf, payloadStart, payloadEnd, type } = record;
     for (let at = payloadStart + descriptorsOffset(type); at + DESCRIPTOR_BYTES <= payloadEnd; at += DESCRIPTOR_BYTES) {
       const treeBytes = readU48(buf, at + SIZE_OFFSET);
-      // A capped stream has let go of most pages that it ever had, so its page numbers tell nothing.
+      // A capped stream has let go of most pages that it ever had, so its page numbers show nothing.
       const pageCount =
         type === RECORD_STREAM ? 1 + Math.floor(treeBytes / LEAF_MAX_BYTES) : readU32(buf, at + NEXT_PAGE_OFFSET) - 1;
       sizeBytes += treeBytes + ENTRY_BYTES * pageCount;

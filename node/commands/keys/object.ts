@@ -41,7 +41,7 @@ function executeSampledFreq({ argv, reply, tx, frequencyOf }: DataContext): void
   else reply.nil();
 }
 
-/** What Redis's DEBUG OBJECT tells, as far as it means something here. */
+/** What Redis's DEBUG OBJECT reports, as far as it means something here. */
 function executeDebug(context: DataContext): void {
   const { argv, reply, tx } = context;
   if (!record.findArgument(tx, argv, 2)) {

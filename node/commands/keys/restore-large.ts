@@ -24,7 +24,7 @@ const ELEMENT_BYTES = 24;
 
 export interface RestoreTarget {
   readonly tx: Transaction;
-  /** Is told how much more memory is about to be taken, and may throw. */
+  /** Learns how much more memory is about to be taken, and may throw. */
   readonly checkRoom: (sizeBytes: number) => void;
 }
 

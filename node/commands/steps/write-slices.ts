@@ -36,7 +36,7 @@ export interface SlicedValue {
   readonly value: Buffer | undefined;
   readonly isChanged: boolean;
   /** Makes the value's trees those of the slot, and answers their descriptors there. */
-  readonly claimTrees: (descriptors: Buffer) => Buffer;
+  readonly adoptTrees: (descriptors: Buffer) => Buffer;
 }
 
 export interface WriteSlices {
@@ -92,9 +92,9 @@ class StringSlices implements WriteSlices {
   }
 
   /** The command itself decides by its options whether the string is stored. */
-  finish(context: DataContext, { value, claimTrees }: SlicedValue): void {
+  finish(context: DataContext, { value, adoptTrees }: SlicedValue): void {
     withPreparedString(
-      () => claimTrees(payloadOf(present(value, "the string that was appended to"))),
+      () => adoptTrees(payloadOf(present(value, "the string that was appended to"))),
       () => this.#command.execute(context),
     );
   }
@@ -145,10 +145,10 @@ class ElementSlices implements WriteSlices {
     return true;
   }
 
-  finish({ argv, reply, tx }: DataContext, { value, isChanged, claimTrees }: SlicedValue): void {
+  finish({ argv, reply, tx }: DataContext, { value, isChanged, adoptTrees }: SlicedValue): void {
     record.findArgument(tx, argv, 1);
     if (isChanged && value !== undefined) {
-      const payload = isRecordTree(value, 0) ? claimTrees(payloadOf(value)) : payloadOf(value);
+      const payload = isRecordTree(value, 0) ? adoptTrees(payloadOf(value)) : payloadOf(value);
       record.takeFieldExpiries(value, 0);
       record.write(tx, recordKind(value, 0), payload, 0, payload.length);
     } else if (isChanged) record.delete(tx);

@@ -41,7 +41,7 @@ export type CommandTrait =
   | "grows"
   /** It creates the stream consumer that it names. Above the table's hard ceiling, it is refused for a new one. */
   | "addsConsumer"
-  /** It empties databases, which tracking clients are told. */
+  /** It empties databases, which tracking clients are notified of. */
   | "flush"
   /** A blocking command that may not be sent to a new leader again, as it would move a second element. */
   | "unrepeatable"

@@ -1,4 +1,4 @@
-/** How a denial is told, in the words of Redis 7.0 or 7.4. Clients match these texts. */
+/** How a denial is worded in Redis 7.0 or 7.4. Clients match these texts. */
 
 import type { Argv } from "../../base/argv.ts";
 import { noPermissionText } from "../../resp/error-texts.ts";

@@ -7,7 +7,7 @@
  * Invariants
  * 1. An expired field is absent, but stays stored until a write names it. Positions (`seek`, `storedCount`) include it.
  * 2. What `put`, `store` and `remove` leave in a live hash does not depend on the time. So a long write can be prepared
- *    before the time of its log entry. Whoever decides by `find` is told until when that holds (`tx.noteDeadline`).
+ *    before the time of its log entry. Whoever decides by `find` learns until when that holds (`tx.noteDeadline`).
  * 3. A hash that has lost its last expiry has the bytes of one that never had any.
  */
 

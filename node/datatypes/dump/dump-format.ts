@@ -28,7 +28,7 @@ export function encodeDump(type: number, write: (writer: ByteWriter) => void): B
 }
 
 /**
- * Reads the value of a checked payload. Never goes beyond it: what is cut short or too long is told by the answers,
+ * Reads the value of a checked payload. Never goes beyond it: what is cut short or too long is shown by the answers,
  * since a checksum says nothing about who made it.
  */
 export class DumpReader {

@@ -23,7 +23,7 @@ export function refuseUnless(isRight: boolean): asserts isRight {
   if (!isRight) throw new RefusedPayload();
 }
 
-/** Is told the size that a value has reached, before memory is taken for it, and throws where that is too much. */
+/** Receives the size that a value has reached, before memory is taken for it, and throws where that is too much. */
 export type AdmitSize = (sizeBytes: number) => void;
 
 const STRING_AS_LZF = 0xc3;

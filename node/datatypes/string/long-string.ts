@@ -15,26 +15,26 @@ import { DESCRIPTOR_BYTES } from "../../engine/trees/tree-pages.ts";
 export const INLINE_STRING_MAX_BYTES = 16_384;
 
 const tree = new ByteTree();
-let claimPrepared: (() => Buffer) | undefined;
+let adoptPrepared: (() => Buffer) | undefined;
 
 /** The length in bytes of the string whose descriptor lies at `buf[at]`. */
 export function longStringSize(buf: Buffer, at: number): number {
   return readU48(buf, at + 18);
 }
 
-/** Runs a command that stores at most one long string, whose tree was built beforehand: `claim` answers its descriptor. */
-export function withPreparedString(claim: () => Buffer, execute: () => void): void {
-  claimPrepared = claim;
+/** Runs a command that stores at most one long string, whose tree was built beforehand: `adopt` answers its descriptor. */
+export function withPreparedString(adopt: () => Buffer, execute: () => void): void {
+  adoptPrepared = adopt;
   try {
     execute();
   } finally {
-    claimPrepared = undefined;
+    adoptPrepared = undefined;
   }
 }
 
 /** Makes a new tree of the string `buf[start, end)`; answers its descriptor. */
 export function createLongString(tx: Transaction, buf: Buffer, start: number, end: number): Buffer {
-  if (claimPrepared !== undefined) return claimPrepared();
+  if (adoptPrepared !== undefined) return adoptPrepared();
   tree.create(tx);
   tree.append(buf, start, end);
   return descriptorOfTree();

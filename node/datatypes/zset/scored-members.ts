@@ -28,7 +28,7 @@ export class ScoredMembers {
   #scores: Float64Array<ArrayBuffer>;
 
   /**
-   * @param checkRoom is told how much more memory is about to be taken, and may throw.
+   * @param checkRoom learns how much more memory is about to be taken, and may throw.
    * @param room for at least one member. It grows when more are added.
    */
   constructor(

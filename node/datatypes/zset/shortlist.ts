@@ -32,7 +32,7 @@ export interface ShortlistOptions {
   readonly isDescending: boolean;
   /** Whether payloads decide between rows that are otherwise equal. Else those keep the order in which they were offered. */
   readonly ordersPayloads?: boolean;
-  /** Is told how much memory the list is about to take, and may throw. */
+  /** Learns how much memory the list is about to take, and may throw. */
   readonly checkRoom: (sizeBytes: number) => void;
 }
 

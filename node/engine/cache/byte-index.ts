@@ -25,7 +25,7 @@ const FIRST_PLACES = 256;
 /** A rehash of this many places takes under a millisecond. */
 const MAX_PLACES = 1 << 16;
 const MAX_LOAD = 0.7;
-/** Where a page starts in its entry, and the steps of its length (page.ts): its item tells the length of most. */
+/** Where a page starts in its entry, and the steps of its length (page.ts): its item gives the length of most. */
 const PAGE_VALUE_OFFSET = ENTRY_HEADER_BYTES + PAGE_KEY_BYTES;
 const PAGE_STEP_BYTES = 512;
 /** Places of the pages' own table: at first, and at most (4 MiB; pages beyond that many share places). */

@@ -1,4 +1,4 @@
-/** Tells those who read trees as of an earlier moment (value-snapshot.ts) before the cache loses a page's content. */
+/** Notifies those who read trees as of an earlier moment (value-snapshot.ts) before the cache loses a page's content. */
 
 import { readU32, readU48 } from "../../base/bytes/bytes.ts";
 import { type Generation, treeRange } from "../format/key-codec.ts";

@@ -65,7 +65,7 @@ export class Expirer extends BackgroundRounds<ExpirerDeps> {
   fields: ExpiredFields | undefined;
   /** DEBUG SET-ACTIVE-EXPIRE. */
   isEnabled = true;
-  /** Each is told of a key of a client's database after its record was removed, on followers too. No transaction is open then. */
+  /** Each is notified of a key of a client's database after its record was removed, on followers too. No transaction is open then. */
   readonly listeners: ((space: SlotSpace, database: number, key: Buffer) => void)[] = [];
   readonly #turns: SlotTurns;
   readonly #value = new View();

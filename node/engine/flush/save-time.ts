@@ -23,7 +23,7 @@ export class SaveTime {
 
   /**
    * Looks, once a round, what the flushes since the last look have reached: the oldest change that still waits for the
-   * database, or now. Without a flush nothing moves: an idle node tells its last one.
+   * database, or now. Without a flush nothing moves: an idle node reports its last one.
    */
   look(
     nowMs: number,

@@ -1,7 +1,7 @@
 /**
  * A range of LevelDB, read in slices. The library keeps a copy of an iterator's last slice outside the heap, also after
  * `close`, until a full collection finds the iterator. V8 does not know of that memory and has no reason for such a
- * collection, so deleting or scanning gigabytes would fill the node. Here the copy is made small, and what is left is told.
+ * collection, so deleting or scanning gigabytes would fill the node. Here the copy is made small, and what is left is reported.
  *
  * LevelDB skips a block that it cannot read, and the library reports that only when it finds the end of the range or of
  * the limit. So a read that reaches its limit asks for one more entry, which also empties the copy.
@@ -25,9 +25,9 @@ export interface NativeIterator {
 }
 
 export interface IteratorEvents {
-  /** Is told of the entries that an iterator has read. Each has buffers of its own. */
+  /** Is notified of the entries that an iterator has read. Each has buffers of its own. */
   readonly onIterated?: (count: number, sizeBytes: number) => void;
-  /** Is told of the bytes that a closed iterator holds until the next full collection. */
+  /** Is notified of the bytes that a closed iterator holds until the next full collection. */
   readonly onAbandoned?: (sizeBytes: number) => void;
 }
 

@@ -4,7 +4,7 @@
  *   none ─► building ─► complete ─► removing ─► none        an empty slot goes from none to complete
  *
  * Invariants
- * 1. Until a slot is told what its table wants, the stored state decides. A replay at startup therefore keeps the index right.
+ * 1. Until a slot learns what its table wants, the stored state decides. A replay at startup therefore keeps the index right.
  * 2. A build begins only where no entry is left, so an index that was off is never trusted again.
  * 3. A new state takes effect in memory at once, and reaches the database with the slot's next flush.
  */

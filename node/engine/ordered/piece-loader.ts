@@ -88,7 +88,7 @@ export class PieceLoader {
 
   /** Makes the piece that `load` will read. It copies the bounds. */
   prepare({ index, keyspace, span }: PieceRequest): IndexPiece {
-    // One more tells whether the span ends there.
+    // One more shows whether the span ends there.
     let limit = Math.max(PIECE.leastCount, Math.ceil(span.expectedCount) + 1);
     for (const piece of index.pieces) if (piece.precedes(keyspace, span)) limit = Math.max(limit, GROWTH * piece.limit);
     return new IndexPiece(keyspace, span, Math.min(limit, PIECE.mostCount));

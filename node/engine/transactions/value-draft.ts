@@ -63,7 +63,7 @@ export class ValueDraft {
   }
 
   /** Takes ids for the new trees from the slot's transaction, and answers a copy of the descriptors with those ids. */
-  claimTrees(tx: Transaction, descriptors: Buffer): Buffer {
+  adoptTrees(tx: Transaction, descriptors: Buffer): Buffer {
     this.#trees = Array.from({ length: this.#space.nextTreeId - FIRST_DRAFT_TREE }, () => tx.newTreeId());
     // A hash gives up the tree of its expiries with the last of them.
     for (const tree of this.#space.droppedTrees) tx.discardTree(this.inSlot(tree));
@@ -73,7 +73,7 @@ export class ValueDraft {
   }
 
   /**
-   * Gives the pages to the slot, right before the transaction of `claimTrees` commits. The draft's record must have been
+   * Gives the pages to the slot, right before the transaction of `adoptTrees` commits. The draft's record must have been
    * deleted, so that its size is that of its pages.
    * @param isNewValue the draft has no pages of the slot's own trees, so the slot has no older form of any of them.
    */
@@ -139,7 +139,7 @@ export class ValueDraft {
     cache.movePage(ref, this.#origin, this.#key);
   }
 
-  /** After `claimTrees`: the id that a tree of the draft has in the slot. */
+  /** After `adoptTrees`: the id that a tree of the draft has in the slot. */
   inSlot(tree: TreeId): TreeId {
     return tree < FIRST_DRAFT_TREE ? tree : (this.#trees[tree - FIRST_DRAFT_TREE] as TreeId);
   }

@@ -14,7 +14,7 @@ import type { StoredSlot } from "../../shard/hash/stored-slot.ts";
 import type { ReplayPause } from "../../shard/replay/pause.ts";
 import type { SlotReplica } from "../../shard/replica/slot-replica.ts";
 
-/** How long a paused follower waits to be told the index. */
+/** How long a paused follower waits for the index. */
 const PAUSE_LIMIT_MS = 5000;
 /** How long a replica may take to reach the index and flush. */
 const SEEK_LIMIT_MS = 10_000;

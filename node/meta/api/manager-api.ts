@@ -248,11 +248,11 @@ export const heartbeatReplySchema = z.object({
 export type HeartbeatReply = z.infer<typeof heartbeatReplySchema>;
 
 /** A topology that a node was sent once and that the metadata do not know: an older copy of them was put back. */
-export const tellTopologyRequestSchema = z.object({ topology: topologyDocumentSchema });
-export type TellTopologyRequest = z.infer<typeof tellTopologyRequestSchema>;
+export const reportTopologyRequestSchema = z.object({ topology: topologyDocumentSchema });
+export type TellTopologyRequest = z.infer<typeof reportTopologyRequestSchema>;
 
 /** What is in it and is newer is part of the topology of this epoch and later ones. */
-export const tellTopologyReplySchema = z.object({ epoch: countSchema });
+export const reportTopologyReplySchema = z.object({ epoch: countSchema });
 
 /** The longest wait of a long poll. */
 export const MAX_POLL_MS = 30_000;
@@ -293,7 +293,7 @@ export const clusterSpecSchema = z.object({
   placement: clusterPlacementSchema.optional(),
   /** Absent: none is known. Placement uses them from feature level 3 on. */
   machineZones: machineZonesSchema.optional(),
-  /** Absent: all clients are told the same addresses. It takes effect at feature level 3. */
+  /** Absent: all clients are given the same addresses. It takes effect at feature level 3. */
   external: externalAccessSchema.optional(),
   /** Absent: no table is archived. It takes effect at feature level 3. */
   backup: backupSpecSchema.optional(),
@@ -382,7 +382,7 @@ export const deleteTableRequestSchema = z.object(intentSchema);
 export type DeleteTableRequest = z.infer<typeof deleteTableRequestSchema>;
 
 /**
- * True while the leader was elected a moment ago and waits to hear what this is told from: then aliveness, leaders and
+ * True while the leader was elected a moment ago and waits to hear what this is derived from: then aliveness, leaders and
  * replicas in sync are not known yet, whatever the other fields say. Absent: they are; so too from 0.1.0 and older.
  */
 const settlingSchema = { isSettling: z.boolean().optional() };

@@ -44,7 +44,7 @@ export const copyReportSchema = z.object({
 export type CopyReport = z.infer<typeof copyReportSchema>;
 
 /** Something that the declared state asks for and that cannot be done. `text` has the numbers and the way out. */
-const obstacleSchema = z.object({
+const blockerSchema = z.object({
   /** `TooFewNodes`, `TooFewZones`, `NoRoom`, `NodeAway`, `MoveFailed`, `Cancelled` or `Restored`. Later versions may add others. */
   reason: z.string(),
   text: z.string(),
@@ -52,7 +52,7 @@ const obstacleSchema = z.object({
   /** The nodes that keep replicas because of it. */
   nodes: z.array(nodeNameSchema),
 });
-export type Obstacle = z.infer<typeof obstacleSchema>;
+export type Blocker = z.infer<typeof blockerSchema>;
 
 export const moveSummarySchema = z.object({
   /** Replicas that are moving or being added, and replicas that will move without a person's word. */
@@ -66,7 +66,7 @@ export const moveSummarySchema = z.object({
   progressedMs: countSchema.optional(),
   /** Nothing moves, and `pika rebalance` would move nothing. */
   isBalanced: z.boolean(),
-  obstacles: z.array(obstacleSchema),
+  obstacles: z.array(blockerSchema),
 });
 export type MoveSummary = z.infer<typeof moveSummarySchema>;
 

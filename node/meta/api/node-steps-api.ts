@@ -20,7 +20,7 @@ export const retireRequestSchema = z.object({
   ...stepSchema,
   /** A node that is gone for good is not drained before; what it holds must be in sync elsewhere. */
   isForced: z.boolean().default(false),
-  /** Why its data are of no use, where the node itself asks to be replaced: the status tells it for an hour. */
+  /** Why its data are of no use, where the node itself asks to be replaced: the status shows it for an hour. */
   damage: z.string().max(1000).optional(),
 });
 export type RetireRequest = z.infer<typeof retireRequestSchema>;

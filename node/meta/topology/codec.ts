@@ -89,7 +89,7 @@ export const topologyTableSchema = tableFieldsSchema.superRefine((table, context
   if (fault) context.addIssue({ code: "custom", path: [fault.field], message: fault.message });
 }) satisfies z.ZodType<TopologyTable>;
 
-/** Why a node could not tell each key's slot in this table. */
+/** Why a node could not determine each key's slot in this table. */
 export function findLayoutFault({ slots, firstKeys }: TopologyTable): { field: string; message: string } | undefined {
   if (firstKeys === undefined) return isSlotCount(slots) ? undefined : { field: "slots", message: HASH_SLOTS_FAULT };
   const message = findFirstKeysFault(firstKeys, slots);

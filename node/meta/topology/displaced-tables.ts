@@ -37,7 +37,7 @@ function formerNameOf({ id, name }: TopologyTable): string {
   return name.slice(0, -suffixOf(id).length);
 }
 
-/** What a node tells managers whose metadata have no other table of those ids: its tables, the displaced ones last. */
+/** What a node sends to managers whose metadata have no other table of those ids: its tables, the displaced ones last. */
 export function listFormerTables({ tables }: Topology): TopologyTable[] {
   const all = [...tables.values()];
   const displaced = all.filter(isDisplaced).map((table) => ({ ...table, name: formerNameOf(table) }));

@@ -1,6 +1,6 @@
 /**
  * The addresses of nodes for clients outside the cluster's network (docs/operations/external-access.md). Such clients arrive on
- * a port of their own, so each connection is told the addresses of its own side.
+ * a port of their own, so each connection is given the addresses of its own side.
  */
 
 import { z } from "zod";

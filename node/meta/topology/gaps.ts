@@ -3,7 +3,7 @@
  * that is elected begins above all numbers that can have been given before. Where it went on from an older copy, the numbers
  * in between are those of what was lost: whoever knows one of them knows something that the metadata do not.
  * Invariants: gaps are in order, apart from one another, and at most MAX_GAPS. Where there would be more the two oldest
- * are joined: the numbers between them count as lost again, and what nodes tell of those times is compared once more.
+ * are joined: the numbers between them count as lost again, and what nodes report about those times is compared once more.
  */
 
 /** The first and the last number that are missing. */

@@ -22,7 +22,7 @@ export interface TopologyNode {
   readonly host: string;
   readonly peerPort: number;
   readonly httpPort: number;
-  /** What clients are told (CLUSTER SLOTS, MOVED). */
+  /** What clients are given (CLUSTER SLOTS, MOVED). */
   readonly announceHost: string;
   readonly announcePort: number;
   /** "" where the cluster has no zones. */

@@ -244,7 +244,7 @@ function decode<T>(codec: MessageCodec<T>, payload: Buffer): T {
   return message;
 }
 
-/** Compares without telling by its duration how many bytes agree. */
+/** Compares without revealing by its duration how many bytes agree. */
 function isEqualInConstantTime(a: Buffer, b: Buffer): boolean {
   assert(b.length === PROOF_BYTES, "a proof is a SHA-256 HMAC");
   if (a.length !== b.length) return false;

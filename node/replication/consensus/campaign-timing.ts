@@ -35,11 +35,11 @@ export class CampaignTiming {
 
   /** How long it has yet to wait. @param boundUntilMs the end of its grants, monotonic ms. */
   waitMs(electorate: Electorate, boundUntilMs: number): number {
-    const { clock, self, dialled, claims } = this.#world;
+    const { clock, self, dialled, announcements } = this.#world;
     const nowMs = clock.monotonicMs();
     this.#leaderlessSinceMs ??= nowMs;
     const before = electorate.voters.filter(
-      ({ node }) => dialled.to(node) && claims.isHeard(node) && this.comesBefore(electorate, node, self),
+      ({ node }) => dialled.to(node) && announcements.isHeard(node) && this.comesBefore(electorate, node, self),
     );
     const freeMs = Math.max(this.#leaderlessSinceMs, boundUntilMs + BOUND_MARGIN_MS);
     // An unfit node campaigns after all others, unless a hand-over has named it.
@@ -79,7 +79,7 @@ export class CampaignTiming {
   }
 
   #successorOf({ voters }: Electorate): NodeId | undefined {
-    const { successor } = this.#world.claims.endedOf(this.#name);
+    const { successor } = this.#world.announcements.endedOf(this.#name);
     return voters.find(({ replicas }) => replicas[0] === successor)?.node;
   }
 

@@ -55,7 +55,7 @@ export class Campaign {
    * @throws where the log cannot take the promise or cannot be read.
    */
   async run(promise: (term: number, vote: ReplicaId) => Promise<void>): Promise<CampaignResult> {
-    const { self, counts, claims } = this.#world;
+    const { self, counts, announcements } = this.#world;
     const { name, logs, term, mayYield } = this.candidacy;
     const { signal } = this.#abort;
     const trial = await this.#canvass(TRIAL_MS);
@@ -63,7 +63,7 @@ export class Campaign {
     if (mayYield && needsSnapshot(trial, self)) return "yielded";
     this.isBinding = true;
     const first = logs[0] as ReplicaLog;
-    if (claims.endedOf(name).successor !== first.replica) counts.electionCount++;
+    if (announcements.endedOf(name).successor !== first.replica) counts.electionCount++;
     await promise(term, first.replica);
     const votes = await this.#canvass(PROMISES_MS);
     if (votes === undefined) return "lost";
@@ -94,7 +94,7 @@ export class Campaign {
 
   /** Undefined without a majority. */
   async #canvass(timeoutMs: number): Promise<Votes | undefined> {
-    const { self, clock, dialled, claims } = this.#world;
+    const { self, clock, dialled, announcements } = this.#world;
     const { name, logs, term, electorate } = this.candidacy;
     const { epoch, fingerprint } = electorate;
     if (this.#abort.signal.aborted) return undefined;
@@ -103,9 +103,9 @@ export class Campaign {
     const round = { ballot: this.#world.newBallot(), votes, awaited: new Set<NodeId>(), end: resolve };
     const { replica } = logs[0] as ReplicaLog;
     const { isBinding } = this;
-    const ask = { ...name, term, replica, isBinding, epoch, fingerprint, endedTerm: claims.endedOf(name).term };
+    const ask = { ...name, term, replica, isBinding, epoch, fingerprint, endedTerm: announcements.endedOf(name).term };
     for (const { node } of electorate.voters) {
-      const channel = claims.isHeard(node) ? dialled.to(node) : undefined;
+      const channel = announcements.isHeard(node) ? dialled.to(node) : undefined;
       if (channel !== undefined) round.awaited.add(node);
       channel?.send("voteAsk", round.ballot, ask);
     }

@@ -14,7 +14,7 @@ export class CommitNotices {
   readonly #clock: Clock;
   readonly #leader: Pick<ReplicationLeader, "followersOf">;
   readonly #due = new Set<ReplicaLog>();
-  readonly #told = new WeakMap<LeaderStream, number>();
+  readonly #sent = new WeakMap<LeaderStream, number>();
   #timer: Timer | undefined;
 
   constructor(clock: Clock, leader: Pick<ReplicationLeader, "followersOf">) {
@@ -34,8 +34,8 @@ export class CommitNotices {
     const notices: { channel: Channel; stream: number; index: number }[] = [];
     for (const log of this.#due) {
       for (const { stream } of log.isConsistent ? (this.#leader.followersOf(log)?.values() ?? []) : []) {
-        if (stream === undefined || this.#told.get(stream) === log.commitIndex) continue;
-        this.#told.set(stream, log.commitIndex);
+        if (stream === undefined || this.#sent.get(stream) === log.commitIndex) continue;
+        this.#sent.set(stream, log.commitIndex);
         notices.push({ channel: stream.channel, stream: stream.id, index: log.commitIndex });
       }
     }

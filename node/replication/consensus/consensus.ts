@@ -38,7 +38,7 @@ import type { ElectedTopology } from "./elected-topology.ts";
 import { FormerStreams } from "./former-streams.ts";
 import { Group } from "./group.ts";
 import type { ElectionCounts, GroupWorld } from "./group-world.ts";
-import { LeaderClaims } from "./leader-claims.ts";
+import { LeaderAnnouncements } from "./leader-announcements.ts";
 import { LedGroup } from "./led-group.ts";
 import { Links } from "./links.ts";
 import { LogWitness } from "./log-witness.ts";
@@ -106,7 +106,13 @@ export class Consensus {
       ungranted,
       blocked,
       dialled: new Links(),
-      claims: new LeaderClaims({ self, accepted, routes, isMissed, onChange: (name) => this.#find(name)?.look() }),
+      announcements: new LeaderAnnouncements({
+        self,
+        accepted,
+        routes,
+        isMissed,
+        onChange: (name) => this.#find(name)?.look(),
+      }),
       grants: new StreamGrants({
         clock,
         accepted,
@@ -134,7 +140,7 @@ export class Consensus {
       voteAnswer: (channel: Channel, id: number, answer: VoteAnswer): void =>
         this.#find(answer)?.campaign?.take(channel, id, answer),
       leading: (channel: Channel, _id: number, message: Leading): void => {
-        if (this.#world.dialled.has(channel)) this.#world.claims.take(channel.peer as NodeId, message);
+        if (this.#world.dialled.has(channel)) this.#world.announcements.take(channel.peer as NodeId, message);
         this.#startRounds();
       },
       streamGrantAsk: (channel: Channel, id: number): void => this.#world.grants.answer(channel, id),
@@ -142,12 +148,12 @@ export class Consensus {
       logLost: (channel: Channel): void => this.#noteLogLost(channel),
     },
     onOpen: (channel: Channel): void => {
-      if (this.#world.dialled.add(channel) && this.isInUse) this.#world.witness.tell(channel);
+      if (this.#world.dialled.add(channel) && this.isInUse) this.#world.witness.sendMark(channel);
     },
     onClose: (channel: Channel): void => {
       if (!this.#world.dialled.remove(channel)) return;
       this.#world.blocked.forget(channel.peer as NodeId);
-      this.#world.claims.forget(channel.peer as NodeId);
+      this.#world.announcements.forget(channel.peer as NodeId);
     },
     onDrain(): void {},
   };
@@ -158,7 +164,7 @@ export class Consensus {
       voteAsk: (channel: Channel, id: number, ask: VoteAsk): void => {
         const group = this.#find(ask);
         if (group === undefined) channel.send("voteAnswer", id, { ...ask, term: 0, logs: [] });
-        else this.#world.claims.noteEnded({ ...ask, term: ask.endedTerm }, ask.replica);
+        else this.#world.announcements.noteEnded({ ...ask, term: ask.endedTerm }, ask.replica);
         this.#formerStreams.noteCandidate(group?.logs ?? [], channel.peer as NodeId, this.#deps.clock.monotonicMs());
         group?.takeAsk(channel, id, ask);
       },
@@ -171,8 +177,8 @@ export class Consensus {
     },
     onOpen: (channel: Channel): void => {
       if (!this.#accepted.add(channel) || !this.isInUse) return;
-      this.#world.witness.tell(channel);
-      this.#world.claims.greet(channel);
+      this.#world.witness.sendMark(channel);
+      this.#world.announcements.greet(channel);
     },
     onClose: (channel: Channel): void => void this.#accepted.remove(channel),
     onDrain(): void {},
@@ -186,7 +192,7 @@ export class Consensus {
     return this.#tables.has(table);
   }
 
-  /** What the manager is told of a replica that is the elected leader. */
+  /** What the manager learns about a replica that is the elected leader. */
   standingOf({ leadership }: { readonly leadership: Leadership | undefined }): number | undefined {
     if (!(leadership instanceof LedGroup) || !leadership.isOpen) return undefined;
     return leadership.isEstablished ? REPLICA_SETTLED : REPLICA_ELECTED;
@@ -232,8 +238,8 @@ export class Consensus {
 
   /** The groups that the node leads begin their elections without waiting for the next round. */
   noteMissed(node: NodeId): void {
-    const { dialled, claims } = this.#world;
-    if (this.#rounds !== undefined && dialled.to(node)) claims.lookAt(node);
+    const { dialled, announcements } = this.#world;
+    if (this.#rounds !== undefined && dialled.to(node)) announcements.lookAt(node);
   }
 
   /** The topology on the disk has changed. */
@@ -276,7 +282,7 @@ export class Consensus {
       this.#boundUntilMs.delete(key);
       this.#groups.set(key, new Group(this.#world, { name, logs, boundUntilMs }));
     }
-    this.#tellMarks();
+    this.#sendMarks();
     this.#startRounds();
     for (const [key, replicas] of byGroup) this.#groups.get(key)?.useWanted(replicas);
     this.noteKept();
@@ -341,28 +347,28 @@ export class Consensus {
     witness.confirm(channel);
   }
 
-  #tellMarks(): void {
+  #sendMarks(): void {
     const { dialled, witness } = this.#world;
-    for (const channel of [...dialled.all(), ...this.#accepted.all()]) witness.tell(channel);
+    for (const channel of [...dialled.all(), ...this.#accepted.all()]) witness.sendMark(channel);
   }
 
   #startRounds(): void {
     this.#rounds ??= every(this.#deps.clock, RENEW_MS, () => {
-      const { claims, blocked, grants, dialled, host } = this.#world;
+      const { announcements, blocked, grants, dialled, host } = this.#world;
       const detectionMs = this.#deps.source.current()?.leases?.detectionMs ?? DEFAULT_DETECTION_MS;
       const nowMs = host.lease.nowMs();
       let isLeading = false;
       for (const { peer } of dialled.all()) {
         if (this.isInUse) blocked.noteRound(peer as NodeId);
         else blocked.forget(peer as NodeId);
-        claims.lookAt(peer as NodeId);
+        announcements.lookAt(peer as NodeId);
       }
       for (const group of this.#groups.values()) {
         group.noteRound(nowMs, detectionMs);
         isLeading ||= group.led !== undefined;
       }
       if (isLeading) grants.renew();
-      if (this.isInUse) this.#tellMarks();
+      if (this.isInUse) this.#sendMarks();
     });
   }
 }

@@ -12,7 +12,7 @@ import type { ReplicationLeader } from "../streams/leader.ts";
 import type { Abstentions } from "./abstentions.ts";
 import type { BlockedPeers } from "./blocked-peers.ts";
 import type { CommitNotices } from "./commit-notices.ts";
-import type { LeaderClaims } from "./leader-claims.ts";
+import type { LeaderAnnouncements } from "./leader-announcements.ts";
 import type { Links } from "./links.ts";
 import type { LogWitness } from "./log-witness.ts";
 import type { StreamGrants } from "./stream-grants.ts";
@@ -39,7 +39,7 @@ export interface GroupWorld {
   readonly leader: ReplicationLeader;
   readonly follower: ReplicationFollower;
   readonly dialled: Links;
-  readonly claims: LeaderClaims;
+  readonly announcements: LeaderAnnouncements;
   readonly blocked: BlockedPeers;
   readonly grants: StreamGrants;
   readonly notices: CommitNotices;

@@ -171,7 +171,7 @@ export class Group {
     }
     await drain(this.#world, led);
     this.#release(led, this.#world.host.lease.isHeld);
-    this.#world.claims.announce({ ...this.name, term: led.term, hasEnded: true, successor: 0 });
+    this.#world.announcements.announce({ ...this.name, term: led.term, hasEnded: true, successor: 0 });
   }
 
   get #followed(): ElectedLeader | undefined {
@@ -200,7 +200,7 @@ export class Group {
   /** Monotonic ms. */
   get #boundUntilMs(): number {
     const { term, untilMs } = this.#bound;
-    const isReleased = this.#world.claims.endedOf(this.name).term >= term;
+    const isReleased = this.#world.announcements.endedOf(this.name).term >= term;
     return isReleased ? this.#startBoundMs : Math.max(untilMs, this.#startBoundMs);
   }
 
@@ -274,16 +274,16 @@ export class Group {
 
   /** The leader that it may follow. One of a lower term is told so, once. */
   #findLeader(): ElectedLeader | undefined {
-    const { claims, dialled, self } = this.#world;
-    const leader = claims.leaderOf(this.name);
+    const { announcements, dialled, self } = this.#world;
+    const leader = announcements.leaderOf(this.name);
     if (leader === undefined) this.#outranked = undefined;
     if (leader === undefined || leader.node === self || this.#electorate === undefined || this.#abstains)
       return undefined;
     const term = this.#term;
     if (leader.term >= term) return leader;
-    const told = `${leader.node} ${leader.term} ${term}`;
-    if (told !== this.#outranked) dialled.to(leader.node)?.send("outranked", 0, { ...this.name, term });
-    this.#outranked = told;
+    const reported = `${leader.node} ${leader.term} ${term}`;
+    if (reported !== this.#outranked) dialled.to(leader.node)?.send("outranked", 0, { ...this.name, term });
+    this.#outranked = reported;
     return undefined;
   }
 
@@ -389,7 +389,7 @@ export class Group {
   }
 
   #lead(term: number): void {
-    const { claims, counts, logger } = this.#world;
+    const { announcements, counts, logger } = this.#world;
     const electorate = this.#electorate as Electorate;
     const onOver = (reason: string): void => {
       if (this.led === led) this.#ending = { reason };
@@ -404,13 +404,13 @@ export class Group {
       this.#report(error, "a replica could not open its term; stepping down");
       onOver(messageOf(error));
     });
-    claims.announce({ ...this.name, term, hasEnded: false, successor: 0 });
+    announcements.announce({ ...this.name, term, hasEnded: false, successor: 0 });
   }
 
   async #lookAtLeadership(led: LedGroup): Promise<void> {
-    const { claims } = this.#world;
-    // A newer term that has ended has taken this node's own claim with it.
-    if (claims.leaderOf(this.name)?.term !== led.term || this.#term > led.term)
+    const { announcements } = this.#world;
+    // A newer term that has ended has taken this node's own announcement with it.
+    if (announcements.leaderOf(this.name)?.term !== led.term || this.#term > led.term)
       this.#ending = { reason: "there is a newer term" };
     if (this.#ending !== undefined) await this.#stepDown(led, this.#ending);
     else if (!this.#isHandingOver && led.isOpen) void this.#handOver(led);
@@ -418,9 +418,9 @@ export class Group {
 
   async #handOver(led: LedGroup): Promise<void> {
     const [wanted] = this.#wanted;
-    const isWished = wanted?.term === led.term && this.#electorate?.mark !== "leaving";
+    const isRequested = wanted?.term === led.term && this.#electorate?.mark !== "leaving";
     const successor = this.#electorate?.voters.find(({ replicas }) => replicas[0] === wanted?.successor?.id);
-    if (!isWished || successor === undefined) return;
+    if (!isRequested || successor === undefined) return;
     this.#isHandingOver = true;
     const isPrepared = await prepareHandOver(this.#world, led, successor);
     this.#isHandingOver = false;
@@ -430,7 +430,7 @@ export class Group {
   }
 
   async #stepDown(led: LedGroup, { reason, isPlanned, successor }: Ending): Promise<void> {
-    const { leader, claims, counts, logger, notices, manager } = this.#world;
+    const { leader, announcements, counts, logger, notices, manager } = this.#world;
     if (isPlanned) await drain(this.#world, led);
     else {
       led.fence();
@@ -443,7 +443,7 @@ export class Group {
       leader.unlead(log.table, log.slot);
       log.becomeFollower(log.term);
     }
-    claims.announce({ ...this.name, term: led.term, hasEnded: true, successor: successor ?? 0 });
+    announcements.announce({ ...this.name, term: led.term, hasEnded: true, successor: successor ?? 0 });
     manager.hurry();
     logger.debug({ ...this.name, term: led.term, reason }, "stepped down as the leader");
     if (successor === undefined) {

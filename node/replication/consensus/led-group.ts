@@ -202,7 +202,7 @@ export class LedGroup implements Leadership {
     if (queue.isEmpty) host.leaderships.unsettled.delete(this);
     if (this.#wasRefusing && this.mayServe(nowMs)) {
       this.#wasRefusing = false;
-      host.leaderships.tellServing();
+      host.leaderships.notifyServing();
     }
   }
 

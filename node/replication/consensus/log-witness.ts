@@ -20,12 +20,12 @@ interface Witnessed {
 }
 
 export class LogWitness {
-  /** A peer has told this process that its log went back. */
+  /** A peer has notified this process that its log went back. */
   isAware = false;
   readonly #history: Pick<LogHistory, "recovered" | "durable">;
   readonly #start: number;
   readonly #nodes = new Map<NodeId, Witnessed>();
-  readonly #told = new WeakMap<Channel, LogMark["durable"]>();
+  readonly #sent = new WeakMap<Channel, LogMark["durable"]>();
   readonly #distrusted = new WeakSet<Channel>();
 
   /** @param start a whole number that differs from those of this node's earlier processes. */
@@ -35,10 +35,10 @@ export class LogWitness {
   }
 
   /** Sends the mark if the peer does not have it. The first one must come before any vote on the link. */
-  tell(channel: Channel): void {
+  sendMark(channel: Channel): void {
     const { recovered, durable } = this.#history;
-    if (this.#told.get(channel) === durable) return;
-    this.#told.set(channel, durable);
+    if (this.#sent.get(channel) === durable) return;
+    this.#sent.set(channel, durable);
     channel.send("logMark", 0, { start: this.#start, recovered, durable, isAware: this.isAware });
   }
 
@@ -70,7 +70,7 @@ export class LogWitness {
   /** The peer has said that this node's log went back, and this node has acted on it. */
   confirm(channel: Channel): void {
     this.isAware = true;
-    this.#told.delete(channel);
-    this.tell(channel);
+    this.#sent.delete(channel);
+    this.sendMark(channel);
   }
 }

@@ -23,7 +23,7 @@ export interface LogView {
 export type Comparison =
   /** Both agree up to the follower's last entry: send from `from` on. */
   | { readonly kind: "stream"; readonly from: number }
-  /** The follower has what the leader has not: tell it positions between these indexes. */
+  /** The follower has what the leader has not: send it positions between these indexes. */
   | { readonly kind: "probe"; readonly firstIndex: number; readonly lastIndex: number }
   | { readonly kind: "snapshot"; readonly cause: SnapshotCause };
 

@@ -140,7 +140,7 @@ export function planRoles(
     else if (own?.role === "leader" && own.term >= replica.term) continue;
     else if (own !== undefined && isRaised(own, replica, present.raisedTerm))
       leadRaised.push({ ...replica, term: own.term });
-    // An earlier process may have told the manager that it stepped down.
+    // An earlier process may have notified the manager that it stepped down.
     else if (!present.isConfirmed) (replica.successor === undefined ? raise : follow).push(replica);
     else if (replica.term > (own?.term ?? 0)) lead.push(replica);
     else follow.push(replica);

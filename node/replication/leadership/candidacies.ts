@@ -36,7 +36,7 @@ export interface CandidaciesDeps {
 }
 
 /** A replica that is to lead. */
-export interface CandidateWish {
+export interface CandidacyRequest {
   readonly wanted: WantedReplica;
   readonly log: ReplicaLog;
   /** The term is of the replica's own making: `wanted.term` is only the lowest that it may not be. */
@@ -65,7 +65,7 @@ interface Other {
   isGivenUp: boolean;
 }
 
-interface Candidate extends CandidateWish {
+interface Candidate extends CandidacyRequest {
   term: number;
   readonly others: readonly Other[];
   /** Until when those without a link are waited for, and when others that do not answer, monotonic ms. */
@@ -101,7 +101,7 @@ export class Candidacies {
       onLinked: (node) => this.#linkChanged(node),
       onUnlinked: (node) => this.#linkChanged(node),
       onStanding: (node, asked, standing) => this.#take(node, asked, standing),
-      onAnswered: () => this.#tell(),
+      onAnswered: () => this.#notify(),
     });
   }
 
@@ -127,11 +127,11 @@ export class Candidacies {
   }
 
   /** Ends the candidacies of all others. Resolves when nothing of them touches a log any more. */
-  async retain(wishes: readonly CandidateWish[]): Promise<void> {
+  async retain(requests: readonly CandidacyRequest[]): Promise<void> {
     const kept = new Set<Candidate>();
-    for (const wish of wishes) {
-      const candidate = this.#candidates.get(slotKey(wish.wanted.table, wish.wanted.slot));
-      if (candidate !== undefined && isSameWish(candidate, wish)) kept.add(candidate);
+    for (const request of requests) {
+      const candidate = this.#candidates.get(slotKey(request.wanted.table, request.wanted.slot));
+      if (candidate !== undefined && isSameRequest(candidate, request)) kept.add(candidate);
     }
     const ended = [...this.#candidates.values()].filter((candidate) => !kept.has(candidate));
     for (const candidate of ended) {
@@ -144,18 +144,18 @@ export class Candidacies {
   }
 
   /** Begins those candidacies that are not under way. */
-  async pursue(wishes: readonly CandidateWish[]): Promise<void> {
-    for (const wish of wishes) {
-      const { table, slot } = wish.wanted;
+  async pursue(requests: readonly CandidacyRequest[]): Promise<void> {
+    for (const request of requests) {
+      const { table, slot } = request.wanted;
       const key = slotKey(table, slot);
       if (this.#candidates.has(key)) continue;
       await this.#deps.follower.unfollow(table, slot);
-      const candidate = this.#begin(wish);
+      const candidate = this.#begin(request);
       this.#candidates.set(key, candidate);
-      this.#byReplica.set(wish.log.replica, candidate);
+      this.#byReplica.set(request.log.replica, candidate);
       this.#decide(candidate);
     }
-    this.#tell();
+    this.#notify();
     this.#look();
   }
 
@@ -163,7 +163,7 @@ export class Candidacies {
   noteMissed(node: NodeId): void {
     for (const candidate of this.#candidates.values())
       if (candidate.others.some((other) => other.node === node)) this.#decide(candidate);
-    this.#tell();
+    this.#notify();
   }
 
   /** Resolves when no candidate has anything to wait for that is bounded in time. */
@@ -175,11 +175,11 @@ export class Candidacies {
     }
   }
 
-  #begin(wish: CandidateWish): Candidate {
-    const { wanted, log, needsAll } = wish;
+  #begin(request: CandidacyRequest): Candidate {
+    const { wanted, log, needsAll } = request;
     const nowMs = this.#deps.clock.monotonicMs();
     return {
-      ...wish,
+      ...request,
       term: needsAll ? Math.max(log.term, wanted.term) + 1 : wanted.term,
       others: wanted.others.map(({ id, node, isLearner = false }) => ({
         isJoining: id === wanted.joining,
@@ -218,7 +218,7 @@ export class Candidacies {
       if (candidate.state === "fetching") this.#ask(candidate, other, this.#deps.clock.monotonicMs());
       this.#decide(candidate);
     }
-    this.#tell();
+    this.#notify();
   }
 
   #take(node: NodeId, asked: AskedSlot, standing: Standing): void {
@@ -344,7 +344,7 @@ export class Candidacies {
       candidate.fetch = undefined;
       candidate.state = "asking";
       this.#decide(candidate);
-      this.#tell();
+      this.#notify();
     });
   }
 
@@ -355,7 +355,7 @@ export class Candidacies {
       await log.promise(term, log.replica);
       this.#raisedCount++;
       this.#mayLead(candidate);
-      this.#tell();
+      this.#notify();
     });
   }
 
@@ -397,12 +397,12 @@ export class Candidacies {
         this.#followUp(candidate, nowMs, copiedSources);
         this.#decide(candidate);
       }
-      this.#tell();
+      this.#notify();
       this.#look();
     });
   }
 
-  #tell(): void {
+  #notify(): void {
     this.#wakeSettled();
     if (!this.#hasNews) return;
     this.#hasNews = false;
@@ -446,7 +446,7 @@ function sourceOf({ log, fetch }: Candidate): string {
   return `${log.table}/${fetch?.other.node}`;
 }
 
-function isSameWish(a: CandidateWish, b: CandidateWish): boolean {
+function isSameRequest(a: CandidacyRequest, b: CandidacyRequest): boolean {
   if (a.log !== b.log || a.needsAll !== b.needsAll || a.wanted.replica !== b.wanted.replica) return false;
   if (a.wanted.minInSync !== b.wanted.minInSync) return false;
   // A term of its own making goes on growing whatever the topology says.

@@ -57,7 +57,7 @@ export class ClockWatch {
     this.#machine = deps.machine ? crc32(deps.machine) : UNKNOWN_MACHINE;
   }
 
-  /** What this node tells a peer. It is never corrected, or a wrong majority could outlive its clocks. */
+  /** What this node reports to a peer. It is never corrected, or a wrong majority could outlive its clocks. */
   read(): PeerClock {
     return { wallMs: Math.max(0, Math.floor(this.#deps.clock.wallMs())), machine: this.#machine };
   }

@@ -1,5 +1,5 @@
 /**
- * Hands over the slots for which the topology names a successor: catch up → fence → step down → tell the manager.
+ * Hands over the slots for which the topology names a successor: catch up → fence → step down → notify the manager.
  *
  * Invariants
  * 1. A leader steps down only when its successor has every entry, and the mark is on this node's disk. A replica that
@@ -78,7 +78,7 @@ export class HandOvers {
     for (let due = this.#dueTo(node); due.length > 0; due = this.#dueTo(node)) {
       const near = await this.#catchUp(node, due);
       const left = near.length > 0 && (await grants.askManager()) ? await this.#fenceAndStepDown(near) : [];
-      if (left.length > 0) await this.#tell(node, left);
+      if (left.length > 0) await this.#report(node, left);
       else await delay(clock, AGAIN_MS);
     }
     this.#running.delete(node);
@@ -159,10 +159,10 @@ export class HandOvers {
     return this.#wholeTables(targets.filter(hasAll));
   }
 
-  async #tell(node: NodeId, slots: readonly Handed[]): Promise<void> {
+  async #report(node: NodeId, slots: readonly Handed[]): Promise<void> {
     const { manager, clock, logger } = this.#deps;
-    const told = slots.map(({ table, slot, term }): HandedSlot => [table, slot, term]);
-    while (!(await manager.tellSteppedDown(told))) {
+    const handedSlots = slots.map(({ table, slot, term }): HandedSlot => [table, slot, term]);
+    while (!(await manager.reportSteppedDown(handedSlots))) {
       if (this.#isStopped || slots.every(({ log, term }) => log.term > term)) return;
       await delay(clock, AGAIN_MS);
     }

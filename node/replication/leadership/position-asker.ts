@@ -1,5 +1,5 @@
 /**
- * The asking side of positions: one message for all slots that are asked of a node in a turn, and the answers told
+ * The asking side of positions: one message for all slots that are asked of a node in a turn, and the answers sent
  * apart (docs/formats/peer-wire.md, Positions).
  * Invariants: an answer counts only on the channel that it was asked on; what is asked while there is no channel is
  * dropped: `onLinked` says when to ask.
@@ -16,7 +16,7 @@ export interface PositionAskerDeps {
   readonly defer: (run: () => void) => void;
 }
 
-/** Who is told what comes. */
+/** Who is notified of what arrives. */
 export interface PositionListener {
   /** There is a link to the node: it can be asked. */
   onLinked(node: NodeId): void;

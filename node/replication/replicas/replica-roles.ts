@@ -34,7 +34,7 @@ import {
   type WantedReplica,
   wantedReplicas,
 } from "../core/replica-roles.ts";
-import type { Candidacies, CandidateWish } from "../leadership/candidacies.ts";
+import type { Candidacies, CandidacyRequest } from "../leadership/candidacies.ts";
 import type { ArchiveEnds } from "../stop/archive-ends.ts";
 import type { ReplicationFollower } from "../streams/follower.ts";
 import type { ReplicationLeader } from "../streams/leader.ts";
@@ -161,9 +161,9 @@ export class ReplicaRoles {
       isConfirmed: source.isConfirmed,
       raisedTerm: (replica) => candidacies.termOf(replica),
     });
-    const { leadNow, wishes } = this.#splitLeaders(plan);
-    await candidacies.retain(wishes);
-    for (const { log } of wishes) {
+    const { leadNow, requests } = this.#splitLeaders(plan);
+    await candidacies.retain(requests);
+    for (const { log } of requests) {
       if (log.role !== "leader") continue;
       this.#deps.leader.unlead(log.table, log.slot);
       log.becomeFollower(log.term);
@@ -175,7 +175,7 @@ export class ReplicaRoles {
     await this.#follow(plan.follow);
     await this.#lead(leadNow);
     // Again: those that are to be raised may have been made just now.
-    await candidacies.pursue(this.#splitLeaders(plan).wishes);
+    await candidacies.pursue(this.#splitLeaders(plan).requests);
     // Also those that led before: their followers may be others now.
     const led: WantedReplica[] = [];
     for (const replica of wanted) {
@@ -228,10 +228,10 @@ export class ReplicaRoles {
   }
 
   /** Separates the replicas that may lead at once from those that ask the others first. */
-  #splitLeaders(plan: RolePlan): { leadNow: readonly WantedReplica[]; wishes: readonly CandidateWish[] } {
+  #splitLeaders(plan: RolePlan): { leadNow: readonly WantedReplica[]; requests: readonly CandidacyRequest[] } {
     const { host, candidacies } = this.#deps;
     const leadNow: WantedReplica[] = [...plan.leadRaised];
-    const wishes: CandidateWish[] = [];
+    const requests: CandidacyRequest[] = [];
     // Made now of a slot in its first term it is as new as the slot: nobody has more. In a later one it was lost here.
     const made = new Set(plan.create.filter(({ term }) => term === 1).map(({ replica }) => replica));
     for (const wanted of plan.lead) {
@@ -241,13 +241,13 @@ export class ReplicaRoles {
       const isAlone = wanted.others.length === 0 || made.has(wanted.replica);
       if (isAlone || isAsked || (log?.role === "leader" && wanted.term <= log.term + 1)) leadNow.push(wanted);
       // What is still to be made becomes a candidate once it is.
-      else if (log !== undefined) wishes.push({ wanted, log, needsAll: false });
+      else if (log !== undefined) requests.push({ wanted, log, needsAll: false });
     }
     for (const wanted of plan.raise) {
       const log = host.find(wanted.table, wanted.slot);
-      if (log?.replica === wanted.replica) wishes.push({ wanted, log, needsAll: true });
+      if (log?.replica === wanted.replica) requests.push({ wanted, log, needsAll: true });
     }
-    return { leadNow, wishes };
+    return { leadNow, requests };
   }
 
   async #drop(plan: RolePlan): Promise<void> {

@@ -121,7 +121,7 @@ export class SnapshotReceiver {
     else this.#deps.onFailed(failure);
   }
 
-  /** Works off what comes, until the end was told or it is cancelled. */
+  /** Works off what comes, until the end was reported or it is cancelled. */
   async #takeAll(sink: SnapshotSink): Promise<void> {
     while (!this.#isOver) {
       if (this.#waiting.length > 0) await this.#takeWaiting(sink);

@@ -93,7 +93,7 @@ export class SnapshotSender {
 
   /**
    * Sends it. Resolves with the index of the snapshot, or undefined where it was not sent to its end.
-   * @param onPosition is told the snapshot's index as soon as it is known.
+   * @param onPosition is given the snapshot's index as soon as it is known.
    */
   async run(onPosition: (index: number) => void): Promise<number | undefined> {
     if (!this.#isWanted()) return undefined;

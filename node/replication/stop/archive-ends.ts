@@ -95,7 +95,7 @@ export class ArchiveEnds {
     return this.#archivers.size > 0 && !this.#topology?.tables.has(table) && this.findFormerSeed(table) !== undefined;
   }
 
-  /** Tells the archivers that this node stops, so that one which stops too stays for its last entries. */
+  /** Notifies the archivers that this node stops, so that one which stops too stays for its last entries. */
   announceStop(): void {
     this.#isStopping = true;
     for (const channel of this.#archivers.keys()) this.#announceOn(channel);

@@ -1,7 +1,7 @@
 /**
  * Both sides of a clean stop, which leaves a stop record on each peer that shares slots with the node (stop-records.ts).
  *
- *   announce   tells the peers that this node stops, before it hands its slots over
+ *   announce   notifies the peers that this node stops, before it hands its slots over
  *   drain      ends the lease, sends the last entries, and follows the peers that stop too until they have done the same
  *   finish     sends the final positions, and waits for those of the peers that stop too
  *

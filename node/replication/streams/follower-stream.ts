@@ -89,9 +89,9 @@ export class FollowerStream {
   leaderLastIndex = -1;
   /** The last index that was sent on the present stream: entries of an earlier one may still be on their way to the file. */
   #sentIndex = 0;
-  /** An end of the leader's log that this log has yet to reach, and when it was told. */
-  #goal: { readonly index: number; readonly toldMs: number } | undefined;
-  /** When the last goal that was reached on this stream had been told. */
+  /** An end of the leader's log that this log has yet to reach, and when it was reported. */
+  #goal: { readonly index: number; readonly reportedMs: number } | undefined;
+  /** When the last goal that was reached on this stream had been reported. */
   #reachedMs = Number.NEGATIVE_INFINITY;
   #hasCaughtUp = false;
   /** A snapshot came over this link, and the replica has not caught up since. */
@@ -204,7 +204,7 @@ export class FollowerStream {
     const { entries } = message;
     if (entries.length === 0 && this.isInSync) this.#attempts = 0;
     if (!this.#hasCaughtUp && this.isLearner && !this.#admitCopied(entries)) return;
-    this.#goal ??= { index: message.lastIndex, toldMs: this.#host.clock.monotonicMs() };
+    this.#goal ??= { index: message.lastIndex, reportedMs: this.#host.clock.monotonicMs() };
     this.#checkGoal();
     if (entries.length === 0 && this.held.isEmpty) this.#append(entries);
     // An election repairs what the gate prevents.
@@ -258,7 +258,7 @@ export class FollowerStream {
 
   #checkGoal(): void {
     if (this.#goal !== undefined && this.log.last.index >= this.#goal.index) {
-      this.#reachedMs = this.#goal.toldMs;
+      this.#reachedMs = this.#goal.reportedMs;
       this.#goal = undefined;
     }
     if (this.#hasCaughtUp || !(this.isInSync || this.keepsUp)) return;

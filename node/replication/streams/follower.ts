@@ -89,13 +89,13 @@ interface Peer {
 interface ChannelStreams {
   readonly byId: Map<number, FollowerStream>;
   readonly toAcknowledge: Set<FollowerStream>;
-  /** Acknowledged as appended and not as durable: by the fsync policy it will be. With the durable index told last. */
+  /** Acknowledged as appended and not as durable: by the fsync policy it will be. With the durable index reported last. */
   readonly undurable: Map<FollowerStream, number>;
   lastId: number;
   isDeferred: boolean;
 }
 
-/** How often the durable index of streams without news is told: as often as policy `everysec` changes it. */
+/** How often the durable index of streams without news is reported: as often as policy `everysec` changes it. */
 const DURABLE_TICK_MS = 1000;
 /** Acknowledgements in one message: 20 bytes each, so that a message stays within a frame. */
 const MAX_ACKS_PER_MESSAGE = 50_000;
@@ -300,14 +300,14 @@ export class ReplicationFollower {
   #scheduleTick(): void {
     this.#timer ??= this.#deps.clock.after(DURABLE_TICK_MS, () => {
       this.#timer = undefined;
-      this.#tellDurable();
+      this.#reportDurable();
     });
   }
 
-  #tellDurable(): void {
+  #reportDurable(): void {
     for (const [channel, streams] of this.#channels) {
-      for (const [stream, toldIndex] of streams.undurable) {
-        if (stream.acknowledged.durableIndex > toldIndex) this.#acknowledge(stream, channel);
+      for (const [stream, reportedIndex] of streams.undurable) {
+        if (stream.acknowledged.durableIndex > reportedIndex) this.#acknowledge(stream, channel);
       }
       if (streams.undurable.size > 0) this.#scheduleTick();
     }

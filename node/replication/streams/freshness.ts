@@ -1,6 +1,6 @@
 /**
  * Whether a replica that follows is recent enough to answer reads. It is while its stream runs, its leader's node answers
- * heartbeats, and it has executed all that the leader had told of a moment ago.
+ * heartbeats, and it has executed all that the leader had reported a moment ago.
  */
 
 import type { Clock } from "../../base/clock.ts";
@@ -11,7 +11,7 @@ import type { ReplicationFollower } from "./follower.ts";
 export const FRESH_MS = 500;
 
 interface Progress {
-  /** When the leader had told of nothing that is not executed by now, monotonic ms. */
+  /** When the leader had reported nothing that is not executed by now, monotonic ms. */
   wholeMs: number;
   /** An end of the leader's log that is not executed yet, and when it was looked at. */
   goal: { readonly index: number; readonly seenMs: number } | undefined;
@@ -33,7 +33,7 @@ export class Freshness {
     this.#deps = deps;
   }
 
-  /** Whether it has executed every entry that its leader has told of. */
+  /** Whether it has executed every entry that its leader has reported. */
   hasExecutedAll(table: TableId, slot: number): boolean {
     return this.#deps.follower.streamOf(table, slot)?.lagEntries === 0;
   }

@@ -209,7 +209,7 @@ export class GroupGate {
     return waiting;
   }
 
-  /** What no message tells of: a wait that has lasted too long, another role, a finished snapshot. */
+  /** What no message reports: a wait that has lasted too long, another role, a finished snapshot. */
   #lookLater(): void {
     this.#timer ??= this.#deps.clock.after(LOOK_AGAIN_MS, () => {
       this.#timer = undefined;

@@ -247,7 +247,7 @@ export class ReplicationLeader implements FollowerProgressSource {
         slot.followers.set(id, { replica: id, node, track: new FollowerTrack(), stream: undefined });
       }
     }
-    this.#tellProgress(slot);
+    this.#reportProgress(slot);
   }
 
   #end(key: number, code: SyncRefusalCode): void {
@@ -300,7 +300,7 @@ export class ReplicationLeader implements FollowerProgressSource {
           follower.stream = undefined;
           this.#channels.get(channel)?.delete(id);
         }
-        this.#tellProgress(slot);
+        this.#reportProgress(slot);
       },
     });
     follower.stream = stream;
@@ -364,14 +364,14 @@ export class ReplicationLeader implements FollowerProgressSource {
     return this.#channels.get(channel)?.get(id);
   }
 
-  #tellProgress(slot: LedSlot): void {
+  #reportProgress(slot: LedSlot): void {
     const tracks = [...slot.followers.values()].map(({ track }) => track);
     slot.log.setFollowerProgress(progressOf(tracks));
     slot.onProgress?.();
     this.#noteProgress();
   }
 
-  /** Tells those who wait, once for all acknowledgements that came together. */
+  /** Notifies those who wait, once for all acknowledgements that came together. */
   #noteProgress(): void {
     if (this.#isProgressDue || this.#progressListeners.size === 0) return;
     this.#isProgressDue = true;

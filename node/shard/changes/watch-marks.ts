@@ -2,7 +2,7 @@
  * Lets any leader of a slot tell whether watched keys have changed. A WATCH marks the position of the log and the
  * expiries of its keys. A later leader reads its own log from that position on.
  *
- * Invariant: whatever cannot be told counts as a change. That is so where the log has another entry at the position,
+ * Invariant: whatever cannot be determined counts as a change. That is so where the log has another entry at the position,
  * does not reach back to it, or has more behind it than one turn may read.
  * The log cannot show writes that a failover has lost, so the caller must rule those out.
  */

@@ -44,7 +44,7 @@ export class DraftedWrite {
   #oldValue: Buffer | undefined;
   #newValue: Buffer | undefined;
   #isChanged = false;
-  #isClaimed = false;
+  #isAdopted = false;
   #missCount = 0;
 
   constructor({ command, argv, slices, level }: SlicedCommand, data: SlotData, clock: Clock) {
@@ -74,22 +74,22 @@ export class DraftedWrite {
   /** Runs in the slot's transaction in place of the command. */
   execute(context: DataContext): void {
     const draft = this.#draft;
-    this.#isClaimed = false;
+    this.#isAdopted = false;
     // The pages depend on the level, which may have been raised meanwhile.
     if (draft === undefined || levelOf(context) !== this.#level) {
       this.#command.execute(context);
       return;
     }
-    const claimTrees = (descriptors: Buffer) => {
-      this.#isClaimed = true;
-      return draft.claimTrees(context.tx, descriptors);
+    const adoptTrees = (descriptors: Buffer) => {
+      this.#isAdopted = true;
+      return draft.adoptTrees(context.tx, descriptors);
     };
-    this.#slices.finish(context, { value: this.#newValue, isChanged: this.#isChanged, claimTrees });
+    this.#slices.finish(context, { value: this.#newValue, isChanged: this.#isChanged, adoptTrees });
   }
 
   /** The transaction of `execute` is about to commit. */
   beforeCommit(): void {
-    if (this.#isClaimed) this.#draft?.moveToSlot(this.#oldValue === undefined);
+    if (this.#isAdopted) this.#draft?.moveToSlot(this.#oldValue === undefined);
   }
 
   /** Gives the draft up, because the write has ended or the key has changed under it. Not within a transaction. */

@@ -141,7 +141,7 @@ export class SteppedCommand {
   apply(tx: Transaction): void {
     const { database } = tx;
     const { changes, trees } = this.trial;
-    this.#draft?.claimTrees(tx, NO_BYTES);
+    this.#draft?.adoptTrees(tx, NO_BYTES);
     const owned = new Set<TreeId>();
     for (const { database, key, value } of changes) {
       tx.database = database;

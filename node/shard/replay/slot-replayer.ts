@@ -79,7 +79,7 @@ export class SlotReplayer {
     return role === "leader" ? written : Math.min(written, commitIndex);
   }
 
-  /** Only the caller is told of the work's failure. */
+  /** Only the caller is notified of the work's failure. */
   #hold(work: Promise<void>): Promise<void> {
     const ended = work.finally(() => {
       this.#held = undefined;

@@ -38,13 +38,13 @@ export class Leaderships {
   replicaCount = 0;
   /** The leaderships that have uncommitted entries or held replies. */
   readonly unsettled = new Set<Leadership>();
-  /** Tells the calls that a slot may serve again. */
-  readonly tellServing: () => void;
+  /** Notifies the calls that a slot may serve again. */
+  readonly notifyServing: () => void;
   readonly #used = new Set<TimedSlot>();
   readonly #dueMs = new Map<TimedSlot, number>();
 
-  constructor(tellServing: () => void) {
-    this.tellServing = tellServing;
+  constructor(notifyServing: () => void) {
+    this.notifyServing = notifyServing;
   }
 
   /** A command may look at the slot in this turn. */

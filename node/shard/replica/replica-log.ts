@@ -134,7 +134,7 @@ export interface ConsistentLog {
   becomeAsynchronous(): void;
   /** The log agrees with a leader's up to `index`, which is committed. A follower executes it. */
   commit(index: number): void;
-  /** Names who decides when it serves, and is told of its entries. */
+  /** Names who decides when it serves, and is notified of its entries. */
   leadUnder(leadership: Leadership | undefined): void;
   /** Makes the first entry of its term, once `becomeLeader` has resolved. */
   openTerm(link: GroupLink | undefined): void;

@@ -25,6 +25,6 @@ export interface RunSlot {
   noteUse(): void;
   /** Its entry is in the turn's buffer: keeps the changes of its open transaction. */
   keepChanges(): void;
-  /** Tells those who wait for the keys that were changed. No transaction is open then. */
+  /** Notifies those who wait for the keys that were changed. No transaction is open then. */
   notifyWatchers(): void;
 }

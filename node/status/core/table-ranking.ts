@@ -34,7 +34,7 @@ export function rankTables(tables: readonly RankedTable[], { limit, elapsedMs, l
     const total = tables.reduce((sum, { measures }) => sum + (measures[i] ?? 0), 0);
     for (const table of tables) table.score = Math.max(table.score, (table.measures[i] ?? 0) / Math.max(least, total));
   }
-  const claimOf = ({ score, isChosen }: RankedTable) => (isChosen ? REPLACE_FACTOR * score + REPLACE_MARGIN : score);
-  const ranked = tables.length <= limit ? tables : tables.toSorted((one, other) => claimOf(other) - claimOf(one));
+  const priorityOf = ({ score, isChosen }: RankedTable) => (isChosen ? REPLACE_FACTOR * score + REPLACE_MARGIN : score);
+  const ranked = tables.length <= limit ? tables : tables.toSorted((one, other) => priorityOf(other) - priorityOf(one));
   for (const [place, table] of ranked.entries()) table.isChosen = place < limit;
 }

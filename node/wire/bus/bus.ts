@@ -1,5 +1,5 @@
 /**
- * BusMessage and BusAnswer: what a node tells or asks another one by topic (docs/formats/peer-wire.md). The payload
+ * BusMessage and BusAnswer: what a node sends to or asks of another one by topic (docs/formats/peer-wire.md). The payload
  * is the topic's own.
  *
  * Example: `ab cd` of topic 2 = `02  ab cd`.
@@ -9,7 +9,7 @@ import type { MessageCodec } from "../message-codec.ts";
 
 /** Numbers are never reused. */
 export const TOPICS = {
-  /** The receiver forgets what it was told by the sender, whose state follows. */
+  /** The receiver forgets what it was sent by the sender, whose state follows. */
   greetingBegins: 0,
   greetingEnds: 1,
   interest: 2,

@@ -1,5 +1,5 @@
 /**
- * What nodes tell and ask each other about scripts, on the bus (docs/formats/peer-wire.md).
+ * What nodes send and ask each other about scripts, on the bus (docs/formats/peer-wire.md).
  *
  *   u8 kind · u32 table · varint count × bytes · varint count × varint
  *

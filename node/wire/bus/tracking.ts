@@ -10,17 +10,17 @@ import { LATIN1, list, oneOf, record, TABLE_ID, U64, type ValueOf } from "../lay
 
 /** A kind's number is its position, so this is append only. */
 const KINDS = [
-  // The node of the clients tells these to the leaders.
+  // The node of the clients sends these to the leaders.
   "begin",
   "read",
   "end",
-  // A leader tells these back.
+  // A leader sends these back.
   "changed",
   "dropped",
   "scriptRead",
   "flushed",
   "lost",
-  // These go to the node of a connection that invalidations are redirected to, which tells the last one back.
+  // These go to the node of a connection that invalidations are redirected to, which sends the last one back.
   "find",
   "attach",
   "detach",

@@ -35,10 +35,10 @@ export const voteAnswerCodec = joined(GROUP_TERM, record({ logs: list(VOTER_LOG,
 export type VoteAnswer = ValueOf<typeof voteAnswerCodec>;
 
 /** `successor`: the replica of the first slot that is to campaign first, or 0. */
-const LEADER_CLAIM = joined(GROUP_TERM, record({ hasEnded: BOOLEAN, successor: U64 }));
-export type LeaderClaim = ValueOf<typeof LEADER_CLAIM>;
+const LEADER_ANNOUNCEMENT = joined(GROUP_TERM, record({ hasEnded: BOOLEAN, successor: U64 }));
+export type LeaderAnnouncement = ValueOf<typeof LEADER_ANNOUNCEMENT>;
 
-export const leadingCodec = record({ claims: list(LEADER_CLAIM) });
+export const leadingCodec = record({ announcements: list(LEADER_ANNOUNCEMENT) });
 export type Leading = ValueOf<typeof leadingCodec>;
 
 /** The sender cannot follow, because it has seen this higher term. */

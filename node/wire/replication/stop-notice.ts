@@ -1,5 +1,5 @@
 /**
- * What a node tells its peers while it stops (docs/formats/peer-wire.md, Stopping). Stopping says how far its stop has come.
+ * What a node sends to its peers while it stops (docs/formats/peer-wire.md, Stopping). Stopping says how far its stop has come.
  * FinalPositions says where its logs end. FinalPositionsKept, which has no fields, answers the last part.
  *
  * Example: a Stopping of a node that makes no more entries = `01`.

@@ -1,6 +1,6 @@
 /**
  * Reads manifests as a user writes them: YAML, several documents a file, PikaCluster, PikaTable, PikaBackup and Secret.
- * Every problem is told with file, line, column, field and what is allowed; all problems at once, not only the first.
+ * Every problem is reported with file, line, column, field and what is allowed; all problems at once, not only the first.
  * Pure: gets texts, reads no files.
  */
 

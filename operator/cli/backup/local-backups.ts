@@ -115,7 +115,7 @@ export class LocalBackups {
   }
 
   /** Resolves when the plan's restores have ended and its held backups are ready. @throws only the signal's reason. */
-  async settle(plan: LocalPlan, tell: (wait: Wait) => void, signal: AbortSignal): Promise<void> {
+  async settle(plan: LocalPlan, report: (wait: Wait) => void, signal: AbortSignal): Promise<void> {
     for (; ; await delay(this.#deps.clock, POLL_MS, signal)) {
       signal.throwIfAborted();
       const wait = await this.#findWait(plan).catch((error: unknown): Wait => {
@@ -123,7 +123,7 @@ export class LocalBackups {
         return { text, obstacle: codeOf(error) === "NotSupported" ? text : undefined };
       });
       if (wait === undefined) return;
-      tell(wait);
+      report(wait);
     }
   }
 

@@ -152,7 +152,7 @@ async function untilApplied(
   deps: ApplyDeps,
 ): Promise<ClusterRecord> {
   let endMs = deps.clock.monotonicMs() + deadlineMs;
-  let told = "";
+  let printed = "";
   while (deps.clock.monotonicMs() < endMs) {
     const record = state.readRecord();
     if (!record || !isRunning(record.supervisor))
@@ -171,9 +171,9 @@ async function untilApplied(
     if (record.generation > generation && record.phase === "failed") {
       throw new OperatingError("NotApplied", record.message);
     }
-    if (record.generation > generation && record.phase === "starting" && record.message !== told) {
-      told = record.message;
-      if (told !== "") deps.output.line(describeWaiting(told));
+    if (record.generation > generation && record.phase === "starting" && record.message !== printed) {
+      printed = record.message;
+      if (printed !== "") deps.output.line(describeWaiting(printed));
     }
     deps.output.status(moves?.text || (record.generation > generation && record.progress) || "applying");
     await delay(deps.clock, POLL_MS, deps.signal);

@@ -54,12 +54,12 @@ export async function startDetached(options: UpOptions, deps: DetachDeps): Promi
   deps.output.status(`starting ${plan.cluster}`);
   const longestMs = longestApplyMs(plan.tables.length) + GRACE_MS;
   let deadlineMs = deps.clock.monotonicMs() + longestMs;
-  let told = "";
+  let printed = "";
   while (deps.clock.monotonicMs() < deadlineMs) {
     const record = state.readRecord();
-    if (record?.supervisor.pid === pid && record.phase === "starting" && record.message !== told) {
-      told = record.message;
-      if (told !== "") deps.output.line(describeWaiting(told));
+    if (record?.supervisor.pid === pid && record.phase === "starting" && record.message !== printed) {
+      printed = record.message;
+      if (printed !== "") deps.output.line(describeWaiting(printed));
     }
     if (record?.supervisor.pid === pid && record.isConverting) deadlineMs = deps.clock.monotonicMs() + longestMs;
     if (record?.supervisor.pid === pid && record.progress) deps.output.status(record.progress);

@@ -1,6 +1,6 @@
 /**
  * Brings a local cluster to a plan and keeps it there: the local counterpart of the Kubernetes operator.
- * Flow of `apply`: start the processes that are missing → tell the manager the desired state → wait until every slot
+ * Flow of `apply`: start the processes that are missing → send the manager the desired state → wait until every slot
  * has a leader and every follower is in sync → wait for changes of `consistency` and `readOnly` → convert the nodes to the plan's engine.
  * Each step is idempotent, so a newer plan simply starts over.
  * `settle` follows: it waits for the moves, and takes out the nodes that leave.
@@ -93,7 +93,7 @@ export class LocalCluster {
     const patience = new Patience(this.#deps.clock, { signal, onProgress, longestMs });
     await this.#startProcesses(plan);
     const owner = ownerOf(plan);
-    patience.tell(STARTING);
+    patience.report(STARTING);
     const stored = await patience.untilAccepted(() => this.#deps.manager.cluster());
     this.#former ??= stored.generation;
     const generation = this.#former + options.generation;
@@ -168,7 +168,7 @@ export class LocalCluster {
 
   #listBatches(patience: Patience, plan: LocalPlan, due: readonly LocalNode[]): AsyncIterable<readonly LocalNode[]> {
     const { manager } = this.#deps;
-    return listBatches(due, plan.maxUnavailable ?? 1, { manager, tell: (text) => patience.tell(text) });
+    return listBatches(due, plan.maxUnavailable ?? 1, { manager, report: (text) => patience.report(text) });
   }
 
   /**
@@ -247,12 +247,12 @@ export class LocalCluster {
   }
 
   /**
-   * Resolves when nothing moves and no node is left over. An obstacle is told and does not end it, since a person may remove
+   * Resolves when nothing moves and no node is left over. A blocker is reported and does not end it, since a person may remove
    * that without new manifests. @throws only the signal's reason.
    */
   async settle(
     plan: LocalPlan,
-    tell: (moves: NonNullable<ClusterRecord["moves"]>) => void,
+    report: (moves: NonNullable<ClusterRecord["moves"]>) => void,
     signal: AbortSignal,
   ): Promise<StatusReply> {
     const { manager, clock } = this.#deps;
@@ -274,10 +274,10 @@ export class LocalCluster {
           return { ...status, notes: [...(await this.#listBlockers(plan)), ...status.notes] };
         const rest = isShrunk ? "waiting for links and leaders" : LEAVING;
         const text = moves && !isMoved ? `moves: ${describeMoves(moves)}` : rest;
-        tell({ text, obstacle: moves && standstill.explain(moves, matters) });
+        report({ text, obstacle: moves && standstill.explain(moves, matters) });
       } catch (error) {
         const isStalled = clock.monotonicMs() - answeredMs >= STALLED_MS;
-        tell({
+        report({
           text: codeOf(error) === "NodeAlive" ? LEAVING : messageOf(error),
           obstacle: isStalled ? messageOf(error) : undefined,
         });

@@ -93,7 +93,7 @@ export class Patience {
     this.#endMs = Math.min(this.#clock.monotonicMs() + STALLED_MS, this.#latestEndMs);
   }
 
-  tell(text: string): void {
+  report(text: string): void {
     this.#onProgress({ text, ...(this.isConverting && { isConverting: true }) });
   }
 

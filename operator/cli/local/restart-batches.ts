@@ -8,7 +8,7 @@ import type { LocalNode } from "./plan.ts";
 interface BatchDeps {
   readonly manager: Pick<ManagerClient, "restartBatch">;
   /** Shows the manager's choice to the user. */
-  readonly tell: (text: string) => void;
+  readonly report: (text: string) => void;
 }
 
 type Choice = Pick<RestartBatchReply, "nodes" | "limit">;
@@ -20,7 +20,7 @@ type Choice = Pick<RestartBatchReply, "nodes" | "limit">;
 export async function* listBatches(
   due: readonly LocalNode[],
   maxUnavailable: number,
-  { manager, tell }: BatchDeps,
+  { manager, report }: BatchDeps,
 ): AsyncGenerator<readonly LocalNode[]> {
   let left = due;
   for (let first = left[0]; first !== undefined; first = left[0]) {
@@ -29,7 +29,7 @@ export async function* listBatches(
     const choice = isAlone
       ? undefined
       : await manager.restartBatch(first.name, { candidates, maxUnavailable }).catch(chooseNone);
-    if (choice !== undefined) tell(describeChoice(first.name, choice));
+    if (choice !== undefined) report(describeChoice(first.name, choice));
     const batch = left.filter((node) => node === first || choice?.nodes.includes(node.name));
     left = left.filter((node) => !batch.includes(node));
     yield batch;

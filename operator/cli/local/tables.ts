@@ -88,7 +88,7 @@ export class LocalTables {
     const atOnce = changed.length > FEW_TABLES ? TABLES_AT_ONCE : 1;
     for (let done = 0; done < changed.length; done += atOnce) {
       patience.signal.throwIfAborted();
-      patience.tell(`table ${done + 1} of ${changed.length}: ${changed[done]?.name}`);
+      patience.report(`table ${done + 1} of ${changed.length}: ${changed[done]?.name}`);
       const puts = changed.slice(done, done + atOnce).map(async ({ name, spec: wanted, ...report }) => {
         const fields = await putOrDefer(wanted, before.get(name)?.spec, (spec) =>
           patience.untilAccepted(() => this.#deps.manager.putTable(name, { owner, generation, spec, ...report })),

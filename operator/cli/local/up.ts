@@ -149,7 +149,7 @@ class UpRun {
   #unpromoted: readonly string[] = [];
   /** How each process ended last, by its name. */
   readonly #exits = new Map<string, { readonly name: string; readonly how: string; readonly at: string }>();
-  #progressToldMs = 0;
+  #progressReportedMs = 0;
   #tokenFault = "";
   /** Aborts the running `apply` when a newer manifest comes. */
   #applying = new AbortController();
@@ -256,23 +256,23 @@ class UpRun {
     this.#applying.abort(new OperatingError("Superseded", "superseded by a newer manifest"));
     this.#applying = new AbortController();
     const signal = AbortSignal.any([this.#applying.signal, this.#deps.signal]);
-    const wish = { plan: this.#plan, generation: this.#generation, signal };
+    const desired = { plan: this.#plan, generation: this.#generation, signal };
     this.#moves = undefined;
     this.#deferred = [];
     this.#holds = new Map();
     this.#unpromoted = [];
     this.#standbys.forgetTables();
     this.#setPhase("starting", "");
-    this.#applied = this.#applied.then(() => this.#apply(wish));
+    this.#applied = this.#applied.then(() => this.#apply(desired));
   }
 
-  async #apply(wish: {
+  async #apply(desired: {
     readonly plan: LocalPlan;
     readonly generation: number;
     readonly signal: AbortSignal;
   }): Promise<void> {
     const { output } = this.#deps;
-    const { plan, generation, signal } = wish;
+    const { plan, generation, signal } = desired;
     if (signal.aborted) return;
     for (const notice of plan.notices) output.line(`note: ${notice}`);
     const noteMoves = (moves: ClusterRecord["moves"], notes: readonly string[] = []) => {
@@ -286,7 +286,7 @@ class UpRun {
       await this.#backups.runArchiver(plan);
       signal.throwIfAborted();
       const status = await this.#cluster.apply({
-        ...wish,
+        ...desired,
         onProgress: (progress) => this.#showProgress(progress, generation),
       });
       signal.throwIfAborted();
@@ -328,15 +328,15 @@ class UpRun {
   #showProgress({ text, fault, isConverting = false }: Progress, generation: number): void {
     const { output, signal } = this.#deps;
     if (signal.aborted) return;
-    const told = fault ?? "";
-    if (this.#message !== told) {
-      if (told !== "") output.line(describeWaiting(told));
-      this.#setPhase("starting", told, generation);
+    const faultText = fault ?? "";
+    if (this.#message !== faultText) {
+      if (faultText !== "") output.line(describeWaiting(faultText));
+      this.#setPhase("starting", faultText, generation);
     }
     output.status(fault === undefined ? text : "");
     const nowMs = this.#deps.clock.monotonicMs();
-    if (generation !== this.#generation || nowMs - this.#progressToldMs < PROGRESS_MS) return;
-    this.#progressToldMs = nowMs;
+    if (generation !== this.#generation || nowMs - this.#progressReportedMs < PROGRESS_MS) return;
+    this.#progressReportedMs = nowMs;
     this.#progress = text;
     this.#isConverting = isConverting;
     this.#record();
@@ -393,7 +393,7 @@ class UpRun {
     this.#message = message;
     this.#progress = "";
     this.#isConverting = false;
-    this.#progressToldMs = this.#deps.clock.monotonicMs();
+    this.#progressReportedMs = this.#deps.clock.monotonicMs();
     this.#record();
   }
 

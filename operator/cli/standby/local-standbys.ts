@@ -97,7 +97,7 @@ export class LocalStandbys {
   }
 
   /** Resolves when the plan's standbys are filled, and promoted if that is requested. @throws only the signal's reason. */
-  async settle(tell: (wait: Wait) => void, signal: AbortSignal): Promise<void> {
+  async settle(report: (wait: Wait) => void, signal: AbortSignal): Promise<void> {
     const { clock } = this.#deps;
     const stalls = new Map<string, StandbyStall>();
     const findWait = (): Wait | undefined => {
@@ -115,7 +115,7 @@ export class LocalStandbys {
     for (; this.isBusy; await delay(clock, POLL_MS, signal)) {
       const wait = await this.keep().then(findWait, (error: unknown): Wait => ({ text: messageOf(error) }));
       if (wait === undefined) return;
-      tell(wait);
+      report(wait);
     }
   }
 

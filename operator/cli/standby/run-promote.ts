@@ -182,7 +182,7 @@ async function awaitPromotion(
       "NotPromoted",
       `table ${table} is not promoted yet: ${cause}\nThe request stays in force. Run the command again to go on waiting, or with ${otherOptions}.`,
     );
-  for (let told: string | undefined; ; await delay(clock, POLL_MS, signal)) {
+  for (let printed: string | undefined; ; await delay(clock, POLL_MS, signal)) {
     const found = await readStandby(managers, table, deps);
     const { standby } = found;
     if (standby.state === "Promoted") return found;
@@ -195,8 +195,8 @@ async function awaitPromotion(
     if (clock.monotonicMs() < freshFromMs) continue;
     const stuck = stall.observe(standby);
     if (stuck !== undefined) throw giveUp(stuck);
-    if (standby.problem && standby.problem.reason !== told) output.line(`waiting: ${standby.problem.message}`);
-    told = standby.problem?.reason;
+    if (standby.problem && standby.problem.reason !== printed) output.line(`waiting: ${standby.problem.message}`);
+    printed = standby.problem?.reason;
   }
 }
 

@@ -4,7 +4,7 @@ import { type Clock, delay } from "../../../node/base/clock.ts";
 import { OperatingError } from "../../../node/base/errors.ts";
 import { formatBytes } from "../../../node/base/text/format-bytes.ts";
 import type { StatusReply } from "../../../node/meta/api/manager-api.ts";
-import type { MoveSummary, Obstacle } from "../../../node/meta/api/moves-api.ts";
+import type { Blocker, MoveSummary } from "../../../node/meta/api/moves-api.ts";
 import { type StepDeps, untilAnswered } from "./at-epoch.ts";
 
 export const MOVES_POLL_MS = 250;
@@ -25,7 +25,7 @@ export function describeMoves(moves: MoveSummary): string {
     : "none, but `pika rebalance` would even out the nodes";
 }
 
-/** Obstacles end a wait once the moves that they do not hinder are over, or once nothing has gone on for a while. */
+/** Blockers end a wait once the moves that they do not hinder are over, or once nothing has gone on for a while. */
 export class Standstill {
   readonly #clock: Clock;
   #seen = "";
@@ -35,21 +35,21 @@ export class Standstill {
     this.#clock = clock;
   }
 
-  /** The texts of those obstacles that `matter`, a line each; undefined while the wait should go on. */
-  explain(moves: MoveSummary, matter: (obstacle: Obstacle) => boolean): string | undefined {
-    const obstacles = moves.obstacles.filter(matter);
-    const seen = [moves.running, moves.pending, moves.bytes, obstacles.length].join();
+  /** The texts of those blockers that `matter`, a line each; undefined while the wait should go on. */
+  explain(moves: MoveSummary, matter: (blocker: Blocker) => boolean): string | undefined {
+    const blockers = moves.obstacles.filter(matter);
+    const seen = [moves.running, moves.pending, moves.bytes, blockers.length].join();
     if (seen !== this.#seen) this.#sinceMs = this.#clock.monotonicMs();
     this.#seen = seen;
-    const isFinal = isAtRest(moves) && obstacles.some(({ reason }) => reason !== "NodeAway");
+    const isFinal = isAtRest(moves) && blockers.some(({ reason }) => reason !== "NodeAway");
     const isOver = isFinal || this.#clock.monotonicMs() - this.#sinceMs >= STANDSTILL_MS;
-    return isOver && obstacles.length > 0 ? obstacles.map(({ text }) => text).join("\n") : undefined;
+    return isOver && blockers.length > 0 ? blockers.map(({ text }) => text).join("\n") : undefined;
   }
 }
 
 interface Goal {
   isReached(moves: MoveSummary): boolean | Promise<boolean>;
-  readonly isHinderedBy: (obstacle: Obstacle) => boolean;
+  readonly isHinderedBy: (blocker: Blocker) => boolean;
 }
 
 /** Shows progress until the goal is reached. @throws OperatingError `MovesBlocked`, or the client's error. */

@@ -39,7 +39,7 @@ import type { ClusterMetrics } from "../status/cluster-metrics.ts";
 import { progressOf, reportCluster } from "../status/core/cluster-status.ts";
 import type { MonitoringFacts } from "../status/core/monitoring-status.ts";
 import { newsOfCluster } from "../status/core/news.ts";
-import { PauseTeller } from "../status/pause-teller.ts";
+import { PauseReporter } from "../status/pause-reporter.ts";
 import { makeCertificates } from "../tls/certificate-maker.ts";
 import { findUnusedCopy } from "../tls/core/client-tls.ts";
 import { keepIssuance } from "../tls/issuance-keeper.ts";
@@ -80,7 +80,7 @@ const SECRET_SIZE_BYTES = 32;
 
 export class ClusterReconciler implements Reconciler {
   readonly #deps: ClusterReconcilerDeps;
-  readonly #pauses: PauseTeller;
+  readonly #pauses: PauseReporter;
   readonly #monitoring: MonitoringKeeper;
   readonly #token: ReadOnlyTokenKeeper;
   readonly #claims: ClaimWatch;
@@ -88,7 +88,7 @@ export class ClusterReconciler implements Reconciler {
 
   constructor(deps: ClusterReconcilerDeps) {
     this.#deps = deps;
-    this.#pauses = new PauseTeller(deps.runtime.events);
+    this.#pauses = new PauseReporter(deps.runtime.events);
     this.#monitoring = new MonitoringKeeper(deps);
     this.#claims = new ClaimWatch(deps.clock);
     this.#token = new ReadOnlyTokenKeeper(deps);
@@ -268,11 +268,11 @@ export class ClusterReconciler implements Reconciler {
     const inherited = inheritedOf(spec);
     const applied = await applyChildren(children, { ...call, owner: ownerOf(live), inherited, isOwnerThere });
     if (applied.trouble === OWNER_GONE) return OWNER_GONE;
-    this.#tellCertificates(live, plan, applied.written);
+    this.#reportCertificates(live, plan, applied.written);
     const kept = plan.blueprint && (await removeStrays(plan.children, { ...call, cluster: live }));
     const trouble = applied.trouble ?? kept;
     const refused = await changeClaims(plan.claims, { runtime, caches: call.caches, signal, refused: refusedClaims });
-    // A deposed operator must not tell managers what an older spec wanted; by (owner, generation) they refuse it anyway.
+    // A deposed operator must not send managers what an older spec wanted; by (owner, generation) they refuse it anyway.
     if (!runtime.isLeading) return trouble ?? refused;
     if (plan.blueprint && !applied.trouble) await this.#removeUnusedCopy(observation, signal);
     if (plan.removals.length > 0) await removeClaims(plan.removals, { runtime, cluster: live, signal });
@@ -350,7 +350,7 @@ export class ClusterReconciler implements Reconciler {
   }
 
   /** An event for certificates that were issued anew; that a new cluster gets some is no news. */
-  #tellCertificates(live: LiveCluster, { certificates }: ClusterPlan, written: readonly string[]): void {
+  #reportCertificates(live: LiveCluster, { certificates }: ClusterPlan, written: readonly string[]): void {
     const { namespace = "", name = "" } = live.metadata;
     const object = (role: CertificateRole) => `Secret ${objectKey(namespace, secretNames.certificate(name, role))}`;
     const renewed = certificates?.steps.filter(({ role, version, issuer }) => {
@@ -385,7 +385,7 @@ export class ClusterReconciler implements Reconciler {
     const input = { ...state, settings: this.#deps.settings };
     const { live, manager, nowMs } = state.observation;
     this.#countCertificates(live, state.plan.certificates?.notAfterMs);
-    if (manager.kind === "Leads") this.#pauses.tell(live, manager.nodes, nowMs);
+    if (manager.kind === "Leads") this.#pauses.report(live, manager.nodes, nowMs);
     const progress = progressOf(input);
     const isHeldBack = isPassing(progress, manager);
     const tooSoonMs = isHeldBack ? POLL_MS : await this.#write(live, reportCluster(input), signal);
@@ -397,7 +397,7 @@ export class ClusterReconciler implements Reconciler {
     return Math.min(this.#deps.looks.restMs(keyOf(live)), ...due);
   }
 
-  /** @param notAfterMs where this look knows it; else what was told last stands, also for an operator that began since. */
+  /** @param notAfterMs where this look knows it; else what was reported last stands, also for an operator that began since. */
   #countCertificates({ metadata, status }: LiveCluster, notAfterMs = Date.parse(status?.tls?.notAfter ?? "")): void {
     const { namespace = "", name = "" } = metadata;
     if (!Number.isNaN(notAfterMs)) this.#deps.metrics.certificatesEnd({ namespace, name }, notAfterMs);

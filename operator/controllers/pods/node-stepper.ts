@@ -32,7 +32,7 @@ export async function stepNodes(steps: readonly NodeStep[], call: StepCall): Pro
     try {
       const reply = await askWhileDue(step, call, epoch);
       epoch = reply.epoch;
-      tell(step, reply, call);
+      report(step, reply, call);
     } catch (error) {
       if (!(error instanceof OperatingError)) throw error;
       return retry("ScalingIn", `${step.node.name}: ${messageOf(error)}`);
@@ -70,7 +70,7 @@ function ask({ kind, node }: NodeStep, port: ManagerPort, expectedEpoch: number)
   return port.drain(node.id, { expectedEpoch, isDraining: kind === "drain", owner: DRAIN_OWNER });
 }
 
-function tell({ kind, node }: NodeStep, reply: NodeStepReply, { runtime, cluster }: StepCall): void {
+function report({ kind, node }: NodeStep, reply: NodeStepReply, { runtime, cluster }: StepCall): void {
   const held = reply.node.replicas;
   const news = {
     drain: [

@@ -82,7 +82,7 @@ export class TableReconciler implements Reconciler {
         return restMs === undefined ? refusal : { requeueAfterMs: Math.min(restMs, refusal.requeueAfterMs ?? restMs) };
       }
       const behindMs = this.#deps.looks.behindMs(askerOf(live, parsed.data));
-      // It was told something, and what is known of the managers is older.
+      // It was sent something, and what is known of the managers is older.
       if (behindMs > 0) return { requeueAfterMs: behindMs };
       if (isEnding) return await this.#end(live, parsed.data, signal);
       return await this.#bringCloser(live, parsed.data, signal);
@@ -102,7 +102,7 @@ export class TableReconciler implements Reconciler {
     const deps = { ...call, omitsUserIds: this.#deps.omitsUserIds };
     const plan = await keepReplicator(observation, await keepRestore(observation, bound, deps), deps);
     await this.#holdFinalizer(observation, plan, signal);
-    const { unfinished, tooSoonMs } = await this.#sayAndTell(observation, plan, signal);
+    const { unfinished, tooSoonMs } = await this.#writeStatusAndSend(observation, plan, signal);
     await this.#reportHeldQuota(observation, plan, signal);
     const due = [tooSoonMs, deadlineLeftMs(tableProgressOf(observation, { ...plan, unfinished }))];
     const restMs = this.#deps.looks.restMs(askerOf(live, spec).cluster);
@@ -114,7 +114,7 @@ export class TableReconciler implements Reconciler {
   async #reportHeldQuota(observation: TableObservation, plan: TablePlan, signal: AbortSignal): Promise<void> {
     const report = plan.users?.heldQuota?.report;
     if (report === undefined || plan.desired !== undefined || !this.#deps.runtime.isLeading) return;
-    await this.#tell((port) => port.putTable(tableNameOf(observation.live), report), observation, signal);
+    await this.#callManager((port) => port.putTable(tableNameOf(observation.live), report), observation, signal);
   }
 
   /**
@@ -145,7 +145,7 @@ export class TableReconciler implements Reconciler {
   ): Promise<Unfinished | undefined> {
     const { live } = observation;
     const put = async (request: PutTableRequest): Promise<Unfinished | undefined> => {
-      const refusal = await this.#tell((port) => port.putTable(tableNameOf(live), request), observation, signal);
+      const refusal = await this.#callManager((port) => port.putTable(tableNameOf(live), request), observation, signal);
       if (refusal || !known) return refusal;
       for (const news of newsOfSpec(known.spec, request.spec))
         this.#deps.runtime.events.record({ resource: PIKA_TABLES, object: live, ...news });
@@ -158,8 +158,8 @@ export class TableReconciler implements Reconciler {
     return refusal;
   }
 
-  /** Writes the status; only then the manager is told: whoever comes after a crash finds that this was begun. */
-  async #sayAndTell(
+  /** Writes the status; only then the manager is notified: whoever comes after a crash finds that this was begun. */
+  async #writeStatusAndSend(
     observation: TableObservation,
     plan: TablePlan,
     signal: AbortSignal,
@@ -179,7 +179,7 @@ export class TableReconciler implements Reconciler {
   }
 
   /** What the manager refuses; undefined where it does what it is told. */
-  async #tell(
+  async #callManager(
     call: (port: ManagerPort) => Promise<unknown>,
     { live, spec, cluster }: Pick<TableObservation, "live" | "spec" | "cluster">,
     signal: AbortSignal,
@@ -229,7 +229,7 @@ export class TableReconciler implements Reconciler {
       return {
         kind: "Leads",
         clusterId: said.clusterId,
-        isUntold: said.spec === null,
+        isUndeclared: said.spec === null,
         acceptedLevel: acceptedLevelOf({ status, nodes }),
         tables,
         nodes,
@@ -275,9 +275,9 @@ export class TableReconciler implements Reconciler {
       return forbidden ? await this.#refuse(live, forbidden, signal) : { requeueAfterMs: POLL_MS };
     }
     if (spec.deletionPolicy === "Delete") {
-      const obstacle = await this.#deleteData(live, { spec, cluster }, signal);
-      if (obstacle === "passing") return { requeueAfterMs: POLL_MS };
-      if (obstacle) return await this.#refuse(live, obstacle, signal);
+      const blocker = await this.#deleteData(live, { spec, cluster }, signal);
+      if (blocker === "passing") return { requeueAfterMs: POLL_MS };
+      if (blocker) return await this.#refuse(live, blocker, signal);
     }
     await this.#setFinalizer(live, false, signal);
     return {};
@@ -298,7 +298,7 @@ export class TableReconciler implements Reconciler {
     if (known?.owner !== owner) return undefined;
     if (!(await this.#isAsRead(live, signal))) return "passing";
     const { generation } = known;
-    return this.#tell((port) => deleteTable(port, name, { owner, generation }), { live, spec, cluster }, signal);
+    return this.#callManager((port) => deleteTable(port, name, { owner, generation }), { live, spec, cluster }, signal);
   }
 
   /** By the API server: while managers were awaited, or a watch was silent, somebody may have decided that the data stay. */
@@ -315,7 +315,7 @@ export class TableReconciler implements Reconciler {
     signal: AbortSignal,
   ): Promise<void> {
     if (isGone(cluster)) return;
-    // While no manager answers, what it said last tells whether there are data; and what was held stays held.
+    // While no manager answers, what it said last shows whether there are data; and what was held stays held.
     const hadData = cluster?.status?.epoch !== undefined && live.status?.slots !== undefined;
     const isUnheard = manager.kind === "Away" && (isHeld(live) || hadData);
     const shallHold = spec.deletionPolicy === "Delete" && (isUnheard || known !== undefined || desired !== undefined);

@@ -1,5 +1,5 @@
 /**
- * Which events are worth a write: the first of its kind at once, repetitions as one series that is told less and less
+ * Which events are worth a write: the first of its kind at once, repetitions as one series that is reported less and less
  * often, and no more than a few new ones of each topic, which is an object and a reason.
  * Pure: time is an argument. Remembers a limited number of series and topics, the least recent go.
  */
@@ -12,7 +12,7 @@ export type EventVerdict =
 
 /** The same event after this long is a new one: events live about an hour. */
 const SERIES_MS = 30 * 60_000;
-/** A series is told after a minute, then after twice as long each time. */
+/** A series is reported after a minute, then after twice as long each time. */
 const FIRST_UPDATE_MS = 60_000;
 /** A burst for one topic; then one in this time. */
 export const BURST = 20;

@@ -218,7 +218,7 @@ export function answerRestartSafety(question: Question, idOrName: string): ApiRe
   const { session, state } = question;
   const verdict = judgeRestart(state, record.node.id, session.shown);
   const { settlingReason } = session;
-  // What keeps its slots up may only not have been heard yet; who allows interruptions must not be told of some.
+  // What keeps its slots up may only not have been heard yet; who allows interruptions must not be notified of some.
   if (!verdict.isSafe && settlingReason !== undefined) return fault("ManagerSettling", settlingReason);
   const unfound = findUnfound(question).find(({ id }) => id !== record.node.id);
   if (unfound !== undefined) return fault("ManagerSettling", `not all peers have a link to ${unfound.name} yet`);

@@ -31,26 +31,26 @@ export class ElectedFailover {
   readonly isRecovery: boolean;
   readonly #stuck: readonly PlacedSlot[];
   readonly #session: LeaderSession;
-  readonly #wish: Replacement;
+  readonly #replacement: Replacement;
 
-  constructor(session: LeaderSession, state: ClusterState, wish: Replacement) {
+  constructor(session: LeaderSession, state: ClusterState, replacement: Replacement) {
     this.#session = session;
-    this.#wish = wish;
+    this.#replacement = replacement;
     const view = session.leadership.viewOf(state);
-    const { node, to } = wish;
+    const { node, to } = replacement;
     const meant = findSlots(state, (slot) => {
       if (slot.consensus === undefined || replicaOn(slot, node) === undefined) return false;
       return cannotElect(slot, view) || (leaderNodeOf(slot) === node && to !== node);
-    }).filter((placed) => isMeant(state, wish, placed));
+    }).filter((placed) => isMeant(state, replacement, placed));
     this.#stuck = meant.filter(({ slot }) => cannotElect(slot, view));
-    this.isRecovery = wish.acceptsLoss === true && this.#stuck.length > 0;
+    this.isRecovery = replacement.acceptsLoss === true && this.#stuck.length > 0;
     this.slots = this.isRecovery && view.isAlive(node) && !view.isAbsent(node) ? this.#stuck : meant;
   }
 
   /** The change that the request makes at once. */
   begin(state: ClusterState): ClusterState {
     if (this.slots.length === 0) return state;
-    const { acceptsLoss, to } = this.#wish;
+    const { acceptsLoss, to } = this.#replacement;
     const asked = this.#ask(state);
     if (!acceptsLoss) return asked;
     const view = this.#session.leadership.viewOf(state);
@@ -59,25 +59,25 @@ export class ElectedFailover {
 
   /** Waits until each slot has a new leadership, at most until `untilMs` on the monotonic clock. */
   async finish(untilMs: number): Promise<FailoverOutcome> {
-    const { wishes } = this.#session.leadership;
+    const { requested } = this.#session.leadership;
     try {
       return await this.#wait(untilMs);
     } finally {
-      wishes.delete(this.#wish);
+      requested.delete(this.#replacement);
     }
   }
 
   async #wait(untilMs: number): Promise<FailoverOutcome> {
     const session = this.#session;
-    const { node } = this.#wish;
+    const { node } = this.#replacement;
     for (;;) {
       const state = present(session.state, "the state of a session that answers");
       const left = this.#listLeft(state);
       const view = session.leadership.viewOf(state);
       const isFailingOver =
-        (!view.isAlive(node) || view.isAbsent(node)) && canReplaceFormerLeader(state, this.#wish, view);
+        (!view.isAlive(node) || view.isAbsent(node)) && canReplaceFormerLeader(state, this.#replacement, view);
       if (isFailingOver) {
-        session.leadership.wishes.add(this.#wish);
+        session.leadership.requested.add(this.#replacement);
         session.leadership.lookSoon();
       }
       const isHopeless = !isFailingOver && left.every(({ slot }) => cannotElect(slot, view));
@@ -101,7 +101,7 @@ export class ElectedFailover {
   }
 
   #ask(state: ClusterState): ClusterState {
-    const { node, to } = this.#wish;
+    const { node, to } = this.#replacement;
     const slots = this.#listLeft(state).filter(({ slot }) => leaderNodeOf(slot) === node);
     return nameSuccessors(state, { slots, to }, this.#session.leadership.viewOf(state));
   }
@@ -112,13 +112,13 @@ export class ElectedFailover {
       const slot = state.assignments.get(table)?.[index];
       if (slot === undefined) return [];
       const wasReplaced = slot.acceptsLoss === true || slot.replicas !== before.replicas;
-      const isNew = slot.term > before.term && (wasReplaced || leaderNodeOf(slot) !== this.#wish.node);
+      const isNew = slot.term > before.term && (wasReplaced || leaderNodeOf(slot) !== this.#replacement.node);
       return isNew ? [] : [{ table, index, slot }];
     });
   }
 
   #explain(state: ClusterState, left: readonly PlacedSlot[]): string {
-    const { acceptsLoss, to } = this.#wish;
+    const { acceptsLoss, to } = this.#replacement;
     const view = this.#session.leadership.viewOf(state);
     const slots = left.map(({ slot }) => slot);
     const stuck = slots.filter((slot) => cannotElect(slot, view));

@@ -15,7 +15,7 @@ import { type ClusterState, findNode, findTable, unfitnessOf } from "../core/clu
 import { changeSlots, ledBy } from "../core/slot-changes.ts";
 import { isLed } from "../core/status.ts";
 import {
-  explainObstacle,
+  explainBlocker,
   type FailoverView,
   formerLeaderOf,
   type Replacement,
@@ -104,27 +104,27 @@ async function failOver(
   const refusal =
     levelFault(state) ?? (settlingReason === undefined ? undefined : fault("ManagerSettling", settlingReason));
   if (refusal !== undefined) return refusal;
-  const wish: Replacement = { ...target, to: request.to, acceptsLoss: request.acceptsDataLoss };
+  const replacement: Replacement = { ...target, to: request.to, acceptsLoss: request.acceptsDataLoss };
   const view = leadership.viewOf(state);
-  const isThere = view.isAlive(wish.node) && !view.isAbsent(wish.node);
-  if (isThere && wish.to === wish.node && !wish.acceptsLoss) {
+  const isThere = view.isAlive(replacement.node) && !view.isAbsent(replacement.node);
+  if (isThere && replacement.to === replacement.node && !replacement.acceptsLoss) {
     return answer({ clusterId: state.clusterId, epoch: state.epoch, moved: 0, left: 0 } satisfies FailoverReply);
   }
-  const elected = new ElectedFailover(session, state, wish);
-  const asyncWish = isThere && elected.isRecovery ? { ...wish, to: wish.node } : wish;
+  const elected = new ElectedFailover(session, state, replacement);
+  const asyncReplacement = isThere && elected.isRecovery ? { ...replacement, to: replacement.node } : replacement;
   const stale = await session.step(
     (current) =>
       epochFault(current, request.expectedEpoch) ?? {
         ok: true,
-        state: elected.begin(isThere ? askLeader(current, asyncWish, view) : current),
+        state: elected.begin(isThere ? askLeader(current, asyncReplacement, view) : current),
       },
   );
   if (stale !== undefined) return fault(stale.code, stale.message);
   const untilMs = session.clock.monotonicMs() + FAILOVER_WAIT_MS;
-  const isChosen = isThere && (!elected.isRecovery || wish.to !== undefined);
+  const isChosen = isThere && (!elected.isRecovery || replacement.to !== undefined);
   const chosen = isChosen ? elected.slots.flatMap(({ slot }) => slot.replicas) : [];
   for (const { id } of chosen) leadership.leaveAlone(id, CHOSEN_MS);
-  const outcomes = [await replaceLeader(session, asyncWish, { state, view, isThere })];
+  const outcomes = [await replaceLeader(session, asyncReplacement, { state, view, isThere })];
   if (elected.slots.length > 0) outcomes.push(await elected.finish(untilMs));
   const { clusterId, epoch } = session.state ?? state;
   const sum = (field: "moved" | "left") => outcomes.reduce((total, outcome) => total + outcome[field], 0);
@@ -138,29 +138,29 @@ async function failOver(
 /** Waits for the slots of asynchronous tables. `state` and `view` are from before the request's step. */
 async function replaceLeader(
   session: LeaderSession,
-  wish: Replacement,
+  replacement: Replacement,
   { state, view, isThere }: { readonly state: ClusterState; readonly view: FailoverView; readonly isThere: boolean },
 ): Promise<FailoverOutcome> {
   const { leadership } = session;
-  const slots = slotsToReplace(state, wish);
+  const slots = slotsToReplace(state, replacement);
   // These slots keep their leader, which stops waiting for other replicas.
-  const resumed = slots.filter(({ slot }) => isThere && wish.acceptsLoss && !isLed(slot, view));
-  if (isThere && wish.to === wish.node) return { moved: resumed.length, left: 0 };
+  const resumed = slots.filter(({ slot }) => isThere && replacement.acceptsLoss && !isLed(slot, view));
+  if (isThere && replacement.to === replacement.node) return { moved: resumed.length, left: 0 };
   if (isThere) for (const { id } of slots.flatMap(({ slot }) => slot.replicas)) leadership.leaveAlone(id, CHOSEN_MS);
-  else leadership.wishes.add(wish);
-  const now = await waitForChange(session, wish).finally(() => leadership.wishes.delete(wish));
+  else leadership.requested.add(replacement);
+  const now = await waitForChange(session, replacement).finally(() => leadership.requested.delete(replacement));
   const resumedKeys = new Set(resumed.map(({ table, index }) => `${table}/${index}`));
-  const left = slotsToReplace(now, wish).filter(({ table, index }) => !resumedKeys.has(`${table}/${index}`));
+  const left = slotsToReplace(now, replacement).filter(({ table, index }) => !resumedKeys.has(`${table}/${index}`));
   const isUnderWay = left.every(({ slot }) => slot.successor !== undefined);
   const hasUnfitFollower = left.some(({ slot }) =>
     slot.replicas.some(
-      ({ node }) => (wish.to ?? node) === node && unfitnessOf(node, view) > unfitnessOf(wish.node, view),
+      ({ node }) => (replacement.to ?? node) === node && unfitnessOf(node, view) > unfitnessOf(replacement.node, view),
     ),
   );
   const ofLeader = isUnderWay
     ? "their followers are catching up, and will then take over"
-    : `no follower${wish.to ? " on that node" : ""} is in sync and ready to lead${hasUnfitFollower ? "; a node with a full disk or a wrong clock is given no slot" : ""}`;
-  const blocker = isThere ? undefined : explainObstacle(now, wish, leadership.viewOf(now));
+    : `no follower${replacement.to ? " on that node" : ""} is in sync and ready to lead${hasUnfitFollower ? "; a node with a full disk or a wrong clock is given no slot" : ""}`;
+  const blocker = isThere ? undefined : explainBlocker(now, replacement, leadership.viewOf(now));
   const ofAbsent = blocker ? describeFinding(blocker) : "the other nodes did not answer in time: try again";
   const reason = isThere ? ofLeader : ofAbsent;
   const moved = Math.max(0, slots.length - left.length);
@@ -168,26 +168,30 @@ async function replaceLeader(
 }
 
 /** Where a loss is accepted, a leader that waits to hear enough replicas begins without them. */
-function askLeader(state: ClusterState, wish: Replacement, view: FailoverView): ClusterState {
-  const slots = slotsToReplace(state, wish);
-  const waiting = slots.filter(({ slot }) => wish.acceptsLoss && !isLed(slot, view));
-  return changeSlots(nameSuccessors(state, { slots, to: wish.to }, view), waiting, ({ slot }) => ({
+function askLeader(state: ClusterState, replacement: Replacement, view: FailoverView): ClusterState {
+  const slots = slotsToReplace(state, replacement);
+  const waiting = slots.filter(({ slot }) => replacement.acceptsLoss && !isLed(slot, view));
+  return changeSlots(nameSuccessors(state, { slots, to: replacement.to }, view), waiting, ({ slot }) => ({
     ...ledBy(slot, slot.replicas[slot.leader]?.id, view),
     acceptsLoss: true,
   }));
 }
 
-async function waitForChange(session: LeaderSession, wish: Replacement): Promise<ClusterState> {
+async function waitForChange(session: LeaderSession, replacement: Replacement): Promise<ClusterState> {
   const { leadership, clock } = session;
   const untilMs = clock.monotonicMs() + FAILOVER_WAIT_MS;
   for (;;) {
     const state = present(session.state, "the state of a session that answers");
-    const slots = slotsToReplace(state, wish);
-    const isAsked = !leadership.wishes.has(wish);
+    const slots = slotsToReplace(state, replacement);
+    const isAsked = !leadership.requested.has(replacement);
     if (slots.every(({ slot }) => isAsked && slot.acceptsLoss) || clock.monotonicMs() >= untilMs) return state;
     // Right after another change of leaders, followers have not reported their new streams yet.
     const name = (current: ClusterState) =>
-      nameSuccessors(current, { slots: slotsToReplace(current, wish), to: wish.to }, leadership.viewOf(current));
+      nameSuccessors(
+        current,
+        { slots: slotsToReplace(current, replacement), to: replacement.to },
+        leadership.viewOf(current),
+      );
     if (isAsked && name(state) !== state) await session.step((current) => ({ ok: true, state: name(current) }));
     leadership.lookSoon();
     await delay(clock, LOOK_MS);

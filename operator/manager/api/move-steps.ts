@@ -8,7 +8,7 @@ import { findSlots, type PlacedSlot } from "../core/slot-changes.ts";
 import { nodeOf, wantsTogether } from "../core/together.ts";
 import { canBeCancelled, cancelMoves, findMoving, stageOf } from "../moves/core/move-marks.ts";
 import { type MovePlan, planMoves } from "../moves/core/plan-moves.ts";
-import { beginWishedMove } from "../moves/core/wished-move.ts";
+import { beginRequestedMove } from "../moves/core/requested-move.ts";
 import type { Question } from "./answers.ts";
 import { type ApiReply, answer, fault } from "./api-reply.ts";
 
@@ -169,14 +169,14 @@ export async function answerMoveSlot(
   }
   const refusal = refusalOf(question);
   if (refusal !== undefined) return refusal;
-  const wish = {
+  const wanted = {
     ...request,
     table: table.id,
     ...(wantsTogether(state, table.id) ? { slot: 0, slotCount: table.slots } : { slot, slotCount: 1 }),
   };
   const refused = await session.step((current) => {
-    const result = beginWishedMove(current, wish, session.mover.viewOf(current));
-    if (result.ok) session.mover.pin(table.id, wish.slot);
+    const result = beginRequestedMove(current, wanted, session.mover.viewOf(current));
+    if (result.ok) session.mover.pin(table.id, wanted.slot);
     return result;
   });
   return refused ? fault(refused.code, refused.message) : answer(changedOf(session.state ?? state));

@@ -13,7 +13,7 @@ import { levelFault } from "./leadership-steps.ts";
 import { describeMoves, refusalOf } from "./move-steps.ts";
 
 const MAX_SHOWN_TABLES = 100;
-const MAX_OBSTACLES = 20;
+const MAX_BLOCKERS = 20;
 
 export function answerHandOverPreview({ session, state }: Question, idOrName: string): ApiReply {
   const node = findNode(state, idOrName)?.node;
@@ -65,6 +65,6 @@ export function answerDrainPreview(question: Question, idOrName: string): ApiRep
     node: name,
     replicas: held?.before.replicas ?? 0,
     kept: held?.after.replicas ?? 0,
-    obstacles: obstacles.toSorted((a, b) => isAboutIt(b) - isAboutIt(a)).slice(0, MAX_OBSTACLES),
+    obstacles: obstacles.toSorted((a, b) => isAboutIt(b) - isAboutIt(a)).slice(0, MAX_BLOCKERS),
   } satisfies DrainPreview);
 }

@@ -22,7 +22,7 @@ import type { ClusterState, TableRecord } from "../core/cluster-state.ts";
 import { lacksMoment } from "./core/backup-moments.ts";
 import { describeBackup, RESUME_MS, SILENT_MS } from "./core/backup-status.ts";
 import { isDesiredCurrent, markTables, restoreStateOf } from "./core/marks.ts";
-import { findObstacle, listBackups, settleBackups } from "./core/named-backups.ts";
+import { findBlocker, listBackups, settleBackups } from "./core/named-backups.ts";
 
 /** An archiver counts as running until it has missed this much of another one's reports. */
 const LIVE_MS = 5000;
@@ -151,8 +151,8 @@ export class BackupBook {
       if (backup.state === "ready" && reported?.state === "failed")
         return { ...backup, state: "failed", problem: reported.problem };
       if (backup.state !== "pending") return backup;
-      const obstacle = moment ? undefined : (findObstacle(state, backup) ?? this.momentWaits.get(backup.id));
-      const problem = obstacle ?? reported?.problem ?? general;
+      const blocker = moment ? undefined : (findBlocker(state, backup) ?? this.momentWaits.get(backup.id));
+      const problem = blocker ?? reported?.problem ?? general;
       return problem === undefined ? backup : { ...backup, problem };
     });
   }

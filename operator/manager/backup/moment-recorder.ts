@@ -21,7 +21,7 @@ import {
   makeMoment,
   recordMoment,
 } from "./core/backup-moments.ts";
-import { findObstacle, listBackups } from "./core/named-backups.ts";
+import { findBlocker, listBackups } from "./core/named-backups.ts";
 
 /** How long a request waits for its moment. It is below the timeout of the managers' client. */
 const ANSWER_MS = 3000;
@@ -80,7 +80,7 @@ export class MomentRecorder {
     const status = open.length > 0 ? book.status(state) : undefined;
     return open.filter((backup) => {
       // Restored metadata may lack the moment of a held backup, which its holder then declares again.
-      if (findObstacle(state, backup) !== undefined || (backup.isHeld && !book.isHeldKnown(state))) return false;
+      if (findBlocker(state, backup) !== undefined || (backup.isHeld && !book.isHeldKnown(state))) return false;
       const copy = findFirstCopy(listTablesOf(state, backup), status);
       if (copy !== undefined) book.momentWaits.set(backup.id, copy);
       return copy === undefined;

@@ -26,7 +26,7 @@ export interface ConsensusKeeperDeps {
   readonly observed: Observations;
   readonly viewOf: (state: ClusterState) => FailoverView;
   readonly fencesOf: (state: ClusterState) => (node: NodeId) => boolean;
-  /** Whether a node knows a later topology than the metadata, and is about to tell it. */
+  /** Whether a node knows a later topology than the metadata, and is about to send it. */
   readonly isOutdated: (state: ClusterState) => boolean;
   readonly onHandedOver: () => void;
 }
@@ -52,7 +52,7 @@ export class ConsensusKeeper {
     this.#failures.follow(state);
     for (const [table, { slots: before }] of this.#ages) {
       const slots = state.assignments.get(table);
-      if (slots !== undefined && slots !== before) this.#tell(state, table, before);
+      if (slots !== undefined && slots !== before) this.#report(state, table, before);
     }
     this.#ages = trackAges(this.#ages, state, this.#deps.clock.monotonicMs());
   }
@@ -111,7 +111,7 @@ export class ConsensusKeeper {
     }
   }
 
-  #tell(state: ClusterState, id: TableId, before: readonly SlotAssignment[]): void {
+  #report(state: ClusterState, id: TableId, before: readonly SlotAssignment[]): void {
     const { logger, incidents, onHandedOver } = this.#deps;
     const table = state.tables.get(id)?.table.name ?? "";
     const slots = state.assignments.get(id) ?? [];
@@ -131,11 +131,11 @@ export class ConsensusKeeper {
       logger.warn({ table, slots: replacedCount }, "a lost majority was replaced, and data loss accepted");
       incidents.noteReplacedMajority(table, replacedCount);
     }
-    if (elections.length > 0) this.#tellElections(state, table, elections);
+    if (elections.length > 0) this.#reportElections(state, table, elections);
   }
 
   /** @param elections the slots as they were before. */
-  #tellElections(state: ClusterState, table: string, elections: readonly PlacedSlot[]): void {
+  #reportElections(state: ClusterState, table: string, elections: readonly PlacedSlot[]): void {
     const { logger, incidents } = this.#deps;
     this.electionCount += elections.length;
     const hasFailed = this.#failures.judge(state);

@@ -41,7 +41,7 @@ export interface NodeRecord {
   readonly isRelieved?: true | undefined;
 }
 
-/** Who wants something, and in which version of its wish. */
+/** Who wants something, and in which generation of its desired state. */
 export interface Intent {
   readonly owner: string;
   readonly generation: number;
@@ -96,15 +96,15 @@ export interface Settings {
 }
 
 /** Names what is declared: the cluster's spec, a table's spec, or whether a node is drained. */
-export type WishId = "cluster" | TableId | NodeId;
+export type DeclarationId = "cluster" | TableId | NodeId;
 
 interface MoveSettings {
   /** A person's last word, until the cluster is balanced. */
   readonly wish?: "rebalance" | "cancel" | undefined;
   /** The most moves that were open at once since the cluster was last at rest. */
   readonly total?: number | undefined;
-  /** See stale-wishes.ts. Absent instead of empty. */
-  readonly stale?: WishId[] | undefined;
+  /** See stale-declarations.ts. Absent instead of empty. */
+  readonly stale?: DeclarationId[] | undefined;
 }
 
 export interface Counters {

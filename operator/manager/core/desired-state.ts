@@ -26,7 +26,7 @@ import { findDistributionFault, findRangeChange, keyLayoutOf } from "../../api/v
 import { EVICTION_NEEDS_LIMIT } from "../../api/v1alpha1/table/rules.ts";
 import { acceptRestoreSpec, markTables } from "../backup/core/marks.ts";
 import { consensusOf } from "../consensus/core/majorities.ts";
-import { confirmWish } from "../recovery/core/stale-wishes.ts";
+import { confirmDeclaration } from "../recovery/core/stale-declarations.ts";
 import { findStandbyFault, withStandbyShape } from "../standby/core/standby-spec.ts";
 import { findRangeSizeFault } from "../tables/core/range-limits.ts";
 import { declareUsers, findDeclaredFault, findLoginClash, type UsersFault } from "../tables/core/table-users.ts";
@@ -55,7 +55,7 @@ export type DesiredResult =
   | { readonly ok: true; readonly state: ClusterState }
   | { readonly ok: false; readonly fault: DesiredFault };
 
-interface Wish extends Intent {
+interface IntentRequest extends Intent {
   readonly adopt?: string | undefined;
 }
 
@@ -63,28 +63,28 @@ function refuse(code: DesiredFault["code"], message: string, path?: string): Des
   return { ok: false, fault: { code, message, path } };
 }
 
-/** Why `wish` may not change what `current` wants; undefined where it may. */
+/** Why `request` may not change what `current` wants; undefined where it may. */
 function intentFault(
   state: ClusterState,
   what: string,
-  { current, wish }: { readonly current: Intent; readonly wish: Wish },
+  { current, request }: { readonly current: Intent; readonly request: IntentRequest },
 ): DesiredFault | undefined {
   // Nobody owns what was found at nodes after the metadata had gone back.
   if (current.owner === "") return undefined;
-  if (wish.owner === current.owner) {
-    if (wish.generation >= current.generation) return undefined;
-    const message = `${what} is at generation ${current.generation} of this owner, the request has ${wish.generation}`;
+  if (request.owner === current.owner) {
+    if (request.generation >= current.generation) return undefined;
+    const message = `${what} is at generation ${current.generation} of this owner, the request has ${request.generation}`;
     return { code: "GenerationTooOld", message, path: "generation" };
   }
-  if (wish.adopt === state.clusterId) return undefined;
+  if (request.adopt === state.clusterId) return undefined;
   const message = `${what} belongs to owner ${current.owner}; to adopt it, set adopt to the cluster id`;
-  return { code: "OtherOwner", message, path: wish.adopt === undefined ? "owner" : "adopt" };
+  return { code: "OtherOwner", message, path: request.adopt === undefined ? "owner" : "adopt" };
 }
 
 export function putCluster(stored: ClusterState, request: PutClusterRequest): DesiredResult {
-  const state = confirmWish(stored, "cluster");
+  const state = confirmDeclaration(stored, "cluster");
   const current = state.settings.desired;
-  const fault = current && intentFault(state, "the cluster", { current, wish: request });
+  const fault = current && intentFault(state, "the cluster", { current, request });
   if (fault) return { ok: false, fault };
   const { owner, generation, spec } = request;
   const { settings } = state;
@@ -111,7 +111,7 @@ export function putCluster(stored: ClusterState, request: PutClusterRequest): De
   return { ok: true, state: isPlacedAlike ? changed : resumeMoves(changed) };
 }
 
-/** Nodes do not hold exactly the same: below what one may tell of in one call. */
+/** Nodes do not hold exactly the same: below what one may report in one call. */
 const MAX_REPLICAS_OF_NODE = Math.floor(0.9 * MAX_POSITIONS);
 
 /** Why nodes could not hold a table beside the others; undefined where they can. */
@@ -140,7 +140,7 @@ export interface PutTableInput {
 export function putTable(stored: ClusterState, input: PutTableInput): DesiredResult {
   const { name, request } = input;
   const current = findTable(stored, name);
-  const state = current === undefined ? stored : confirmWish(stored, current.table.id);
+  const state = current === undefined ? stored : confirmDeclaration(stored, current.table.id);
   const { owner, generation } = request;
   const requested = withStandbyShape(request.spec, current?.spec);
   const spec = toStoredSpec(requested);
@@ -156,7 +156,7 @@ export function putTable(stored: ClusterState, input: PutTableInput): DesiredRes
   const field = state.assignments.size > 0 ? findLaterField(state, spec) : findUnstorableField(state, spec);
   if (field !== undefined) return { ok: false, fault: { code: "NotSupported", ...describeLevelRefusal(field) } };
   if (current === undefined) return createTable(state, spec, input);
-  const fault = intentFault(state, `table ${name}`, { current, wish: request });
+  const fault = intentFault(state, `table ${name}`, { current, request });
   if (fault) return { ok: false, fault };
   const fixed = changeFault(state, current, spec);
   if (fixed) return fixed;
@@ -175,7 +175,7 @@ export function putTable(stored: ClusterState, input: PutTableInput): DesiredRes
   // An equal one stays the same object: nodes need not hear of it.
   const isSeenAlike = isSameData<TopologyTable>(wanted, current.table);
   const table = isSeenAlike ? current.table : wanted;
-  const isSameWish =
+  const isSameIntent =
     owner === current.owner &&
     generation === current.generation &&
     spec.restore === current.spec.restore &&
@@ -188,7 +188,7 @@ export function putTable(stored: ClusterState, input: PutTableInput): DesiredRes
     table.leaders === current.table.leaders &&
     isSameData(spec.placement, current.spec.placement);
   // Put again as it is, nothing is stored: clients repeat what they had no answer to, and some put all their tables.
-  if (isSameWish && isSeenAlike && isPlacedAlike) return { ok: true, state };
+  if (isSameIntent && isSeenAlike && isPlacedAlike) return { ok: true, state };
   const credentialsEpoch = isAsBefore ? current.credentialsEpoch : comingEpoch(state);
   const switchedOn = table.orderedKeys && !current.table.orderedKeys && { orderedKeysEpoch: comingEpoch(state) };
   const lifted = current.readOnlyConfirmed && !table.readOnly && { readOnlyConfirmed: undefined };
@@ -315,7 +315,7 @@ function createTable(
 export function deleteTable(state: ClusterState, name: string, request: DeleteTableRequest): DesiredResult {
   const current = findTable(state, name);
   if (current === undefined) return refuse("NotFound", `there is no table ${name}`);
-  const fault = intentFault(state, `table ${name}`, { current, wish: request });
+  const fault = intentFault(state, `table ${name}`, { current, request });
   if (fault) return { ok: false, fault };
   return { ok: true, state: withoutTable(state, current.table.id) };
 }

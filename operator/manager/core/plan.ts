@@ -34,8 +34,8 @@ export interface PlanContext extends Observations {
   /** Whether a retired node can hold no lease any more (leases.ts). */
   readonly isFenced: (node: NodeId) => boolean;
   /**
-   * Whether replicas may be placed: all members were heard since the election, and none is about to tell what these metadata
-   * do not know since they were put back from an older copy (tables that are wished anew may be there).
+   * Whether replicas may be placed: all members were heard since the election, and none is about to report what these metadata
+   * do not know since they were put back from an older copy (tables that are declared anew may be there).
    */
   readonly mayPlace: boolean;
   /** Absent: every disk has room. It is heeded from the feature level of moves on. */
@@ -105,7 +105,7 @@ function resolveReplicas(state: ClusterState): ClusterState {
 }
 
 /** Why a table is not placed yet; undefined when it may be. */
-export function placementObstacle(state: ClusterState, record: TableRecord, nowMs: number): string | undefined {
+export function placementBlocker(state: ClusterState, record: TableRecord, nowMs: number): string | undefined {
   const count = usableNodes(state).length;
   const expected = Math.max(state.settings.desired?.spec.nodes ?? 1, record.table.replicas);
   const draining = [...state.nodes.values()].filter(({ node }) => node.state === "draining").length;
@@ -134,7 +134,7 @@ function placeTables(state: ClusterState, context: PlanContext): ClusterState {
     (record) =>
       !state.assignments.has(record.table.id) &&
       !isAwaitingSource(record) &&
-      placementObstacle(state, record, context.nowMs) === undefined,
+      placementBlocker(state, record, context.nowMs) === undefined,
   );
   if (waiting.length === 0) return state;
   const nodes = usableNodes(state);

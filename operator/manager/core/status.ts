@@ -100,7 +100,7 @@ function membersBehind(state: ClusterState, knownEpochOf: KnownEpochs, epoch = 0
     .toSorted();
 }
 
-/** Members that have not taken over what nodes are told beside placement. */
+/** Members that have not taken over what nodes are given beside placement. */
 export function listBehind(state: ClusterState, knownEpochOf: KnownEpochs): NonNullable<StatusReply["behind"]> {
   const { configEpoch, credentialsEpoch = 0 } = state.settings;
   const ofTables = [...state.tables.values()].map((record) => record.credentialsEpoch ?? 0);

@@ -1,5 +1,5 @@
 /**
- * Failovers, elections, lost majorities, lost writes and gaps in the backup of the last hour, for people. An incident's text never changes, so that readers can tell new ones.
+ * Failovers, elections, lost majorities, lost writes and gaps in the backup of the last hour, for people. An incident's text never changes, so that readers can recognize new ones.
  * In memory only: the next manager knows no earlier failover, and hears of lost writes from the nodes again.
  * Each is also a step of the time line, which is stored.
  */
@@ -10,7 +10,7 @@ import { nodeNameSchema } from "../../../node/meta/schemas.ts";
 import { countOf, type EventStep, type Tally } from "../insight/core/event-log.ts";
 import type { Failover } from "./leadership.ts";
 
-const TOLD_FOR_MS = 3600 * 1000;
+const REPORTED_FOR_MS = 3600 * 1000;
 /** So many fit into the message of a condition. */
 const MAX_INCIDENTS = 10;
 const ELECTION = "Election";
@@ -35,7 +35,7 @@ export class Incidents {
 
   /** The oldest comes first. */
   get recent(): Incident[] {
-    return this.#incidents.filter(({ atMs }) => this.#clock.wallMs() - atMs < TOLD_FOR_MS);
+    return this.#incidents.filter(({ atMs }) => this.#clock.wallMs() - atMs < REPORTED_FOR_MS);
   }
 
   noteFailover({ node, slots, tables, missingEntries }: Failover): void {
@@ -108,7 +108,7 @@ export class Incidents {
 
   /** @param endMs when the table became restorable again. Every report repeats it. */
   noteBackupGap(endMs: number, what: string, table?: string): void {
-    if (Math.abs(this.#clock.wallMs() - endMs) >= TOLD_FOR_MS || !this.#add(BACKUP_GAP, endMs, what)) return;
+    if (Math.abs(this.#clock.wallMs() - endMs) >= REPORTED_FOR_MS || !this.#add(BACKUP_GAP, endMs, what)) return;
     this.#onStep({
       kind: BACKUP_GAP,
       severity: "warning",

@@ -22,7 +22,7 @@ import type { HeartbeatBook } from "../heartbeats.ts";
 import { LoadSpread } from "../leader-load/core/load-spread.ts";
 import { holdingsOf } from "../moves/core/holdings.ts";
 import {
-  explainObstacle,
+  explainBlocker,
   type FailoverBlocker,
   formerLeaderOf,
   isStranding,
@@ -47,7 +47,7 @@ export interface LeadershipDeps {
   readonly observed: Observations;
   /** Whether this manager leads by its own clock. */
   readonly isLeading: () => boolean;
-  /** Whether a node knows a later topology than the metadata, and is about to tell it. */
+  /** Whether a node knows a later topology than the metadata, and is about to send it. */
   readonly isOutdated: (state: ClusterState) => boolean;
   readonly onFailover: (failover: Failover) => void;
 }
@@ -75,7 +75,7 @@ const USUAL_WAIT_MS = 1000;
 
 export class Leadership {
   /** Failovers that people wait for. */
-  readonly wishes = new Set<Replacement>();
+  readonly requested = new Set<Replacement>();
   readonly #deps: LeadershipDeps;
   readonly #detector: FailureDetector;
   readonly #loadSpread = new LoadSpread();
@@ -204,7 +204,7 @@ export class Leadership {
       const name = state.nodes.get(node)?.node.name ?? node;
       const manual = { text: "failover.mode is Manual", remedy: `run \`pika failover ${name}\`` };
       const blocker: FailoverBlocker | undefined =
-        explainObstacle(state, { node }, view) ?? (isAutomatic(state) ? undefined : manual);
+        explainBlocker(state, { node }, view) ?? (isAutomatic(state) ? undefined : manual);
       const waitedMs = view.nowMs - (this.#revokedMs.get(node) ?? view.nowMs);
       if (blocker === undefined || (blocker.isUsualStep && waitedMs < USUAL_WAIT_MS)) return [];
       return makeFinding("NoFailoverCandidate", {
@@ -242,7 +242,7 @@ export class Leadership {
       this.#nextLookMs = view.nowMs + LOOK_SHARE * (clock.monotonicMs() - view.nowMs);
       return next;
     });
-    if (before !== undefined && before.assignments !== after.assignments) this.#tell(before, after);
+    if (before !== undefined && before.assignments !== after.assignments) this.#report(before, after);
     for (const node of this.#restartedMs.keys()) {
       if (isBarred(before?.settings.leases, node) && !isBarred(after.settings.leases, node))
         this.#restartedMs.delete(node);
@@ -258,10 +258,10 @@ export class Leadership {
       ...restarted.map((node) => ({ node, isRestarted: true })),
       ...this.#failed.map((node) => ({ node })),
     ];
-    return [...this.wishes, ...(isAutomatic(state) ? found : [])];
+    return [...this.requested, ...(isAutomatic(state) ? found : [])];
   }
 
-  #tell(before: ClusterState, after: ClusterState): void {
+  #report(before: ClusterState, after: ClusterState): void {
     const { observed, logger, onFailover } = this.#deps;
     const indexOf = (slot: SlotAssignment | undefined) => {
       const leader = slot?.replicas[slot.leader];

@@ -1,6 +1,6 @@
 /**
  * Exchanges members of the metadata store that lost their volumes, as member/core/replacement.ts decides.
- * Invariants: one claim at a time; before a member is removed or added the metadata say so, in a transaction that compares
+ * Invariants: one replacement at a time; before a member is removed or added the metadata say so, in a transaction that compares
  * the leader's fencing token. A leader that is deposed in between can only repeat a step that is done already.
  */
 
@@ -13,7 +13,7 @@ import type { MetadataKeys } from "../store/keys.ts";
 import type { MetadataStore } from "../store/metadata-store.ts";
 import { decodeRecord, encodeRecord } from "../store/records.ts";
 import type { StoreMember, StoreMembers } from "../store/store-members.ts";
-import { type MemberClaim, nextMemberStep } from "./core/replacement.ts";
+import { type JoiningMember, nextMemberStep } from "./core/replacement.ts";
 
 export interface MemberReplacerDeps {
   readonly store: MetadataStore;
@@ -37,35 +37,35 @@ export class MemberReplacer {
   }
 
   /** @throws OperatingError `StoreUnavailable`, `NotLeader` */
-  replace(claim: MemberClaim): Promise<ApiReply> {
+  replace(joiner: JoiningMember): Promise<ApiReply> {
     const { members } = this.#deps;
     if (members === undefined) {
       const text = "this manager is not allowed to replace members of the metadata store";
       return Promise.resolve(fault("NotSupported", text));
     }
-    return this.#queue.run(() => this.#replace(claim, members));
+    return this.#queue.run(() => this.#replace(joiner, members));
   }
 
-  async #replace(claim: MemberClaim, members: StoreMembers): Promise<ApiReply> {
+  async #replace(joiner: JoiningMember, members: StoreMembers): Promise<ApiReply> {
     const { store, keys, logger } = this.#deps;
-    const key = keys.member(claim.name);
+    const key = keys.member(joiner.name);
     for (let count = 0; count < MAX_STEPS; count++) {
       const entry = await store.get(key);
       const listed = await members.list();
       const step = nextMemberStep({
-        claim,
+        joiner,
         members: await Promise.all(listed.map(async (one) => ({ ...one, isHealthy: await members.isHealthy(one) }))),
         record: entry && decodeRecord("member", entry),
       });
       if (step.kind !== "start")
-        logger.info({ member: claim.name, step }, "a member of the metadata store lost its volume");
+        logger.info({ member: joiner.name, step }, "a member of the metadata store lost its volume");
       switch (step.kind) {
         case "refuse":
           return fault("MemberRefused", step.why);
         case "wait":
           return fault("MemberPending", step.why);
         case "start":
-          return answer(replyOf(step.memberId, claim, listed));
+          return answer(replyOf(step.memberId, joiner, listed));
         case "record":
           await this.#commit(key, encodeRecord("member", step.record));
           break;
@@ -76,7 +76,7 @@ export class MemberReplacer {
           await members.add(step.peerUrl);
       }
     }
-    return fault("MemberPending", `${claim.name} is already being replaced by another caller; try again`);
+    return fault("MemberPending", `${joiner.name} is already being replaced by another caller; try again`);
   }
 
   async #commit(key: string, value: Buffer): Promise<void> {
@@ -90,11 +90,11 @@ export class MemberReplacer {
 }
 
 /** A member that has not started has no name yet: its host's first label is it. */
-function replyOf(memberId: string, claim: MemberClaim, members: readonly StoreMember[]): ReplaceMemberReply {
+function replyOf(memberId: string, joiner: JoiningMember, members: readonly StoreMember[]): ReplaceMemberReply {
   return {
     memberId,
     members: members.map(({ id, name, peerUrls }) => ({
-      name: id === memberId ? claim.name : name || hostLabelOf(peerUrls[0] ?? ""),
+      name: id === memberId ? joiner.name : name || hostLabelOf(peerUrls[0] ?? ""),
       peerUrls: [...peerUrls],
     })),
   };

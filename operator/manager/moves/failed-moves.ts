@@ -1,6 +1,6 @@
 /** The moves that were given up, so that they are reported and not tried again and again. In memory only. */
 
-import type { Obstacle } from "../../../node/meta/api/moves-api.ts";
+import type { Blocker } from "../../../node/meta/api/moves-api.ts";
 import type { NodeId, TableId } from "../../../node/meta/ids.ts";
 import type { ClusterState } from "../core/cluster-state.ts";
 
@@ -71,7 +71,7 @@ export class FailedMoves {
   }
 
   /** The latest for each target. */
-  explain(state: ClusterState): Obstacle[] {
+  explain(state: ClusterState): Blocker[] {
     return [...this.#byTarget.values()]
       .flatMap(({ moves }) => moves.slice(0, 1))
       .map(({ slot, reason, ...move }) => {

@@ -46,7 +46,7 @@ const SPARE_SHARE = 0.1;
 const PINNED_MS = 60 * 60 * 1000;
 /** For so long plans count on a node that is up and can be handed nothing. It may just be starting. */
 const UNFIT_MS = 30_000;
-const MAX_OBSTACLES = 20;
+const MAX_BLOCKERS = 20;
 
 export class Mover {
   /** As of the last plan; undefined while none can be made. */
@@ -214,7 +214,7 @@ export class Mover {
       ...explainWaits(state, plan.pending, view),
       ...this.running.explainOverdue(state, view),
       ...this.running.explainRelieved(state),
-    ].slice(0, MAX_OBSTACLES);
+    ].slice(0, MAX_BLOCKERS);
     const percent = total === undefined ? 100 : Math.min(95, 5 * Math.floor(20 * (1 - left / total)));
     this.summary = {
       running,

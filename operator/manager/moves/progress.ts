@@ -2,7 +2,7 @@
 
 import type { Clock } from "../../../node/base/clock.ts";
 import { type HeartbeatRequest, REPLICA_IN_SYNC } from "../../../node/meta/api/manager-api.ts";
-import type { CopyReport, Obstacle } from "../../../node/meta/api/moves-api.ts";
+import type { Blocker, CopyReport } from "../../../node/meta/api/moves-api.ts";
 import type { NodeId, ReplicaId } from "../../../node/meta/ids.ts";
 import { joiningOf } from "../../../node/meta/topology/slot-moves.ts";
 import type { Replica } from "../../../node/meta/topology/topology.ts";
@@ -108,7 +108,7 @@ export class MoveProgress {
   }
 
   /** Copies that belong to no move go on trying, since their slots lack a replica. */
-  explainFailures(state: ClusterState): Obstacle[] {
+  explainFailures(state: ClusterState): Blocker[] {
     return usableNodes(state).flatMap(({ id, name }) => {
       const failing = [...(this.#copies.get(id)?.values() ?? [])].filter(keepsFailing);
       const text = `${name} keeps failing to copy ${failing.length} slots (${failing[0]?.failure?.reason}): fix the cause, or run \`pika drain ${name}\``;

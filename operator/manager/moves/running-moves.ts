@@ -4,7 +4,7 @@
  */
 
 import { present } from "../../../node/base/assert.ts";
-import type { Obstacle } from "../../../node/meta/api/moves-api.ts";
+import type { Blocker } from "../../../node/meta/api/moves-api.ts";
 import type { NodeId, ReplicaId } from "../../../node/meta/ids.ts";
 import { isBarred } from "../../../node/meta/lease-rules.ts";
 import type { Replica, SlotAssignment } from "../../../node/meta/topology/topology.ts";
@@ -31,7 +31,7 @@ export interface RunningMovesDeps {
 const AWAY_MS = 5 * 60 * 1000;
 /** The old replica stays so much longer, in which time the new one has synced its log under `fsync: everysec`. */
 const LINGER_MS = 1200;
-/** A removal that has waited so long for replicas to catch up is told. */
+/** A removal that has waited so long for replicas to catch up is reported. */
 const OVERDUE_MS = 60_000;
 /** A node that stops is relieved, too, but is back or away by then. */
 const RELIEF_MS = 10_000;
@@ -96,7 +96,7 @@ export class RunningMoves {
   }
 
   /** The removals that have long been waiting for replicas which live and do not catch up. */
-  explainOverdue(state: ClusterState, view: FailoverView): Obstacle[] {
+  explainOverdue(state: ClusterState, view: FailoverView): Blocker[] {
     const waiting = findMoving(state).flatMap(({ slot }) => {
       const { sinceMs = view.nowMs } = this.#departures.get(slot.move?.from) ?? {};
       if (view.nowMs - sinceMs < OVERDUE_MS || !isLed(slot, view)) return [];
@@ -127,7 +127,7 @@ export class RunningMoves {
   }
 
   /** The replicas that cannot go because they lead, and all others are on nodes that a person has relieved. */
-  explainRelieved(state: ClusterState): Obstacle[] {
+  explainRelieved(state: ClusterState): Blocker[] {
     if (this.#deps.progress.idleMs < RELIEF_MS) return [];
     const waiting = findMoving(state)
       .map(({ slot }) => slot)

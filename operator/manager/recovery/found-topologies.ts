@@ -1,7 +1,7 @@
 /**
  * What nodes know and the metadata do not, since an older copy of them was put back: who is asked for their topology,
  * until when placements wait for it, and what people are told (docs/operations/metadata.md).
- * Invariants: no node is sent a topology before all that it knows was taken over (`isUnknown`); a node that cannot tell
+ * Invariants: no node is sent a topology before all that it knows was taken over (`isUnknown`); a node that cannot report
  * holds placements up for a while only, and keeps what it has.
  */
 
@@ -25,7 +25,7 @@ export interface FoundTopologiesDeps {
   readonly logger: Logger;
   readonly executor: Executor;
   readonly heartbeats: HeartbeatBook;
-  /** How long placements wait for a node that has something to tell. */
+  /** How long placements wait for a node that has something to report. */
   readonly patienceMs: number;
   /** Whether some members were not heard yet. */
   readonly isSettling: () => boolean;
@@ -33,10 +33,10 @@ export interface FoundTopologiesDeps {
 
 export class FoundTopologies {
   readonly #deps: FoundTopologiesDeps;
-  /** Since when a node could have told what it knows. */
+  /** Since when a node could have reported what it knows. */
   readonly #since = new Map<NodeId, number>();
   /** Tables whose desired state was put since the election; undefined: the cluster's. */
-  readonly #wished = new Set<string | undefined>();
+  readonly #declared = new Set<string | undefined>();
 
   constructor(deps: FoundTopologiesDeps) {
     this.#deps = deps;
@@ -44,7 +44,7 @@ export class FoundTopologies {
 
   /** Somebody states what a table, or the cluster, should be. */
   noteWish(table: string | undefined): void {
-    this.#wished.add(table);
+    this.#declared.add(table);
   }
 
   /** Whether who has the topology of this epoch knows something that the metadata do not. */
@@ -53,8 +53,8 @@ export class FoundTopologies {
     return state !== undefined && isUnknownEpoch(state, epoch);
   }
 
-  /** Members that have something to tell. */
-  #tellers(state: ClusterState): { readonly id: NodeId; readonly name: string; readonly sinceMs: number }[] {
+  /** Members that have something to report. */
+  #reporters(state: ClusterState): { readonly id: NodeId; readonly name: string; readonly sinceMs: number }[] {
     const nowMs = this.#deps.clock.monotonicMs();
     const isSettling = this.#deps.isSettling();
     return [...state.nodes.values()].flatMap(({ node: { id, name, state: role } }) => {
@@ -70,10 +70,10 @@ export class FoundTopologies {
     });
   }
 
-  /** Whether what a node will tell may change where replicas belong. */
+  /** Whether what a node will report may change where replicas belong. */
   isAwaited(state: ClusterState): boolean {
     const { clock, patienceMs } = this.#deps;
-    return this.#tellers(state).some(({ sinceMs }) => clock.monotonicMs() - sinceMs < patienceMs);
+    return this.#reporters(state).some(({ sinceMs }) => clock.monotonicMs() - sinceMs < patienceMs);
   }
 
   /** What could not be adopted. */
@@ -96,7 +96,7 @@ export class FoundTopologies {
 
   #findLate(state: ClusterState): Finding[] {
     const { clock, patienceMs } = this.#deps;
-    const late = this.#tellers(state).filter(({ sinceMs }) => clock.monotonicMs() - sinceMs >= patienceMs);
+    const late = this.#reporters(state).filter(({ sinceMs }) => clock.monotonicMs() - sinceMs >= patienceMs);
     if (late.length === 0) return [];
     const nodes = late.map(({ name }) => name);
     return [
@@ -137,7 +137,7 @@ export class FoundTopologies {
         isHeard: (node) => heartbeats.of(node) !== undefined,
         positionOf: (replica) => heartbeats.positionOf(replica),
         keptEpochOf: (node) => heartbeats.of(node)?.keptEpoch ?? 0,
-        wasWished: (table) => this.#wished.has(table),
+        wasDeclared: (table) => this.#declared.has(table),
       });
       tooLarge = isTooLarge(next);
       return tooLarge ? current : next;

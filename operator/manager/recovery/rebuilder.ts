@@ -104,7 +104,7 @@ export class Rebuilder {
         nowMs: clock.wallMs(),
         isHeard: (node) => heartbeats.of(node) !== undefined,
         positionOf: (replica) => heartbeats.positionOf(replica),
-        wasWished: () => false,
+        wasDeclared: () => false,
       });
     });
     if (adopted === undefined) return this.#logWait();

@@ -134,7 +134,7 @@ export class EmbeddedMetadataStore implements MetadataStore {
       }
       this.#watchers.add(watcher);
       const missed = this.#history.filter(({ revision }) => revision > from.afterRevision);
-      for (const { changes } of missed) if (isOpen) tell(watcher, changes);
+      for (const { changes } of missed) if (isOpen) notify(watcher, changes);
     });
     return {
       close: () => {
@@ -244,7 +244,7 @@ export class EmbeddedMetadataStore implements MetadataStore {
   #remember(revision: number, changes: readonly MetadataChange[]): void {
     this.#history.push({ revision, changes });
     if (this.#history.length > HISTORY_COUNT) this.#historyFrom = this.#history.shift()?.revision ?? revision;
-    for (const watcher of this.#watchers) tell(watcher, changes);
+    for (const watcher of this.#watchers) notify(watcher, changes);
   }
 
   #endLease(lease: EmbeddedLease): Promise<void> {
@@ -300,7 +300,7 @@ class EmbeddedLease implements MetadataLease {
     if (this.#isEnded) throw new OperatingError("LeaseLost", "the lease has expired or was revoked");
   }
 
-  /** Ends it without telling anybody (the store closes). */
+  /** Ends it without notifying anybody (the store closes). */
   forget(): void {
     this.#isEnded = true;
     this.#timer.cancel();
@@ -334,7 +334,7 @@ function toEntry({ key, value, createdRevision, modifiedRevision }: StoredEntry)
   return { key, value, createdRevision, modifiedRevision };
 }
 
-function tell(watcher: Watcher, changes: readonly MetadataChange[]): void {
+function notify(watcher: Watcher, changes: readonly MetadataChange[]): void {
   const relevant = changes.filter((change) =>
     (change.kind === "put" ? change.entry.key : change.key).startsWith(watcher.prefix),
   );

@@ -47,7 +47,7 @@ const LIST_PAGE_COUNT = 500;
 
 export class EtcdMetadataStore implements MetadataStore {
   readonly #clock: Clock;
-  /** Each open watch with what tells its listener that it is lost. */
+  /** Each open watch with what notifies its listener that it is lost. */
   readonly #watches = new Map<MetadataWatch, () => void>();
   #target: EtcdTarget;
   #client: Etcd3;

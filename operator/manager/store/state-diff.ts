@@ -2,7 +2,7 @@
  * From one state to the next in transactions of bounded size. Pure.
  * Invariants: the state after each transaction is exactly what the store then holds, and a valid one (assignments come
  * last, so what they refer to is there; that nothing is missing any more comes after them); a transaction that changes what nodes see has an epoch of its own; each one puts
- * the epoch, so that its revision tells of every transaction.
+ * the epoch, so that its revision reflects every transaction.
  */
 
 import { isSameData } from "../../../node/base/plain-data.ts";
@@ -109,7 +109,7 @@ function* changesOf(current: StoredState, next: ClusterState, keys: MetadataKeys
 }
 
 /**
- * What is missing until all is stored. Who told it must not be sent a part of that as the newest topology: it would drop what
+ * What is missing until all is stored. Who sent it must not be sent a part of that as the newest topology: it would drop what
  * it has of the rest. So no gap is closed before.
  */
 function gapsMeanwhile({ gaps, epoch, counters }: ClusterState, next: ClusterState): Gaps {

@@ -43,7 +43,7 @@ export function withoutExpired(piece: Elements, nowMs: number): Elements {
 /** Asks the source for the expiries of fields, because no command that lists fields shows them. */
 export class FieldExpiryReader {
   readonly #source: Server;
-  /** Where the version does not tell, this is true until the source refuses the command. */
+  /** Where the version does not show it, this is true until the source refuses the command. */
   #mayHaveAny: boolean;
   readonly #isUncertain: boolean;
   #needsProbe: boolean;

@@ -86,7 +86,7 @@ export class PieceWriter {
   readonly #expiries: FieldExpiryWriter;
   readonly #checks: Check[] = [];
   #batch: { readonly commands: Command[]; sizeBytes: number; argumentCount: number };
-  /** NaN if the replies do not tell. */
+  /** NaN if the replies do not show it. */
   #length = 0;
   #isEmpty = true;
   #batchCount = 0;

@@ -10,7 +10,7 @@ import { formatKeys } from "./progress.ts";
 
 /** From this share of its limit on, a cache is about to evict. */
 const NEAR_SHARE = 0.9;
-/** The nodes of a cluster tell each other of their evictions within this time. */
+/** The nodes of a cluster inform each other of their evictions within this time. */
 const REPORT_MS = 300;
 
 export interface TargetRoom {

@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
 import { Bus } from "../../../node/calls/bus.ts";
-import type { BusLink } from "../../../node/calls/told-peer.ts";
+import type { BusLink } from "../../../node/calls/outbound-peer.ts";
 import { type BusMessage, rawCodec } from "../../../node/wire/bus/bus.ts";
 import { APPLICATIONS_VERSION } from "../../../node/wire/protocol-version.ts";
 import { nodeIdOf } from "../../support/topology-arbitrary.ts";
@@ -13,7 +13,7 @@ function link(version = APPLICATIONS_VERSION) {
   const [a, b] = [new Bus(), new Bus()];
   const heard: string[] = [];
   const frames: (() => void)[] = [];
-  const topic = a.open("scripts", rawCodec, { take() {}, greet: (peer) => topic.tell(peer, Buffer.from("state")) });
+  const topic = a.open("scripts", rawCodec, { take() {}, greet: (peer) => topic.send(peer, Buffer.from("state")) });
   b.open("scripts", rawCodec, {
     take: (_from, message) => {
       heard.push(message.length < 100 ? String(message) : "large");
@@ -40,7 +40,7 @@ function link(version = APPLICATIONS_VERSION) {
 
 it("greets, then tells in order, and gives the answers", async () => {
   const { topic, heard, deliver, b, accepted } = link();
-  topic.tellAll(Buffer.from("one"));
+  topic.broadcast(Buffer.from("one"));
   const answers = topic.askAll(Buffer.from("two"));
   deliver();
   expect(await answers).toEqual(new Map([[B, Buffer.from("seen")]]));
@@ -83,18 +83,18 @@ it("waits for a peer that answers heartbeats, and for a silent one until it is m
 
 it("holds a bounded amount for a peer that does not read, and greets it anew after the gap", () => {
   const { a, topic, heard, deliver } = link();
-  const sentCount = Array.from({ length: 60 }, () => topic.tell(B, MIB)).filter(Boolean).length;
-  expect([sentCount, a.hasRoom(B), topic.tell(B, Buffer.from("lost"))]).toEqual([50, false, false]);
+  const sentCount = Array.from({ length: 60 }, () => topic.send(B, MIB)).filter(Boolean).length;
+  expect([sentCount, a.hasRoom(B), topic.send(B, Buffer.from("lost"))]).toEqual([50, false, false]);
   a.whenRoom(() => heard.push("room"));
   deliver();
   expect(heard.slice(-4)).toEqual(["large", "room", "forget", "state"]);
-  expect(topic.tell(B, MIB)).toBe(true);
+  expect(topic.send(B, MIB)).toBe(true);
 });
 
 it("drops nothing behind one message that is larger than all that it holds otherwise", () => {
   const { topic, heard, deliver } = link();
-  topic.tell(B, Buffer.alloc(49 * MIB.length));
-  topic.tell(B, Buffer.from("next"));
+  topic.send(B, Buffer.alloc(49 * MIB.length));
+  topic.send(B, Buffer.from("next"));
   deliver();
   expect(heard).toEqual(["state", "large", "next"]);
 });

@@ -17,7 +17,7 @@ function setUp() {
     (_fields, text) =>
       lines.push(`${level} ${text}`);
   const logger = { ...silentLogger, info: write("info"), warn: write("warn") };
-  const wait = { isTold: false };
+  const wait = { isLogged: false };
   return { clock, lines, troubles: [0, 1].map(() => new ManagerTroubles(clock, logger, wait)) };
 }
 

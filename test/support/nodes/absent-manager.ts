@@ -6,6 +6,6 @@ export const ABSENT_MANAGER: ManagerPort = {
   kept: undefined,
   onKept: () => () => {},
   askGrant: async () => 0,
-  tellSteppedDown: async () => false,
+  reportSteppedDown: async () => false,
   hurry: () => {},
 };

@@ -83,7 +83,7 @@ export class Backlog {
   }
 
   /** Puts a name from a scan in flight. False if it is in flight or waiting already. */
-  claim(name: KeyName): boolean {
+  acquire(name: KeyName): boolean {
     if (this.#inFlight.has(name) || this.#waiting.has(name)) return false;
     this.#inFlight.add(name);
     return true;

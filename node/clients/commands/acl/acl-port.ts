@@ -39,7 +39,7 @@ export interface AclLogEntry {
 export interface SessionAcl {
   /** Whether the connection's table uses the reply forms of Redis 7.4. */
   readonly isRedis74: boolean;
-  /** The logins that the connection is told of: its own, and those of the tables whose clients it governs. */
+  /** The logins that the connection may see: its own, and those of the tables whose clients it governs. */
   users(): readonly UserDescription[];
   /** ACL SETUSER: undefined, or the error. `words` may have passwords in clear. The promise does not reject. */
   setUser(login: string, words: readonly Buffer[]): string | Promise<string | undefined>;

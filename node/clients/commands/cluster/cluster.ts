@@ -1,5 +1,5 @@
 /**
- * CLUSTER and its kin, for clients that know Redis Cluster: the truth about the connection's table, told from the
+ * CLUSTER and its kin, for clients that know Redis Cluster: the truth about the connection's table, seen from the
  * topology. A slot of the table is one contiguous range of Redis slots, so every range here is contiguous and all
  * 16,384 Redis slots are covered. A Range table shows one master that has them all (cluster-shards.ts).
  * Nothing changes the cluster here: that is the manager's.
@@ -29,8 +29,8 @@ import {
   type SessionCommands,
   type SessionRow,
 } from "../session-rows.ts";
+import { addressFor } from "./announced-addresses.ts";
 import { type ClusterShard, membersBySlot, nodeName, shardsOf } from "./cluster-shards.ts";
-import { addressFor } from "./told-addresses.ts";
 
 function replySlotsNode(reply: ReplyWriter, node: TopologyNode, { host, port }: ClientAddress): void {
   reply.array(4);
@@ -96,7 +96,7 @@ function replyShardNode(
 
 function shards(session: Session, _argv: Argv, reply: ReplyWriter): void {
   const all = shardsOf(session);
-  const told = (node: TopologyNode) => ({ id: node.id, ...addressFor(session, node) });
+  const announced = (node: TopologyNode) => ({ id: node.id, ...addressFor(session, node) });
   reply.array(all.length);
   for (const { master, replicas, ranges } of all) {
     reply.map(2);
@@ -108,8 +108,8 @@ function shards(session: Session, _argv: Argv, reply: ReplyWriter): void {
     }
     reply.bulkText("nodes");
     reply.array(1 + replicas.length);
-    replyShardNode(reply, told(master), "master");
-    for (const replica of replicas) replyShardNode(reply, told(replica), "replica");
+    replyShardNode(reply, announced(master), "master");
+    for (const replica of replicas) replyShardNode(reply, announced(replica), "replica");
   }
 }
 

@@ -1,5 +1,5 @@
 /**
- * The role that INFO, ROLE and HELLO tell a connection. Plain clients refuse a server that calls itself a replica, and any
+ * The role that INFO, ROLE and HELLO report to a connection. Plain clients refuse a server that calls itself a replica, and any
  * node takes their writes. So a node is a replica only to a connection that has asked for one with READONLY, in a table whose
  * slots lead together on another node. A Standalone table is a master on every node.
  */
@@ -7,8 +7,8 @@
 import type { TopologyNode } from "../../../meta/topology/topology.ts";
 import type { ReplyWriter } from "../../../resp/reply.ts";
 import type { Session } from "../session.ts";
+import { addressFor } from "./announced-addresses.ts";
 import { masterOfTogether } from "./cluster-shards.ts";
-import { addressFor } from "./told-addresses.ts";
 
 /** The master that this node is a replica of for the connection; undefined where it is a master. */
 export function masterFollowed(session: Session): TopologyNode | undefined {

@@ -11,9 +11,9 @@ import { readTexts, replyTexts } from "../argument-texts.ts";
 import { answerHelp, summarize } from "../help-reply.ts";
 import type { Session } from "../session.ts";
 import { ANY_TIME, defineSessionCommands, type Execute, refuse, type SessionCommands } from "../session-rows.ts";
+import { addressFor } from "./announced-addresses.ts";
 import { nodeName } from "./cluster-shards.ts";
 import type { Instance, Master } from "./sentinel-port.ts";
-import { addressFor } from "./told-addresses.ts";
 
 const NO_MASTER = "ERR No such master with that name";
 const REFUSED = "ERR SENTINEL commands cannot change this cluster: edit its manifest instead";

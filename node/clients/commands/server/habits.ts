@@ -11,7 +11,7 @@ import { replyReplicaRole } from "../cluster/role.ts";
 import type { Session } from "../session.ts";
 import { ANY_TIME, defineSessionCommands, type Execute } from "../session-rows.ts";
 
-/** What INFO replication tells, as ROLE has it. */
+/** What INFO replication reports, as ROLE has it. */
 function role(session: Session, _argv: Argv, reply: ReplyWriter): void {
   if (replyReplicaRole(session, reply)) return;
   const lines = Object.entries(session.node.infoLines("replication"));

@@ -1,5 +1,5 @@
 /**
- * What MEMORY tells of the node: the figures of INFO memory by the names that MEMORY STATS has for them. V8 stands for Redis's
+ * What MEMORY reports about the node: the figures of INFO memory by the names that MEMORY STATS has for them. V8 stands for Redis's
  * allocator. MEMORY USAGE is in memory.ts.
  * Source: redis.io/docs/latest/commands/memory-stats.
  */

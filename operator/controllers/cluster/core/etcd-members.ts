@@ -35,7 +35,7 @@ function whyLost(pod: Pod, nowMs: number): string | undefined {
   const report = decodeReport(ended?.message ?? "");
   if (report) return report.message;
   // The report is made once, and Kubernetes may lose it: a kill or a reboot overwrites it, and the kubelet collects the
-  // ended container if its successor is created but not started yet. That the successor keeps running then tells the same.
+  // ended container if its successor is created but not started yet. That the successor keeps running then shows the same.
   const hasFailed = restartCount > 0 && ended?.exitCode !== 0;
   const isAsking = hasFailed && nowMs - Date.parse(state?.running?.startedAt ?? "") >= ASKING_MS;
   return isAsking ? `the log of its container ${MEMBER_CONTAINER} says what it waits for` : undefined;

@@ -10,7 +10,7 @@ import { COMPLETE, type TaskResult, waitFor } from "../../core/task.ts";
 import { type VolumeRole, wasBound } from "../../volumes/core/unbound-claims.ts";
 
 export interface Identity {
-  /** Undefined where it cannot be told yet. */
+  /** Undefined where it cannot be determined yet. */
   readonly clusterId: string | undefined;
   readonly result: TaskResult;
 }

@@ -90,13 +90,13 @@ export interface PlanInput {
 
 export interface ClusterPlan {
   readonly outcomes: readonly TaskOutcome[];
-  /** Undefined where the cluster's identity cannot be told. */
+  /** Undefined where the cluster's identity cannot be determined. */
   readonly clusterId: string | undefined;
   /** Undefined where nothing may be written. */
   readonly blueprint: ClusterBlueprint | undefined;
   /** In the order in which they are applied. */
   readonly children: readonly PlannedChild[];
-  /** What the manager shall be told; undefined where it knows it, or none leads. */
+  /** What the manager is to be sent; undefined where it knows it, or none leads. */
   readonly desired: PutClusterRequest | undefined;
   readonly spread: SpreadPlan | undefined;
   readonly update: UpdatePlan | undefined;
@@ -162,7 +162,7 @@ export function planCluster(input: PlanInput): ClusterPlan {
   const desired = planDesired(input, clusterId, spread);
   const removals = planClaimRemovals(observation, clusterId);
   outcomes.push(...judge(observation, blueprint, { spread, desired, update, removals }));
-  // Pods start with certificates, and what etcd's are renewed for is told by what its Secret has.
+  // Pods start with certificates, and what etcd's are renewed for is shown by what its Secret has.
   const isDue = ({ resource, object }: PlannedChild): boolean =>
     resource !== STATEFUL_SETS || (certificates.isInPlace && !isHeld(unbound, object));
   const children = [...forClients, ...planned.filter(isDue)];
@@ -303,7 +303,7 @@ function planDesired(
   const owner = live.metadata.uid ?? "";
   const generation = live.metadata.generation ?? 0;
   const level = hasSince(observation, settings, HELD_LEVEL_SINCE) ? heldLevelOf(spec) : {};
-  // A manager that drops these fields would be told again and again.
+  // A manager that drops these fields would be sent them again and again.
   const newer =
     (manager.status.maxFeatureLevel ?? 1) >= FAILOVER_LEVEL ? levelTwoFields(withholdReplacement(observation)) : {};
   const backup = (manager.status.maxFeatureLevel ?? 1) >= BACKUP_LEVEL ? spec.backup : undefined;

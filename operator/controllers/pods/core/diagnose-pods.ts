@@ -100,7 +100,7 @@ export function isStuckEnding({ metadata }: Pod, nowMs: number): boolean {
 }
 
 /**
- * A pod on a Kubernetes node that is lost or cut off. Nodes are not read (no right to them is needed), but the pod tells: its kubelet
+ * A pod on a Kubernetes node that is lost or cut off. Nodes are not read (no right to them is needed), but the pod shows it: its kubelet
  * said last that all containers are ready, and Kubernetes itself that the pod is not, without a reason of the kubelet's.
  */
 export function findUnreachable(
@@ -112,9 +112,9 @@ export function findUnreachable(
   const node = `the Kubernetes node ${spec?.nodeName}`;
   const condition = (wanted: string) => status?.conditions?.find(({ type }) => type === wanted);
   const ready = condition("Ready");
-  const isUntold = ready?.status === "False" && (ready.reason ?? "") === "";
+  const hasNoReason = ready?.status === "False" && (ready.reason ?? "") === "";
   const isStuck = isStuckEnding(pod, nowMs);
-  if (!isStuck && !(isUntold && condition("ContainersReady")?.status === "True")) return undefined;
+  if (!isStuck && !(hasNoReason && condition("ContainersReady")?.status === "True")) return undefined;
   const what = isStuck
     ? `is being deleted, and ${node} has not confirmed that it stopped`
     : `runs on ${node}, which is unreachable`;

@@ -3,7 +3,7 @@
  *
  * The managers hold the number as that of their expected members, and the status has it too. Either restores the other, so
  * it survives a suspension, a restored metadata store, and a PikaCluster that is created again. It includes pending pods.
- * The pods themselves cannot tell it, since a cluster has spare ones while its zones change.
+ * The pods themselves cannot show it, since a cluster has spare ones while its zones change.
  */
 
 import type { ClusterObservation, LiveCluster } from "../../core/cluster-observation.ts";

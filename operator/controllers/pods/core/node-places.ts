@@ -30,8 +30,8 @@ function zoneOfSet(observation: ClusterObservation, set: string): string | undef
 function zonesOf({ live, spec, sets, claims, manager }: ClusterObservation): string[] {
   const labelled = [...sets, ...claims].map(({ metadata }) => metadata.labels?.[ZONE_LABEL] ?? "");
   const known = manager.kind === "Leads" ? manager.nodes.map(({ zone }) => zone ?? "") : [];
-  const told = live.status?.nodes?.zones ?? [];
-  return [...new Set(["", ...[...spec.nodes.zones, ...told].map(({ name }) => name), ...labelled, ...known])];
+  const reported = live.status?.nodes?.zones ?? [];
+  return [...new Set(["", ...[...spec.nodes.zones, ...reported].map(({ name }) => name), ...labelled, ...known])];
 }
 
 /** How many nodes the StatefulSet of each zone has, those that are there alone. */

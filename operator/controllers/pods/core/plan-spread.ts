@@ -16,7 +16,7 @@ import { CLUSTER_ID, RETIRING_NODE } from "../../../resources/child-names.ts";
 import { growSpread, type NodePlace, type NodeSpread, placesToGo, totalOf } from "../../../resources/node-spread.ts";
 import { adoptedClaims } from "../../cluster/core/identity.ts";
 import type { ClusterObservation } from "../../core/cluster-observation.ts";
-import { judgeObstacles } from "../../status/core/balance.ts";
+import { judgeBlockers } from "../../status/core/balance.ts";
 import { wantedNodeCount } from "./node-count.ts";
 import { claimNameOf, liveMembers, memberNamed, placedMembers, placeOf, podNameOf } from "./node-places.ts";
 import { isReady, podsOf } from "./node-sets.ts";
@@ -101,7 +101,7 @@ function planSurplus(observation: ClusterObservation, grown: NodeSpread, awaited
   if (manager.kind === "Away") {
     return pod === undefined ? still : { ...still, blocked: { pod, why: "no manager can report its replicas" } };
   }
-  // Nodes that are to go are told by the spec that the manager knows, too: it places by that.
+  // Nodes that are to go are recognized by the spec that the manager knows, too: it places by that.
   if (manager.cluster.spec?.nodes !== wantedCount) {
     return pod === undefined ? still : { ...still, progress: `telling the managers to remove ${pod}` };
   }
@@ -130,7 +130,7 @@ function planGoing(observation: ClusterObservation, grown: NodeSpread, places: r
       steps.push({ kind: "drain", node });
       progress ??= `${pod} is being drained`;
     } else if (node && node.replicas > 0) {
-      const why = findObstacle(observation, node, totalOf(grown));
+      const why = findBlocker(observation, node, totalOf(grown));
       if (why !== undefined) blocked ??= { pod, why };
       else progress ??= `the replicas of ${pod} are moving to the nodes that stay`;
     }
@@ -231,13 +231,13 @@ function isMarked({ claims }: ClusterObservation, claim: string, nodeId: string)
 }
 
 /** Why the replicas of a draining node do not move, if they do not. */
-function findObstacle({ manager }: ClusterObservation, node: NodeReply, total: number): string | undefined {
+function findBlocker({ manager }: ClusterObservation, node: NodeReply, total: number): string | undefined {
   if (manager.kind === "Away" || manager.status.featureLevel < FAILOVER_LEVEL) return describeHoldings(node, total);
   const { obstacles = [] } = manager.status.moves ?? {};
   const keeping = obstacles.filter(({ nodes }) => nodes.includes(node.name));
   // A failed move keeps nothing while another node can take the replica. It may be why none can.
   const failures = keeping.length > 0 ? obstacles.filter(({ reason }) => reason === "MoveFailed") : [];
-  return judgeObstacles([...new Set([...keeping, ...failures])])?.message;
+  return judgeBlockers([...new Set([...keeping, ...failures])])?.message;
 }
 
 function describeHoldings({ replicas, tables = [] }: NodeReply, total: number): string {

@@ -70,8 +70,8 @@ export function planUpdate(
   const wait = (why: string) => waitFor("Updating", `${outdatedCount} pods need a restart: ${why}`);
   const hash = inputHash(blueprint, turn.role);
   const broken = turn.pods.find((pod) => !isReady(pod));
-  const obstacle = broken ? findDoubt(observation, { ...turn, hash, broken }) : findUnrest(observation, turn.role);
-  if (obstacle) return { result: retry("Updating", wait(obstacle).message), openSets, outdatedCount };
+  const blocker = broken ? findDoubt(observation, { ...turn, hash, broken }) : findUnrest(observation, turn.role);
+  if (blocker) return { result: retry("Updating", wait(blocker).message), openSets, outdatedCount };
   // A draining node comes last: it may be gone by then.
   const isStaying = ({ metadata }: Pod) => memberNamed(observation, metadata.name ?? "")?.state !== "draining";
   const pod = broken ?? turn.pods.findLast(isStaying) ?? turn.pods.at(-1);

@@ -20,8 +20,8 @@ export interface ProcessEnd {
 type ContainerStatus = NonNullable<NonNullable<Pod["status"]>["containerStatuses"]>[number];
 type Terminated = NonNullable<NonNullable<ContainerStatus["state"]>["terminated"]>;
 
-/** So long an end is told after it. */
-const TOLD_MS = 24 * 3_600_000;
+/** So long an end is reported after it. */
+const REPORTED_FOR_MS = 24 * 3_600_000;
 
 /** By exit code: 128 and the number of the signal. Those of an orderly end are no news. */
 const SIGNALS: Readonly<Record<number, readonly [reason: ConditionReason, words: string]>> = {
@@ -48,7 +48,7 @@ function lastEnd(pods: readonly Pod[], nowMs: number): ProcessEnd | undefined {
   const ends = pods.flatMap((pod) => {
     const status = mainStatus(pod);
     const end = status && endOf(pod, status);
-    return end && nowMs - end.atMs < TOLD_MS ? [end] : [];
+    return end && nowMs - end.atMs < REPORTED_FOR_MS ? [end] : [];
   });
   return ends.toSorted((a, b) => b.atMs - a.atMs)[0];
 }

@@ -1,5 +1,5 @@
 /**
- * `spec.replicaOf` of a PikaTable: whether the managers may be told, and what. Pure.
+ * `spec.replicaOf` of a PikaTable: whether the managers may be notified, and what. Pure.
  * Invariant: a PikaTable never opens a standby or fills a table that has data. Only the managers open one, after a promotion.
  */
 

@@ -4,7 +4,7 @@
  */
 
 import type { TableReply } from "../../../../node/meta/api/manager-api.ts";
-import type { MoveSummary, Obstacle } from "../../../../node/meta/api/moves-api.ts";
+import type { Blocker, MoveSummary } from "../../../../node/meta/api/moves-api.ts";
 import { FAILOVER_LEVEL } from "../../../../node/meta/protocol-version.ts";
 import { CAPACITY_BLOCKERS } from "../../../diagnosis/rules/placement.ts";
 import type { Condition } from "../../../kube/core/status-change.ts";
@@ -14,17 +14,17 @@ import { findingsOfCondition, formatFindings, type Health } from "../../core/hea
 import { reportedReason } from "../../core/reasons/reported-reason.ts";
 import { BLOCKED_RETRY_MS, retry, type Unfinished } from "../../core/task.ts";
 
-const MAX_TOLD = 3;
+const MAX_LISTED = 3;
 
 export function isMoving(moves: MoveSummary | undefined): boolean {
   return moves !== undefined && moves.running + moves.pending > 0;
 }
 
-export function judgeObstacles(obstacles: readonly Obstacle[]): Unfinished | undefined {
-  if (obstacles.length === 0) return undefined;
-  const more = obstacles.length > MAX_TOLD ? [`\`pika status\` has ${obstacles.length - MAX_TOLD} more`] : [];
-  const message = [...obstacles.slice(0, MAX_TOLD).map(({ text }) => text), ...more].join("; ");
-  return obstacles.some(({ reason }) => CAPACITY_BLOCKERS.has(reason))
+export function judgeBlockers(blockers: readonly Blocker[]): Unfinished | undefined {
+  if (blockers.length === 0) return undefined;
+  const more = blockers.length > MAX_LISTED ? [`\`pika status\` has ${blockers.length - MAX_LISTED} more`] : [];
+  const message = [...blockers.slice(0, MAX_LISTED).map(({ text }) => text), ...more].join("; ");
+  return blockers.some(({ reason }) => CAPACITY_BLOCKERS.has(reason))
     ? retry("InsufficientCapacity", message, BLOCKED_RETRY_MS)
     : retry("MoveBlocked", message, BLOCKED_RETRY_MS);
 }
@@ -73,17 +73,17 @@ function findSkewAtFirstLevel({ nodes, status }: LeadingManager): Why | undefine
 export function findUnplaced(known: TableReply, moves: MoveSummary | undefined): Unfinished | undefined {
   if (known.spec.placement && known.misplaced === undefined)
     return retry("WaitingForNodes", "the table has not been placed on nodes yet");
-  const obstacles = moves?.obstacles.filter(({ table = known.name }) => table === known.name) ?? [];
+  const blockers = moves?.obstacles.filter(({ table = known.name }) => table === known.name) ?? [];
   if (known.misplaced || known.isTogether === false) {
     const message = known.misplaced
       ? "replicas are moving to the nodes that spec.placement allows"
       : "the slots do not have the same nodes and one leader yet";
-    return judgeObstacles(obstacles) ?? retry("Moving", message);
+    return judgeBlockers(blockers) ?? retry("Moving", message);
   }
-  const lacks = obstacles.filter(
+  const lacks = blockers.filter(
     ({ reason }) => reason === "TooFewZones" || (reason === "TooFewNodes" && !known.isReady),
   );
-  return known.spec.placement && judgeObstacles(lacks);
+  return known.spec.placement && judgeBlockers(lacks);
 }
 
 /** Only a table that asks for a placement has this condition. */

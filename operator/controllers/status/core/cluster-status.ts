@@ -173,9 +173,9 @@ function usageOf({
   const isKnown = storageBytes !== undefined && usageTime !== undefined;
   const before = isKnown ? { values: { storageBytes }, time: usageTime } : undefined;
   // The first figure waits until all nodes have registered.
-  const mayTell =
+  const mayReport =
     manager.kind === "Leads" && (isKnown || manager.status.nodes.registered >= manager.status.nodes.desired);
-  const bytes = mayTell ? diskBytesOf(manager.nodes) : undefined;
+  const bytes = mayReport ? diskBytesOf(manager.nodes) : undefined;
   const usage = settleUsage(before, bytes === undefined ? undefined : { storageBytes: bytes }, nowMs);
   return usage ? { ...usage.values, storageSize: sizeText(usage.values.storageBytes), usageTime: usage.time } : {};
 }
@@ -301,14 +301,14 @@ function aspects({ observation, plan, settings }: StatusInput, health: Health): 
 /** The condition stays while it cannot be judged: no pod was compared, or no manager reports which nodes lack options. */
 function judgeUpdate(observation: ClusterObservation, plan: ClusterPlan): Condition | undefined {
   const { live, spec, manager } = observation;
-  const told = live.status?.conditions?.find(({ type }) => type === "Updating");
-  if (!plan.update) return told;
+  const stored = live.status?.conditions?.find(({ type }) => type === "Updating");
+  if (!plan.update) return stored;
   const { outdatedCount, result } = plan.update;
   if (outdatedCount > 0) {
     const message = result.kind === "Wait" || result.kind === "Retry" ? result.message : "spec.update.paused is true";
     return makeCondition("Updating", true, { reason: spec.update.paused ? "Paused" : "RollingUpdate", message });
   }
-  if (manager.kind === "Away") return told?.reason === "ApplyingOptions" ? told : undefined;
+  if (manager.kind === "Away") return stored?.reason === "ApplyingOptions" ? stored : undefined;
   const missing = optionsMissing(manager, plan);
   return missing === undefined
     ? undefined
@@ -317,8 +317,8 @@ function judgeUpdate(observation: ClusterObservation, plan: ClusterPlan): Condit
 
 /** What of the nodes' live options is not in use everywhere; undefined: all of it is. */
 function optionsMissing(manager: LeadingManager, { desired }: ClusterPlan): string | undefined {
-  const told = manager.cluster.spec?.nodeConfig ?? {};
-  if (manager.cluster.spec && desired && !isSameData(desired.spec.nodeConfig ?? {}, told)) {
+  const stored = manager.cluster.spec?.nodeConfig ?? {};
+  if (manager.cluster.spec && desired && !isSameData(desired.spec.nodeConfig ?? {}, stored)) {
     return "sending the new node options to the managers";
   }
   const names = manager.status.behind?.config ?? [];
@@ -335,8 +335,8 @@ function judgeCredentials(observation: ClusterObservation, { desired }: ClusterP
     return condition("False", "SecretMalformed", message);
   }
   if (manager.kind === "Away") return condition("Unknown", "ManagerUnavailable", manager.message);
-  const told = manager.cluster.spec?.adminPasswordHashes;
-  if (told && desired && !isSameData(desired.spec.adminPasswordHashes, told)) {
+  const stored = manager.cluster.spec?.adminPasswordHashes;
+  if (stored && desired && !isSameData(desired.spec.adminPasswordHashes, stored)) {
     return condition("False", "Applying", "sending the new administrator password to the managers");
   }
   const names = manager.status.behind?.credentials ?? [];

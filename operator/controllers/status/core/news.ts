@@ -30,9 +30,7 @@ export interface News {
   readonly message: string;
 }
 
-type Told = ReportedStatus;
-
-interface ToldCluster extends Told {
+interface ReportedCluster extends ReportedStatus {
   readonly featureLevel?: string | undefined;
   readonly slots?: { readonly withLeader?: number | undefined } | undefined;
   readonly move?: object | undefined;
@@ -52,7 +50,7 @@ const BEGINS: Readonly<Partial<Record<ConditionType, News["type"]>>> = {
   [SCALE_OUT_BLOCKED]: "Warning",
 };
 
-interface ToldTable extends Told {
+interface ReportedTable extends ReportedStatus {
   readonly quota?:
     | { readonly summary?: string | undefined; readonly evictionStartTime?: string | undefined }
     | undefined;
@@ -61,7 +59,11 @@ interface ToldTable extends Told {
   readonly standby?: { readonly promotedTime?: string | undefined } | undefined;
 }
 
-export function newsOfTable(before: ToldTable | undefined, after: ToldTable, notices: readonly Notice[] = []): News[] {
+export function newsOfTable(
+  before: ReportedTable | undefined,
+  after: ReportedTable,
+  notices: readonly Notice[] = [],
+): News[] {
   const news = [
     ...newsOfNotices(before, after, notices),
     ...newsOfBegins(before, after),
@@ -86,7 +88,7 @@ function withProgress(news: readonly News[], progress: readonly News[]): News[] 
   return [...news, ...progress.filter(({ reason }) => !warned.has(reason))];
 }
 
-function newsOfNotices(before: Told | undefined, after: Told, notices: readonly Notice[]): News[] {
+function newsOfNotices(before: ReportedStatus | undefined, after: ReportedStatus, notices: readonly Notice[]): News[] {
   return findNewNotices(before, after, notices).map(({ reason, message }) => ({
     type: "Warning",
     reason: reportedReason(reason),
@@ -110,33 +112,33 @@ export function newsOfSpec(before: RequestedSpec, after: RequestedSpec): News[] 
   ];
 }
 
-function newsOfReadOnly(before: Told | undefined, after: Told): News[] {
+function newsOfReadOnly(before: ReportedStatus | undefined, after: ReportedStatus): News[] {
   const is = find(after, READ_ONLY);
   if (is?.status !== "True" || find(before, READ_ONLY)?.status === "True") return [];
   return [{ type: "Normal", reason: reportedReason(is.reason), action: "Update", message: is.message }];
 }
 
-function newsOfDynamicUsers(before: ToldTable | undefined, after: ToldTable): News[] {
+function newsOfDynamicUsers(before: ReportedTable | undefined, after: ReportedTable): News[] {
   const change = describeMembership(before?.dynamicUsers ?? [], after.dynamicUsers ?? []);
   if (change === undefined) return [];
   return [{ type: "Normal", reason: "UsersChanged", action: "Update", message: `ACL SETUSER users: ${change}` }];
 }
 
-function newsOfEviction(before: ToldTable | undefined, { quota }: ToldTable): News[] {
+function newsOfEviction(before: ReportedTable | undefined, { quota }: ReportedTable): News[] {
   const time = quota?.evictionStartTime;
   if (time === undefined || time === before?.quota?.evictionStartTime) return [];
   const message = `the table started to evict keys at ${time}, to stay within quota.maxBytes (${quota?.summary})`;
   return [{ type: "Normal", reason: "EvictionStarted", action: "Evict", message }];
 }
 
-function newsOfRestore(before: ToldTable | undefined, after: ToldTable): News[] {
+function newsOfRestore(before: ReportedTable | undefined, after: ReportedTable): News[] {
   const { time = "the requested moment", completionTime } = after.restore ?? {};
   if (completionTime === undefined || before?.restore?.completionTime !== undefined) return [];
   const message = `the restore to ${time} completed at ${completionTime}. Users made by ACL SETUSER are not restored: the Job's log names them`;
   return [{ type: "Normal", reason: "Restored", action: "Restore", message }];
 }
 
-function newsOfStandby(before: ToldTable | undefined, after: ToldTable): News[] {
+function newsOfStandby(before: ReportedTable | undefined, after: ReportedTable): News[] {
   const promoted = find(after, PROMOTED);
   if (promoted?.status === "True") {
     if (before?.standby?.promotedTime !== undefined) return [];
@@ -152,7 +154,7 @@ function newsOfStandby(before: ToldTable | undefined, after: ToldTable): News[] 
 }
 
 /** A replica that restarts or moves is no news here. */
-function newsOfIndex(before: Told | undefined, after: Told): News[] {
+function newsOfIndex(before: ReportedStatus | undefined, after: ReportedStatus): News[] {
   const [was, is] = [find(before, ORDERED_KEYS_READY), find(after, ORDERED_KEYS_READY)];
   const news = { type: "Normal", action: "Index" } as const;
   if (is === undefined) {
@@ -164,7 +166,7 @@ function newsOfIndex(before: Told | undefined, after: Told): News[] {
   return isNew ? [{ ...news, reason: reportedReason(is.reason), message: is.message }] : [];
 }
 
-function newsOfBackup(before: Told | undefined, after: Told): News[] {
+function newsOfBackup(before: ReportedStatus | undefined, after: ReportedStatus): News[] {
   const [was, is] = [find(before, BACKUP_HEALTHY), find(after, BACKUP_HEALTHY)];
   if (is === undefined || is.status === "Unknown" || is.reason === was?.reason) return [];
   return [
@@ -177,7 +179,7 @@ function newsOfBackup(before: Told | undefined, after: Told): News[] {
   ];
 }
 
-function newsOfMajority(before: Told | undefined, after: Told): News[] {
+function newsOfMajority(before: ReportedStatus | undefined, after: ReportedStatus): News[] {
   const is = find(after, "Available");
   const wasLost = find(before, "Available")?.reason === MAJORITY_LOST;
   // A suspension stops the nodes on purpose.
@@ -197,7 +199,7 @@ function newsOfMajority(before: Told | undefined, after: Told): News[] {
 }
 
 /** The event for a new reason of `Ready`, on any resource. */
-export function newsOfProgress(before: Told | undefined, after: Told): News[] {
+export function newsOfProgress(before: ReportedStatus | undefined, after: ReportedStatus): News[] {
   const was = find(before, "Ready");
   const is = find(after, "Ready");
   if (is === undefined || was?.reason === is.reason) return [];
@@ -222,8 +224,8 @@ export function newsOfProgress(before: Told | undefined, after: Told): News[] {
 }
 
 export function newsOfCluster(
-  before: ToldCluster | undefined,
-  after: ToldCluster,
+  before: ReportedCluster | undefined,
+  after: ReportedCluster,
   notices: readonly Notice[] = [],
 ): News[] {
   const news: News[] = [];
@@ -261,7 +263,7 @@ export function newsOfCluster(
   return withProgress(news, newsOfProgress(before, after));
 }
 
-function newsOfMoves(before: ToldCluster | undefined, after: ToldCluster): News[] {
+function newsOfMoves(before: ReportedCluster | undefined, after: ReportedCluster): News[] {
   const news: News[] = [];
   const add = (reason: News["reason"], message: string, type: News["type"] = "Normal") =>
     news.push({ type, reason, action: "Move", message });
@@ -273,7 +275,7 @@ function newsOfMoves(before: ToldCluster | undefined, after: ToldCluster): News[
   return news;
 }
 
-function newsOfBegins(before: Told | undefined, after: Told): News[] {
+function newsOfBegins(before: ReportedStatus | undefined, after: ReportedStatus): News[] {
   return Object.entries(BEGINS).flatMap(([condition, type]) => {
     const is = find(after, condition);
     if (is?.status !== "True" || is.reason === find(before, condition)?.reason) return [];
@@ -282,6 +284,6 @@ function newsOfBegins(before: Told | undefined, after: Told): News[] {
   });
 }
 
-function find(status: Told | undefined, type: string): Condition | undefined {
+function find(status: ReportedStatus | undefined, type: string): Condition | undefined {
   return status?.conditions?.find((condition) => condition.type === type);
 }

@@ -20,11 +20,11 @@ export interface Usage<T extends Readonly<Record<string, number>>> {
   readonly time: string;
 }
 
-/** To two significant digits. @param exact whole, from 0. @param told what was told last. */
-function roundUsage(exact: number, told = Number.NaN): number {
+/** To two significant digits. @param exact whole, from 0. @param reported what was reported last. */
+function roundUsage(exact: number, reported = Number.NaN): number {
   if (exact < 100) return Math.round(exact);
   const step = 10 ** (Math.floor(Math.log10(exact)) - 1);
-  return Math.abs(exact - told) < MIN_CHANGE * step ? told : Math.round(exact / step) * step;
+  return Math.abs(exact - reported) < MIN_CHANGE * step ? reported : Math.round(exact / step) * step;
 }
 
 /** What the status says next. @param exact undefined where nobody can say now: what was known stays. */
@@ -58,7 +58,7 @@ export function diskBytesOf(nodes: readonly NodeReply[]): number | undefined {
   return members.reduce((sum, { load }) => sum + (load?.diskBytes ?? 0), 0);
 }
 
-/** Keys and bytes of a table; undefined while not all leaders of its slots have told theirs. */
+/** Keys and bytes of a table; undefined while not all leaders of its slots have reported theirs. */
 export function tableUsageOf(
   table: TableReply | undefined,
   nodes: readonly NodeReply[],

@@ -1,4 +1,4 @@
-/** A change of a PikaTable's quota that waits for a confirmation: what its status and the managers are told. Pure. */
+/** A change of a PikaTable's quota that waits for a confirmation: what its status and the managers are given. Pure. */
 
 import type { PutTableRequest, TableReply } from "../../../../node/meta/api/manager-api.ts";
 import type { TableQuota } from "../../../../node/meta/tables/table-quota.ts";

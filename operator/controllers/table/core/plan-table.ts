@@ -37,7 +37,7 @@ export const TABLE_FINALIZER = "pika.io/table";
 
 export interface TablePlan {
   readonly unfinished: Unfinished | undefined;
-  /** What the manager shall be told; undefined where it knows it, or nothing may be said. */
+  /** What the manager is to be sent; undefined where it knows it, or nothing may be said. */
   readonly desired: TableDeclaration | undefined;
   /** What the manager says of it. */
   readonly known: TableReply | undefined;
@@ -49,7 +49,7 @@ export interface TablePlan {
   readonly userBindings?: readonly string[];
   /** Absent if the table is not this PikaTable's to change. */
   readonly users?: UsersPlan;
-  /** What the manager shall be told if it refuses `desired`, in order, until it accepts one. */
+  /** What the manager is to be sent if it refuses `desired`, in order, until it accepts one. */
   readonly fallbacks?: readonly TableDeclaration[];
   /** Why the replicator of a standby cannot be created, updated or started. */
   readonly replicatorFault?: Why | undefined;
@@ -126,7 +126,7 @@ function planSpec(observation: TableObservation, known: TableReply | undefined, 
     readTablePasswords(observation).fault ?? findCapacityFault(observation) ?? (known ? undefined : users.quotaFault);
   if (barred && !stored) return { unfinished: barred, desired: undefined, known };
   if (manager.kind === "Away") {
-    // As it should be, as its cluster is; what was edited meanwhile the managers are told when they are back.
+    // As it should be, as its cluster is; what was edited meanwhile is sent to the managers when they are back.
     const unfinished = manager.reason === SUSPENDED ? undefined : waitForManager(manager);
     return { unfinished, desired: undefined, known };
   }
@@ -138,7 +138,7 @@ function planSpec(observation: TableObservation, known: TableReply | undefined, 
     return { unfinished, desired: undefined, known };
   }
   // The first table would be placed before all nodes have come, and the new cluster would begin at feature level 1.
-  if (manager.isUntold && manager.tables.length === 0) {
+  if (manager.isUndeclared && manager.tables.length === 0) {
     return {
       unfinished: retry("Applying", "waiting for the managers to receive the cluster's spec"),
       desired: undefined,

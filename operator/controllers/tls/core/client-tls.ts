@@ -1,5 +1,5 @@
 /**
- * TLS for clients (docs/operator.md, "TLS for clients"): which certificate the nodes have, which mode they are told, and what
+ * TLS for clients (docs/operator.md, "TLS for clients"): which certificate the nodes have, which mode they are given, and what
  * the status says of both. Nodes mount a copy of the last good certificate, so a bad renewal does not keep one from starting. Pure.
  */
 
@@ -28,7 +28,7 @@ interface Choice {
 type ClientsStatus = NonNullable<ClusterStatus["tls"]>["clients"];
 
 const WARNING_MS = 14 * 86_400_000;
-/** A certificate of a short life is told later: cert-manager renews when a third is left. */
+/** A certificate of a short life is reported later: cert-manager renews when a third is left. */
 const WARNING_SHARE = 0.25;
 
 /** What is wrong with the certificate for clients or with the CAs of their certificates, even if the nodes keep earlier ones. */
@@ -130,12 +130,12 @@ export function clientsStatusOf(observation: ClusterObservation): ClientsStatus 
   const before = live.status?.tls?.clients;
   const { certificate } = chooseClientCertificate(observation);
   if (certificate === undefined) return clientTls?.kept && { mode: "Disabled" };
-  const isTold =
+  const isSent =
     manager.kind === "Leads" &&
     manager.cluster.spec?.nodeConfig?.tlsMode === spec.tls.mode.toLowerCase() &&
     (manager.status.behind?.config.length ?? 0) === 0;
   // The nodes of a new cluster never speak anything else.
-  const isServed = podsOf(observation, "node").every(hasCertificate) && (isTold || before === undefined);
+  const isServed = podsOf(observation, "node").every(hasCertificate) && (isSent || before === undefined);
   const mode = isServed || spec.tls.mode === "Disabled" ? spec.tls.mode : (before?.mode ?? "Disabled");
   const { host, validity } = certificate;
   const shapes = nodeShapesOf(observation);

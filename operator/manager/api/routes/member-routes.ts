@@ -13,8 +13,8 @@ import {
   MAX_POLL_MS,
   registerReplySchema,
   registerRequestSchema,
-  tellTopologyReplySchema,
-  tellTopologyRequestSchema,
+  reportTopologyReplySchema,
+  reportTopologyRequestSchema,
   topologyReplySchema,
 } from "../../../../node/meta/api/manager-api.ts";
 import { replaceMemberReplySchema, replaceMemberRequestSchema } from "../../../../node/meta/api/members-api.ts";
@@ -52,8 +52,8 @@ export const MEMBER_ROUTES: readonly Route[] = [
     method: "POST",
     path: "/v1/topology",
     summary: "A node reports a topology that is newer than the metadata, after a restore from a backup.",
-    body: tellTopologyRequestSchema,
-    reply: tellTopologyReplySchema,
+    body: reportTopologyRequestSchema,
+    reply: reportTopologyReplySchema,
     readOnly: "refused",
     run: ({ session }, _query, body) => session.tellTopology(body),
   }),

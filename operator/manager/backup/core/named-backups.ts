@@ -44,7 +44,7 @@ export function findLevelProblem({ settings: { featureLevel } }: ClusterState): 
 }
 
 /** Why the desired state does not allow such a backup now. */
-export function findObstacle(state: ClusterState, { tables }: BackupRequest): BackupProblem | undefined {
+export function findBlocker(state: ClusterState, { tables }: BackupRequest): BackupProblem | undefined {
   if (state.settings.desired?.spec.backup === undefined) return NOT_CONFIGURED;
   const tooLow = findLevelProblem(state);
   if (tooLow !== undefined) return tooLow;
@@ -73,9 +73,9 @@ export function findRefusal(state: ClusterState, request: BackupRequest): Backup
     if (isSameRequest(known, request)) return undefined;
     return { code: "NameInUse", message: `id ${id} belongs to another request, for backup ${known.name}`, path: "id" };
   }
-  const obstacle = findObstacle(state, request);
-  if (obstacle !== undefined)
-    return { code: obstacle.reason === "UnknownTable" ? "NotFound" : "NotSupported", message: obstacle.message };
+  const blocker = findBlocker(state, request);
+  if (blocker !== undefined)
+    return { code: blocker.reason === "UnknownTable" ? "NotFound" : "NotSupported", message: blocker.message };
   const all = listBackups(state);
   const namesake = all.find((one) => one.name === name && (one.isHeld || one.state !== "failed"));
   if (namesake !== undefined) {

@@ -70,7 +70,7 @@ export class DiskHistory {
 
 /**
  * The bytes per ms by which the disk fills. A disk fills in steps, as memtables are flushed and log segments are removed.
- * The tables' sizes follow the writes at once, so they tell whether the growth of a short period goes on.
+ * The tables' sizes follow the writes at once, so they show whether the growth of a short period goes on.
  */
 function findRate({ periodMs, steadyPerMs, netPerMs }: Slope, tables: Slope | undefined): number {
   if (periodMs > COMPACTION_MS) return steadyPerMs;

@@ -27,18 +27,18 @@ export function cannotElect(slot: SlotAssignment, observed: Observations): boole
 
 /**
  * Makes the survivors the only voters of those of the slots that cannot elect a leader. Other replicas become learners or go.
- * @param wish.slots all of a table that leads together, or none of it.
- * @param wish.to the first candidate. Slots of which that node is no survivor are left alone.
+ * @param request.slots all of a table that leads together, or none of it.
+ * @param request.to the first candidate. Slots of which that node is no survivor are left alone.
  */
 export function replaceMajorities(
   state: ClusterState,
-  wish: { readonly slots: readonly PlacedSlot[]; readonly to?: NodeId | undefined },
+  request: { readonly slots: readonly PlacedSlot[]; readonly to?: NodeId | undefined },
   observed: Observations,
 ): ClusterState {
-  return changeGroups(state, wish.slots, (group) => {
+  return changeGroups(state, request.slots, (group) => {
     if (!group.some(({ slot }) => cannotElect(slot, observed))) return undefined;
     const survivors = listSurvivors(group, observed);
-    const first = wish.to ?? survivors[0];
+    const first = request.to ?? survivors[0];
     if (first === undefined || !survivors.includes(first)) return undefined;
     const term = leapTerm(group, observed);
     return ({ replicas: before, consensus }) => {

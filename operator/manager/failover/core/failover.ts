@@ -145,7 +145,7 @@ export interface FailoverBlocker extends Explanation {
 }
 
 /** Why some slots of the node get no successor; undefined if nothing blocks the failover. */
-export function explainObstacle(
+export function explainBlocker(
   state: ClusterState,
   replacement: Replacement,
   view: LossView,

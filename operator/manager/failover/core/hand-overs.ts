@@ -2,7 +2,7 @@
  * The manager's side of hand-overs: it names a successor, and gives it the slot once the leader has stepped down
  * (node/replication/leadership/hand-overs.ts). Pure.
  * Invariant: a successor's mark is never changed or removed within a term, because the leader may have stepped down for it.
- * In a consistent table the mark is only a wish. The successor is elected, and the mark may go at any time.
+ * In a consistent table the mark is only a request. The successor is elected, and the mark may go at any time.
  */
 
 import type { HandOverReply, HandOverRequest, SteppedDownRequest } from "../../../../node/meta/api/leadership-api.ts";
@@ -79,7 +79,7 @@ export function isInSyncNow(slot: SlotAssignment, replica: Replica, observed: Ob
   return isReplicaInSync(replica, observed) && observed.positionOf(replica.id)?.term === slot.term;
 }
 
-export interface HandOverWish {
+export interface SuccessorRequest {
   readonly slots: readonly PlacedSlot[];
   /** Absent: any follower's node. */
   readonly to?: NodeId | undefined;
@@ -91,11 +91,11 @@ export interface HandOverWish {
  * Names a successor for each of the slots that can have one: the fittest follower, and then the one that leads fewest.
  * A follower that is less fit than the leader is named only if the leader has to go.
  */
-export function nameSuccessors(state: ClusterState, wish: HandOverWish, view: FailoverView): ClusterState {
-  if (wish.slots.length === 0) return state;
+export function nameSuccessors(state: ClusterState, request: SuccessorRequest, view: FailoverView): ClusterState {
+  if (request.slots.length === 0) return state;
   const takers = new Takers(state, view);
   const loads = loadsOf(state);
-  return changeGroups(state, wish.slots, (group) => {
+  return changeGroups(state, request.slots, (group) => {
     const [{ slot }] = group;
     const isGoing = (node: NodeId) =>
       Number(state.nodes.get(node)?.node.state === "draining" || node === nodeOf(slot, slot.move?.from));
@@ -103,8 +103,10 @@ export function nameSuccessors(state: ClusterState, wish: HandOverWish, view: Fa
     const mustGo =
       leader === undefined || state.nodes.get(leader)?.isRelieved || leader === nodeOf(slot, slot.move?.from);
     const unfitness = (node: NodeId | undefined) => unfitnessOf(node, view);
-    const [chosen] = commonNodes(group, (placed) => takers.of(placed.slot).filter((one) => wish.accepts?.(one) ?? true))
-      .filter((node) => (wish.to ?? node) === node && (mustGo || unfitness(node) <= unfitness(leader)))
+    const [chosen] = commonNodes(group, (placed) =>
+      takers.of(placed.slot).filter((one) => request.accepts?.(one) ?? true),
+    )
+      .filter((node) => (request.to ?? node) === node && (mustGo || unfitness(node) <= unfitness(leader)))
       .toSorted(
         (a, b) => unfitness(a) - unfitness(b) || isGoing(a) - isGoing(b) || loads.leaders(a) - loads.leaders(b),
       );

@@ -46,7 +46,7 @@ export interface NodeReport {
     | undefined;
 }
 
-/** Brings the granters one step nearer to the members, and the time of detection to what is wished. */
+/** Brings the granters one step nearer to the members, and the time of detection to what is declared. */
 export function planLeases(state: ClusterState, reports: NodeReports): ClusterState {
   const { featureLevel, desired, leases } = state.settings;
   if (featureLevel < FAILOVER_LEVEL) return state;
@@ -136,7 +136,7 @@ export function promiseOf(
   reports: NodeReports,
 ): number {
   const report = reports.reportOf(about.by);
-  // A report from before this bar may tell of an earlier one.
+  // A report from before this bar may be about an earlier one.
   const isCurrent = (report?.keptEpoch ?? 0) >= (state.settings.leases?.bars[about.node]?.epoch ?? 0);
   return (isCurrent ? report?.promises.get(about.node) : undefined) ?? Number.POSITIVE_INFINITY;
 }

@@ -29,7 +29,7 @@ export function findStateEvents(before: ClusterState, after: ClusterState): Even
   return [
     ...(before.nodes === after.nodes ? [] : nodeSteps(before, after)),
     ...(before.tables === after.tables ? [] : tableSteps(before, after)),
-    ...wishSteps(before, after),
+    ...moveRequestSteps(before, after),
     ...findLoadEvents(before, after),
     ...(before.assignments === after.assignments ? [] : slotSteps(before, after)),
     ...(before.backups === after.backups ? [] : backupSteps(before, after)),
@@ -122,7 +122,7 @@ function* accessSteps(before: TopologyTable, after: TopologyTable): Iterable<Eve
   }
 }
 
-function* wishSteps(before: ClusterState, after: ClusterState): Iterable<EventStep> {
+function* moveRequestSteps(before: ClusterState, after: ClusterState): Iterable<EventStep> {
   const wish = after.settings.moves?.wish;
   if (wish === undefined || wish === before.settings.moves?.wish) return;
   yield { kind: "Move", text: wish === "rebalance" ? "a rebalance was requested" : "the moves were cancelled" };

@@ -9,7 +9,7 @@
 import type { StoreMember } from "../../store/store-members.ts";
 
 /** What a member says of itself before it starts. */
-export interface MemberClaim {
+export interface JoiningMember {
   readonly name: string;
   readonly peerUrl: string;
   /** Made with the volume: another volume has another. */
@@ -26,9 +26,9 @@ export interface MemberRecord {
 }
 
 export interface MemberObservation {
-  readonly claim: MemberClaim;
+  readonly joiner: JoiningMember;
   readonly members: readonly (StoreMember & { readonly isHealthy: boolean })[];
-  /** The record of the claimed name. */
+  /** The record of the joiner's name. */
   readonly record: MemberRecord | undefined;
 }
 
@@ -43,56 +43,56 @@ export type MemberStep =
   /** It may start, as this member of the store that is there. */
   | { readonly kind: "start"; readonly memberId: string };
 
-export function nextMemberStep({ claim, members, record }: MemberObservation): MemberStep {
-  const own = members.find(({ peerUrls }) => peerUrls.includes(claim.peerUrl));
-  if (record?.volumeId !== claim.volumeId) return begin(claim, members, own);
-  if (own === undefined) return addWhereSafe(claim, members);
-  if (own.id === record.removedId) return removeWhereSafe(claim, members, own);
+export function nextMemberStep({ joiner, members, record }: MemberObservation): MemberStep {
+  const own = members.find(({ peerUrls }) => peerUrls.includes(joiner.peerUrl));
+  if (record?.volumeId !== joiner.volumeId) return begin(joiner, members, own);
+  if (own === undefined) return addWhereSafe(joiner, members);
+  if (own.id === record.removedId) return removeWhereSafe(joiner, members, own);
   if (own.id !== record.addedId) return { kind: "record", record: { ...record, addedId: own.id } };
   if (own.clientUrls.length === 0) return { kind: "start", memberId: own.id };
   return {
     kind: "refuse",
-    why: `${claim.name} has started on this volume before, and its data are gone from it: give it an empty volume`,
+    why: `${joiner.name} has started on this volume before, and its data are gone from it: give it an empty volume`,
   };
 }
 
 type Members = MemberObservation["members"];
 type Member = Members[number];
 
-function begin(claim: MemberClaim, members: Members, own: Member | undefined): MemberStep {
+function begin(joiner: JoiningMember, members: Members, own: Member | undefined): MemberStep {
   if (own?.isHealthy) {
     return {
       kind: "refuse",
-      why: `the member ${claim.name} answers at ${own.clientUrls.join(", ")}: does an older pod of this name still run?`,
+      why: `the member ${joiner.name} answers at ${own.clientUrls.join(", ")}: does an older pod of this name still run?`,
     };
   }
-  const lack = lackOfQuorum(claim, members);
+  const lack = lackOfQuorum(joiner, members);
   if (lack) return lack;
   // One that never started has nothing to lose.
   const isFresh = own !== undefined && own.name === "" && own.clientUrls.length === 0;
   const removedId = own === undefined || isFresh ? "" : own.id;
-  return { kind: "record", record: { volumeId: claim.volumeId, removedId, addedId: isFresh ? own.id : "" } };
+  return { kind: "record", record: { volumeId: joiner.volumeId, removedId, addedId: isFresh ? own.id : "" } };
 }
 
-function removeWhereSafe(claim: MemberClaim, members: Members, own: Member): MemberStep {
+function removeWhereSafe(joiner: JoiningMember, members: Members, own: Member): MemberStep {
   if (own.isHealthy) {
-    return { kind: "refuse", why: `the member ${claim.name} answers at ${own.clientUrls.join(", ")}` };
+    return { kind: "refuse", why: `the member ${joiner.name} answers at ${own.clientUrls.join(", ")}` };
   }
-  return lackOfQuorum(claim, members) ?? { kind: "remove", id: own.id };
+  return lackOfQuorum(joiner, members) ?? { kind: "remove", id: own.id };
 }
 
 /** A member more raises the quorum: none of the others may be missing then. */
-function addWhereSafe(claim: MemberClaim, members: Members): MemberStep {
+function addWhereSafe(joiner: JoiningMember, members: Members): MemberStep {
   const missing = members.find(({ isHealthy }) => !isHealthy);
-  if (!missing) return { kind: "add", peerUrl: claim.peerUrl };
-  return { kind: "wait", why: `the member ${nameOf(missing)} has to be healthy before ${claim.name} is added again` };
+  if (!missing) return { kind: "add", peerUrl: joiner.peerUrl };
+  return { kind: "wait", why: `the member ${nameOf(missing)} has to be healthy before ${joiner.name} is added again` };
 }
 
-function lackOfQuorum(claim: MemberClaim, members: Members): MemberStep | undefined {
+function lackOfQuorum(joiner: JoiningMember, members: Members): MemberStep | undefined {
   const healthy = members.filter(({ isHealthy }) => isHealthy).length;
   const quorum = Math.floor(members.length / 2) + 1;
   if (healthy >= quorum) return undefined;
-  const why = `${healthy} of ${members.length} members are healthy, ${quorum} are needed to exchange ${claim.name}`;
+  const why = `${healthy} of ${members.length} members are healthy, ${quorum} are needed to exchange ${joiner.name}`;
   return { kind: "wait", why };
 }
 

@@ -1,15 +1,15 @@
 /** Which planned moves are due, and which wait for a person's word. Pure. */
 
-import type { Obstacle } from "../../../../node/meta/api/moves-api.ts";
+import type { Blocker } from "../../../../node/meta/api/moves-api.ts";
 import { type ClusterState, placementOf } from "../../core/cluster-state.ts";
-import { findStale, nameWish } from "../../recovery/core/stale-wishes.ts";
+import { findStale, nameDeclaration } from "../../recovery/core/stale-declarations.ts";
 import { listNames } from "./plan-moves.ts";
 import type { PlannedMove } from "./table-balance.ts";
 
 export function holdMoves(
   state: ClusterState,
   moves: readonly PlannedMove[],
-): { readonly due: readonly PlannedMove[]; readonly obstacles: readonly Obstacle[] } {
+): { readonly due: readonly PlannedMove[]; readonly obstacles: readonly Blocker[] } {
   const { wish, stale } = state.settings.moves ?? {};
   if (wish === "cancel") {
     const text = `${countSlots(moves)} moves were cancelled: \`pika rebalance\` restarts them`;
@@ -24,8 +24,8 @@ export function holdMoves(
   const staleOf = findStale(state);
   const { held = [], due = [] } = Object.groupBy(wanted, ({ table }) => (staleOf(table).length > 0 ? "held" : "due"));
   if (held.length === 0) return { due, obstacles: [] };
-  const wishes = new Set([...new Set(held.map(({ table }) => table))].flatMap(staleOf));
-  const names = listNames([...wishes].map((one) => nameWish(state, one)));
+  const declarations = new Set([...new Set(held.map(({ table }) => table))].flatMap(staleOf));
+  const names = listNames([...declarations].map((one) => nameDeclaration(state, one)));
   const text = `${countSlots(held)} moves wait because the metadata were restored from a backup: declare again (${names}), or run \`pika rebalance\``;
   return { due, obstacles: [{ reason: "Restored", text, nodes: keptBy(state, held) }] };
 }

@@ -1,7 +1,7 @@
 /** Which planned moves begin now. Pure. */
 
 import { present } from "../../../../node/base/assert.ts";
-import type { Obstacle } from "../../../../node/meta/api/moves-api.ts";
+import type { Blocker } from "../../../../node/meta/api/moves-api.ts";
 import type { NodeId } from "../../../../node/meta/ids.ts";
 import { MAX_REPLICAS } from "../../../../node/meta/topology/assignment-codec.ts";
 import type { SlotAssignment } from "../../../../node/meta/topology/topology.ts";
@@ -102,7 +102,7 @@ export function explainWaits(
   state: ClusterState,
   planned: readonly PlannedMove[],
   view: FailoverView & MoveView,
-): Obstacle[] {
+): Blocker[] {
   const away = new Set<NodeId | undefined>();
   const kept = new Set<NodeId | undefined>();
   const down = new Set<NodeId | undefined>(

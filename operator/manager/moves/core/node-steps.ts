@@ -17,7 +17,7 @@ import {
   withEntry,
 } from "../../core/cluster-state.ts";
 import { leaderNodeOf, type PlacedSlot } from "../../core/slot-changes.ts";
-import { confirmWish } from "../../recovery/core/stale-wishes.ts";
+import { confirmDeclaration } from "../../recovery/core/stale-declarations.ts";
 import { isBeingReplaced } from "../../replacement/core/replacement-marks.ts";
 import { suggestDamageRemedy } from "./damage-remedy.ts";
 import { countByTable, findUnsafeSlots, holdingsOf, slotsNeedingVote, slotsWithoutSuccessor } from "./holdings.ts";
@@ -66,7 +66,7 @@ export function drainNode(state: ClusterState, idOrName: string, request: DrainR
   const { node } = record;
   if (node.state === "retired") return refuse("NodeRetired", `node ${node.name} (${node.id}) is permanently retired`);
   const wanted = request.isDraining ? "draining" : "active";
-  const confirmed = confirmWish(state, node.id);
+  const confirmed = confirmDeclaration(state, node.id);
   const isOverruling = isBeingReplaced(record);
   if (node.state === wanted && !isOverruling) return { ok: true, state: confirmed };
   const drainedBy = request.isDraining ? request.owner : undefined;

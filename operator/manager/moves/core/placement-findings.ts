@@ -6,7 +6,7 @@ import type { SlotAssignment } from "../../../../node/meta/topology/topology.ts"
 import { makeFinding } from "../../../diagnosis/finding.ts";
 import type { Reason } from "../../../diagnosis/reasons.ts";
 import { type ClusterState, isAwaitingSource, type TableRecord, usableNodes } from "../../core/cluster-state.ts";
-import { placementObstacle } from "../../core/plan.ts";
+import { placementBlocker } from "../../core/plan.ts";
 import { nameBeforeLoss } from "../../recovery/core/adopt-topology.ts";
 
 /** @param nowMs milliseconds since 1970. */
@@ -17,7 +17,7 @@ export function findPlacementFaults(state: ClusterState, record: TableRecord, no
     findings.push(makeFinding(reason, { title: `Table ${name} ${predicate}`, text, tables: [name] }));
   const placed = state.assignments.get(id);
   const blocker =
-    placed === undefined && !isAwaitingSource(record) ? placementObstacle(state, record, nowMs) : undefined;
+    placed === undefined && !isAwaitingSource(record) ? placementBlocker(state, record, nowMs) : undefined;
   if (blocker !== undefined) add("TableNotPlaced", "is not placed yet", blocker);
   const formerName = nameBeforeLoss(name);
   if (formerName !== undefined) {

@@ -6,7 +6,7 @@
 import { present } from "../../../../node/base/assert.ts";
 import { formatBytes } from "../../../../node/base/text/format-bytes.ts";
 import { listSome } from "../../../../node/base/text/list-some.ts";
-import type { Obstacle } from "../../../../node/meta/api/moves-api.ts";
+import type { Blocker } from "../../../../node/meta/api/moves-api.ts";
 import type { ClusterState, TableRecord } from "../../core/cluster-state.ts";
 import { isAllowed } from "../../core/table-nodes.ts";
 import { at, Fleet, type MoveView, TableLayout } from "./move-layout.ts";
@@ -15,7 +15,7 @@ import { type PlannedMove, type Shortfall, TableBalance, TOTAL_SLACK } from "./t
 export interface MovePlan {
   /** In the order in which they are to begin. */
   readonly moves: readonly PlannedMove[];
-  readonly obstacles: readonly Obstacle[];
+  readonly obstacles: readonly Blocker[];
 }
 
 export function planMoves(state: ClusterState, view: MoveView): MovePlan {
@@ -48,14 +48,14 @@ function isEven({ totals, nodes, isUp }: Fleet): boolean {
   return Math.max(...all) - Math.min(...all) < 1 + Math.max(1, TOTAL_SLACK * Math.max(...all));
 }
 
-function explain(fleet: Fleet, record: TableRecord, { stuck, full, lackingCount }: Shortfall): Obstacle[] {
+function explain(fleet: Fleet, record: TableRecord, { stuck, full, lackingCount }: Shortfall): Blocker[] {
   const { name: table, replicas } = record.table;
   const allowed = fleet.nodes.filter((node) => isAllowed(record, node));
   const kept = [...stuck].filter(([node]) => fleet.node(node).state !== "retired");
   const nodes = kept.map(([node]) => fleet.node(node).name);
   const count = kept.reduce((sum, [, replicaCount]) => sum + replicaCount, 0);
   const staying = count === 0 ? "" : `, so ${count} replicas stay on ${listNames(nodes)}`;
-  const obstacles: Obstacle[] = [];
+  const obstacles: Blocker[] = [];
   const say = (reason: string, text: string) =>
     obstacles.push({ reason, text: `table ${table}: ${text}`, table, nodes });
   const [firstFull] = full;

@@ -111,7 +111,7 @@ export class TableBalance {
       if (count < record.table.replicas) short.push(unit);
     }
     const lacking = new Set(this.#moveOverflows());
-    // A missing replica is added wherever there is room (placement.ts), so one slot tells why they all still lack it.
+    // A missing replica is added wherever there is room (placement.ts), so one slot shows why they all still lack it.
     const [first] = short;
     if (first !== undefined && !this.#takers.some((node) => this.#takes(node, first)))
       for (const unit of short) lacking.add(unit);

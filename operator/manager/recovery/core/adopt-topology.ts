@@ -49,14 +49,14 @@ import { leaderNodeOf } from "../../core/slot-changes.ts";
 import { matchFoundStandby, withFoundStandby } from "../../standby/core/standby-record.ts";
 import { joinUsers } from "../../tables/core/table-users.ts";
 import { type KnownNumbers, riseAboveKnown } from "./numbers.ts";
-import { markStale } from "./stale-wishes.ts";
+import { markStale } from "./stale-declarations.ts";
 
 export interface AdoptionInput {
   readonly nowMs: number;
   /** Whether a node was heard of since the election: then it is there. */
   readonly isHeard: (node: NodeId) => boolean;
   /** Whether somebody stated since the election what the table of this name should be; undefined: the cluster. */
-  readonly wasWished: (table: string | undefined) => boolean;
+  readonly wasDeclared: (table: string | undefined) => boolean;
   /** The last position that a replica's node sent. */
   readonly positionOf: Observations["positionOf"];
   /** The epoch of the topology on a node's disk. Absent: none is known. */
@@ -80,7 +80,7 @@ export function adoptTopology(before: ClusterState, found: Topology, input: Adop
   state = forgetStarts(adoptNodes(state, found, input), found, input);
   state = freeIds(dropDeleted(state, found), found);
   for (const table of listFormerTables(found)) state = adoptTable(state, table, { found, input });
-  return closeGaps(markStale(adoptSettings(state, found, input), found, input.wasWished), found);
+  return closeGaps(markStale(adoptSettings(state, found, input), found, input.wasDeclared), found);
 }
 
 /** Whether there would be more tables or members than a cluster may have. */
@@ -154,7 +154,7 @@ function dropDeleted(state: ClusterState, found: Topology): ClusterState {
 }
 
 /**
- * Tables that were wished since the copy was put back may have got ids that found ones have: where many were made at once, their
+ * Tables that were declared since the copy was put back may have got ids that found ones have: where many were made at once, their
  * ids ran ahead of the time. No replica was placed of them, so they get others.
  */
 function freeIds(state: ClusterState, found: Topology): ClusterState {
@@ -278,16 +278,16 @@ function renewTable(
   // A new table object makes ReadOnlyWatch begin again, because its epoch proves nothing about that history.
   const own = stored.table.readOnly ? { ...stored, table: { ...stored.table }, readOnlyConfirmed: undefined } : stored;
   const changedEpoch = Math.max(stored.credentialsEpoch ?? 0, stored.readOnlyConfirmed?.epoch ?? 0);
-  const isWished = input.wasWished(own.table.name) || changedEpoch > found.epoch;
-  const wished = withFoundStandby(isWished ? own : withWish(own, table, found), table);
-  const record = withFoundMarks(withFoundUsers(wished, table, found), table);
+  const isDeclared = input.wasDeclared(own.table.name) || changedEpoch > found.epoch;
+  const declared = withFoundStandby(isDeclared ? own : withFoundSpec(own, table, found), table);
+  const record = withFoundMarks(withFoundUsers(declared, table, found), table);
   const tables = record === stored ? state.tables : withEntry(state.tables, table.id, record);
   const theirs = found.assignments.get(table.id);
   if (theirs === undefined) return { ...state, tables };
   const ours = state.assignments.get(table.id);
   if ((ours?.[0]?.consensus ?? theirs[0]?.consensus) !== undefined) {
     const slots = chooseVoters(state, { ours: ours ?? [], theirs }, finding);
-    // How slots share elections goes with their voters, whatever was wished since.
+    // How slots share elections goes with their voters, whatever was declared since.
     const leaders = slots[0] === ours?.[0] ? own.table.leaders : table.leaders;
     const kept = { ...record, spec: { ...record.spec, leaders }, table: { ...record.table, leaders } };
     return {
@@ -327,7 +327,7 @@ function chooseVoters(
 }
 
 /** As the newest topology has the table; its owner states it again where that is not what they want. */
-function withWish(own: TableRecord, table: TopologyTable, found: Topology): TableRecord {
+function withFoundSpec(own: TableRecord, table: TopologyTable, found: Topology): TableRecord {
   const { replicas } = table;
   const fields = specFieldsOf(table);
   const users = joinUsers(listDeclared(table.users), listDynamic(own.table.users));
@@ -382,11 +382,11 @@ function newestReplica({ replicas }: SlotAssignment): number {
   return Math.max(0, ...replicas.map(({ id }) => id));
 }
 
-function adoptSettings(state: ClusterState, found: Topology, { wasWished }: AdoptionInput): ClusterState {
+function adoptSettings(state: ClusterState, found: Topology, { wasDeclared }: AdoptionInput): ClusterState {
   const settings = { ...state.settings, leases: joinLeases(state.settings.leases, found.leases) };
   const { adminPasswordHashes, nodeConfig, epoch } = found;
   const featureLevel = Math.max(settings.featureLevel, found.featureLevel);
-  if (wasWished(undefined)) return { ...state, settings: { ...settings, featureLevel } };
+  if (wasDeclared(undefined)) return { ...state, settings: { ...settings, featureLevel } };
   const members = [...state.nodes.values()].filter(({ node }) => node.state !== "retired").length;
   const before = settings.desired ?? { ...NOBODY, spec: { nodes: Math.max(1, members), adminPasswordHashes: [] } };
   const isAdminNewer = (settings.credentialsEpoch ?? 0) > epoch;

@@ -4,7 +4,7 @@
  * cancels only its own drains. Once a person has overruled one, it starts no other until the node has served again.
  */
 
-import type { Obstacle } from "../../../../node/meta/api/moves-api.ts";
+import type { Blocker } from "../../../../node/meta/api/moves-api.ts";
 import { REPLACEMENT_OWNER } from "../../../../node/meta/api/replacement-api.ts";
 import type { NodeId } from "../../../../node/meta/ids.ts";
 import { votersOf } from "../../../../node/meta/topology/voters.ts";
@@ -99,7 +99,7 @@ function findUnled(state: ClusterState, node: NodeId, view: FailoverView): Place
 export function isDiskDispensable(
   state: ClusterState,
   record: NodeRecord,
-  view: ReplacementView & { readonly obstacles: readonly Obstacle[] },
+  view: ReplacementView & { readonly obstacles: readonly Blocker[] },
 ): boolean {
   const { id, name } = record.node;
   if (!isBeingReplaced(record) || view.isAlive(id) || !view.outage.down.has(id) || view.outage.isWide) return false;

@@ -1,7 +1,7 @@
 import { hash } from "node:crypto";
 import { afterEach, describe, expect, it, vi } from "vitest";
 import { SystemClock } from "../../../../node/base/clock.ts";
-import { ToldPeer } from "../../../../node/calls/told-peer.ts";
+import { OutboundPeer } from "../../../../node/calls/outbound-peer.ts";
 import { tableId } from "../../../../node/meta/ids.ts";
 import { replyLimit } from "../../../../node/resp/limits.ts";
 import type { Decoded } from "../../../support/clients/reply-decoder.ts";
@@ -161,8 +161,8 @@ describe("while a node answers nothing", () => {
   /** The node takes no message about scripts. Nothing notices that in this harness, so whoever waits for it waits for ever. */
   function silence(node: number): void {
     const { self } = nodeAt(node).calls.routes;
-    const { send } = ToldPeer.prototype;
-    const spy = vi.spyOn(ToldPeer.prototype, "send").mockImplementation(function (this: ToldPeer, ...message) {
+    const { send } = OutboundPeer.prototype;
+    const spy = vi.spyOn(OutboundPeer.prototype, "send").mockImplementation(function (this: OutboundPeer, ...message) {
       return this.link.peer === self || send.apply(this, message);
     });
     cleanups.push(() => spy.mockRestore());

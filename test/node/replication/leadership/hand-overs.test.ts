@@ -11,7 +11,7 @@ async function startNodePair() {
   const told: unknown[] = [];
   const manager = Object.assign(cluster.manager, {
     askGrant: async () => 600,
-    tellSteppedDown: async (slots: unknown) => told.push(slots) > 0,
+    reportSteppedDown: async (slots: unknown) => told.push(slots) > 0,
   });
   Object.defineProperty(manager, "kept", { get: () => cluster.topology, configurable: true });
   const serving = () => [0, 1].map((node) => cluster.replica(0, node).shard.isServing);

@@ -56,10 +56,10 @@ describeCodec({
   name: "leading",
   codec: leadingCodec,
   golden: {
-    message: { claims: [{ ...GROUP, hasEnded: true, successor: 7 }] },
+    message: { announcements: [{ ...GROUP, hasEnded: true, successor: 7 }] },
     hex: `01 ${GROUP_HEX} 01 0000000000000007`,
   },
-  arbitrary: fc.record({ claims: few({ ...anyGroup, hasEnded: fc.boolean(), successor: anyU64 }) }),
+  arbitrary: fc.record({ announcements: few({ ...anyGroup, hasEnded: fc.boolean(), successor: anyU64 }) }),
 });
 
 describeCodec({

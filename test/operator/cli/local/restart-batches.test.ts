@@ -14,7 +14,7 @@ test.each([
   ["the manager is not asked for single nodes", 1, () => expect.unreachable(), [..."abcde"]],
   ["nodes go alone while the manager refuses", 2, refuse, [..."abcde"]],
 ])("%s", async (_, maxUnavailable, restartBatch, wanted) => {
-  const deps = { manager: { restartBatch }, tell: () => {} };
+  const deps = { manager: { restartBatch }, report: () => {} };
   const batches = await Array.fromAsync(listBatches(due, maxUnavailable, deps));
   expect(batches.map((batch) => batch.map(({ name }) => name).join(""))).toEqual(wanted);
 });
@@ -23,7 +23,7 @@ test("the user learns each batch that was asked for, and why other nodes wait", 
   const replies = [{ nodes: [], limit: "a majority must stay (3)" }, undefined, { nodes: ["e"] }];
   const restartBatch = async () => (replies.shift() as RestartBatchReply | undefined) ?? refuse();
   const lines: string[] = [];
-  await Array.fromAsync(listBatches(due, 2, { manager: { restartBatch }, tell: (text) => lines.push(text) }));
+  await Array.fromAsync(listBatches(due, 2, { manager: { restartBatch }, report: (text) => lines.push(text) }));
   expect(lines).toEqual([
     "restarting b alone; others wait: a majority must stay (3)",
     "restarting c alone; others wait: just elected",

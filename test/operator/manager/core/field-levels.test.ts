@@ -85,7 +85,7 @@ const FIELDS: Partial<TableSpec> = { priority: "High", quota: { maxConnections: 
 
 test("metadata that are rebuilt from the nodes have these fields", () => {
   const topology = toTopology({ ...withTable(clusterAt(4), "t", FIELDS), epoch: 5 }, []);
-  const input = { nowMs: 0, isHeard: () => true, wasWished: () => false, positionOf: () => undefined };
+  const input = { nowMs: 0, isHeard: () => true, wasDeclared: () => false, positionOf: () => undefined };
   expect(specOf(rebuildFrom(emptyState(topology.clusterId), topology, input))).toMatchObject(FIELDS);
 });
 

@@ -14,7 +14,7 @@ import { planState } from "../../../../operator/manager/core/plan.ts";
 import { haveSameNodes } from "../../../../operator/manager/core/together.ts";
 import { planMoves } from "../../../../operator/manager/moves/core/plan-moves.ts";
 import { describeSpread } from "../../../../operator/manager/moves/core/replica-spread.ts";
-import { beginWishedMove } from "../../../../operator/manager/moves/core/wished-move.ts";
+import { beginRequestedMove } from "../../../../operator/manager/moves/core/requested-move.ts";
 import { clusterWith, planContext, withTable } from "../../../support/managers/cluster-states.ts";
 import { ALL_WELL, withMove, withNodes } from "../../../support/managers/planned-clusters.ts";
 import { budget } from "../../../support/random-budget.ts";
@@ -166,7 +166,7 @@ test("`pika move` refuses a node on the machine of another replica", () => {
     grantedUntilMs: () => 0,
   };
   const wish = { table: tableId(1), slot: 0, slotCount: 1, expectedEpoch: 0, from: nodeIdOf(0), to: nodeIdOf(2) };
-  expect(beginWishedMove(state, wish, view)).toMatchObject({
+  expect(beginRequestedMove(state, wish, view)).toMatchObject({
     fault: { message: expect.stringContaining("machine a2 has a replica already") },
   });
 });

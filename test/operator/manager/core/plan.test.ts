@@ -8,7 +8,7 @@ import { putCluster } from "../../../../operator/manager/core/desired-state.ts";
 import {
   PLACEMENT_WAIT_MS,
   type PlanContext,
-  placementObstacle,
+  placementBlocker,
   planState,
 } from "../../../../operator/manager/core/plan.ts";
 import { recordStart } from "../../../../operator/manager/core/registration.ts";
@@ -29,7 +29,7 @@ describe("planning", () => {
     const few: ClusterState = { ...alone, nodes: new Map([...alone.nodes].slice(0, 2)) };
     const record = [...few.tables.values()][0];
     if (!record) throw new Error("there is a table");
-    expect(placementObstacle(few, record, 0)).toBe("waits for nodes: 2 of 3 have registered");
+    expect(placementBlocker(few, record, 0)).toBe("waits for nodes: 2 of 3 have registered");
     expect(planState(few, planContext())).toBe(few);
     expect(slotsOf(planState(few, planContext({ nowMs: PLACEMENT_WAIT_MS })))).toHaveLength(64);
     const none: ClusterState = { ...alone, nodes: new Map() };

@@ -2,7 +2,7 @@ import { describe, expect, test } from "vitest";
 import { REPLICA_CATCHING_UP, REPLICA_COPYING, REPLICA_ORPHANED } from "../../../../node/meta/api/manager-api.ts";
 import type { LeaseRules } from "../../../../node/meta/lease-rules.ts";
 import { describeFinding } from "../../../../operator/diagnosis/finding.ts";
-import { explainObstacle } from "../../../../operator/manager/failover/core/failover.ts";
+import { explainBlocker } from "../../../../operator/manager/failover/core/failover.ts";
 import { STEADY_MS } from "../../../../operator/manager/failover/core/leader-spread.ts";
 import { ScriptedNodes } from "../../../support/managers/scripted-nodes.ts";
 
@@ -123,7 +123,7 @@ describe("a failover", () => {
     const { settings } = play.state;
     const leases = { ...(settings.leases as LeaseRules), formerGranters: [], sinceEpoch: play.state.epoch + 1 };
     const state = { ...play.state, settings: { ...settings, leases } };
-    const obstacle = explainObstacle(state, { node: play.node(0).nodeId }, play.session.leadership.viewOf(state));
+    const obstacle = explainBlocker(state, { node: play.node(0).nodeId }, play.session.leadership.viewOf(state));
     expect(obstacle?.text).toContain("demo-nodes-0 went down before it confirmed feature level 2");
   });
 

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { present } from "../../../../node/base/assert.ts";
-import type { Obstacle } from "../../../../node/meta/api/moves-api.ts";
+import type { Blocker } from "../../../../node/meta/api/moves-api.ts";
 import type { SlotAssignment } from "../../../../node/meta/topology/topology.ts";
 import { type ClusterState, emptyState, withMoves } from "../../../../operator/manager/core/cluster-state.ts";
 import { putCluster } from "../../../../operator/manager/core/desired-state.ts";
@@ -27,7 +27,7 @@ class Scene {
   readonly starting = new Set<number>();
   /** Nodes that their peers hear, whatever the manager does. */
   readonly heard = new Set<number>();
-  obstacles: Obstacle[] = [];
+  obstacles: Blocker[] = [];
   nowMs = 0;
   readonly replacer = new NodeReplacer({
     viewOf: () => this.#view(),

@@ -298,7 +298,7 @@ test.each([
   expect(await cluster.put({ promote: {} })).toMatchObject(ACCEPTED);
 });
 
-const ADOPTION = { isHeard: () => true, wasWished: () => false, positionOf: () => undefined };
+const ADOPTION = { isHeard: () => true, wasDeclared: () => false, positionOf: () => undefined };
 
 test("a node that has been away since the standby waited for its source does not make the table count as deleted", async () => {
   const cluster = await Standby.cluster();

@@ -86,7 +86,14 @@ test.each<[string, object, Partial<TableObservation>, string, string]>([
     "the cluster's desired state",
     {},
     {
-      manager: { kind: "Leads", status: leads(3).status, clusterId: CLUSTER_ID, isUntold: true, tables: [], nodes: [] },
+      manager: {
+        kind: "Leads",
+        status: leads(3).status,
+        clusterId: CLUSTER_ID,
+        isUndeclared: true,
+        tables: [],
+        nodes: [],
+      },
     },
     "Retry",
     "Applying",

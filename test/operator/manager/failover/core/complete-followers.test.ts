@@ -10,7 +10,7 @@ import { planState } from "../../../../../operator/manager/core/plan.ts";
 import { raiseTerms, recordStart } from "../../../../../operator/manager/core/registration.ts";
 import { findSlots } from "../../../../../operator/manager/core/slot-changes.ts";
 import { judgeCover } from "../../../../../operator/manager/failover/core/complete-followers.ts";
-import { explainObstacle } from "../../../../../operator/manager/failover/core/failover.ts";
+import { explainBlocker } from "../../../../../operator/manager/failover/core/failover.ts";
 import { type NodeReport, planLeases } from "../../../../../operator/manager/failover/core/leases.ts";
 import type { LossView } from "../../../../../operator/manager/failover/core/loss-window.ts";
 import { retireNode } from "../../../../../operator/manager/moves/core/node-steps.ts";
@@ -79,7 +79,7 @@ function restoreFromBeforeRestart(state: ClusterState): ClusterState {
   const input = {
     nowMs: 0,
     isHeard: (node: NodeId) => node !== ABSENT,
-    wasWished: () => false,
+    wasDeclared: () => false,
     positionOf: () => undefined,
   };
   return adoptTopology(state, toTopology(later, []), input);
@@ -93,7 +93,7 @@ describe("a leader that does not return", () => {
   ])("is replaced if %s", (_, scene) => {
     const { state, view } = setUp(scene);
     expect(findSlots(state, (slot) => slot.replicas[slot.leader]?.node === ABSENT)).not.toEqual([]);
-    expect([explainObstacle(state, { node: ABSENT }, view), refusalOf(scene)]).toEqual([undefined, undefined]);
+    expect([explainBlocker(state, { node: ABSENT }, view), refusalOf(scene)]).toEqual([undefined, undefined]);
   });
 
   test.each<[string, Scene]>([
@@ -108,7 +108,7 @@ describe("a leader that does not return", () => {
   ])("keeps its slots and its data if %s", (_, scene) => {
     const { state, view } = setUp(scene);
     const remedy = "pika failover demo-nodes-0 --accept-data-loss";
-    expect(explainObstacle(state, { node: ABSENT }, view)?.remedy).toContain(remedy);
+    expect(explainBlocker(state, { node: ABSENT }, view)?.remedy).toContain(remedy);
     expect(refusalOf(scene)).toContain(remedy);
   });
 });
@@ -117,7 +117,7 @@ describe("followers of a standby that lag behind their leader's copy", () => {
   function obstacleOf(standby: StandbyState, change = (view: LossView) => view) {
     const { state, view } = setUp({});
     const tables = new Map([...state.tables].map(([id, one]) => [id, { ...one, table: { ...one.table, standby } }]));
-    return explainObstacle({ ...state, tables }, { node: ABSENT, isRestarted: true }, change(view));
+    return explainBlocker({ ...state, tables }, { node: ABSENT, isRestarted: true }, change(view));
   }
 
   test("replace it while the table is being filled", () => {

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { REPLICA_CATCHING_UP } from "../../../../../node/meta/api/manager-api.ts";
 import { describeFinding } from "../../../../../operator/diagnosis/finding.ts";
-import { explainObstacle } from "../../../../../operator/manager/failover/core/failover.ts";
+import { explainBlocker } from "../../../../../operator/manager/failover/core/failover.ts";
 import type { LossView } from "../../../../../operator/manager/failover/core/loss-window.ts";
 import { explainWaitingLeaders } from "../../../../../operator/manager/failover/core/waiting-leaders.ts";
 import { ScriptedNodes } from "../../../../support/managers/scripted-nodes.ts";
@@ -35,8 +35,8 @@ test("a suspect leader that waits for a dead node is named, with the command tha
 test("a suspect follower does not count as heard when a dead leader is replaced", async () => {
   const [play, trusting, suspecting] = await restartBesideDeath();
   const replacement = { node: play.node(0).nodeId };
-  expect(explainObstacle(play.state, replacement, trusting)).toBeUndefined();
-  expect(explainObstacle(play.state, replacement, suspecting)?.remedy).toContain("demo-nodes-0 --accept-data-loss");
+  expect(explainBlocker(play.state, replacement, trusting)).toBeUndefined();
+  expect(explainBlocker(play.state, replacement, suspecting)?.remedy).toContain("demo-nodes-0 --accept-data-loss");
 });
 
 test.each([

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { type MemberObservation, nextMemberStep } from "../../../../../operator/manager/member/core/replacement.ts";
 
-const claim = { name: "m-1", peerUrl: "http://m-1:2380", volumeId: "new" };
+const joiner = { name: "m-1", peerUrl: "http://m-1:2380", volumeId: "new" };
 
 type Members = MemberObservation["members"];
 
@@ -29,7 +29,7 @@ describe("a member that says that its volume is empty", () => {
       { kind: "record", record: recorded("1") },
     ],
     ["is then removed", membersOf("+-+"), recorded("1"), { kind: "remove", id: "1" }],
-    ["is then added again", without(membersOf("+-+"), 1), recorded("1"), { kind: "add", peerUrl: claim.peerUrl }],
+    ["is then added again", without(membersOf("+-+"), 1), recorded("1"), { kind: "add", peerUrl: joiner.peerUrl }],
     [
       "is then noted as added",
       membersOf("+*+", ["0", "7"]),
@@ -61,7 +61,7 @@ describe("a member that says that its volume is empty", () => {
     ["is not removed without a quorum", membersOf("+--"), recorded("1"), { kind: "wait" }],
     [
       "is not removed where it is the only one",
-      membersOf("-").map((one) => ({ ...one, peerUrls: [claim.peerUrl] })),
+      membersOf("-").map((one) => ({ ...one, peerUrls: [joiner.peerUrl] })),
       undefined,
       { kind: "wait" },
     ],
@@ -74,7 +74,7 @@ describe("a member that says that its volume is empty", () => {
     ["is not added while another is missing", without(membersOf("+--++"), 1), recorded("1"), { kind: "wait" }],
     ["is not added while another has not started yet", without(membersOf("+-*+"), 1), recorded("1"), { kind: "wait" }],
   ])("%s", (_what, members, record, step) => {
-    expect(nextMemberStep({ claim, members, record })).toMatchObject(step);
+    expect(nextMemberStep({ joiner, members, record })).toMatchObject(step);
   });
 
   test("two of five are exchanged one after the other, whoever is asked first", () => {
@@ -85,7 +85,7 @@ describe("a member that says that its volume is empty", () => {
     for (let round = 0; started.length < 2 && round < 50; round++) {
       const name = round % 2 === 0 ? "m-1" : "m-2";
       const own = { name, peerUrl: `http://${name}:2380`, volumeId: name };
-      const step = nextMemberStep({ claim: own, members, record: records.get(name) });
+      const step = nextMemberStep({ joiner: own, members, record: records.get(name) });
       expect(members.filter(({ isHealthy }) => isHealthy).length).toBeGreaterThan(members.length / 2);
       if (step.kind === "record") records.set(name, step.record);
       if (step.kind === "remove") members = members.filter(({ id }) => id !== step.id);

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { type ClusterState, findTable } from "../../../../../operator/manager/core/cluster-state.ts";
-import { placementObstacle, planState } from "../../../../../operator/manager/core/plan.ts";
+import { placementBlocker, planState } from "../../../../../operator/manager/core/plan.ts";
 import { judgeRegistration, recordStart } from "../../../../../operator/manager/core/registration.ts";
 import { findUnsafeSlots, holdingsOf } from "../../../../../operator/manager/moves/core/holdings.ts";
 import { drainNode, retireNode, type StepResult } from "../../../../../operator/manager/moves/core/node-steps.ts";
@@ -86,7 +86,7 @@ describe("draining", () => {
     expect([...waiting.assignments.keys()]).toHaveLength(1);
     const record = findTable(waiting, "u");
     if (!record) throw new Error("the table is there");
-    expect(placementObstacle(waiting, record, 0)).toBe(
+    expect(placementBlocker(waiting, record, 0)).toBe(
       "waits for nodes: none of 2 has registered; 2 are draining and get no replicas",
     );
   });

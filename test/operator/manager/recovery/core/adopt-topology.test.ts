@@ -45,7 +45,7 @@ function adopt(state: ClusterState, found: Topology, over: Partial<Parameters<ty
   return adoptTopology(state, found, {
     nowMs: NUMBERS_BEGIN_MS + 9 * HOUR_MS,
     isHeard: () => false,
-    wasWished: () => false,
+    wasDeclared: () => false,
     positionOf: () => undefined,
     ...over,
   });
@@ -79,7 +79,7 @@ describe("what a node knows and the metadata do not", () => {
   test("is the table that was wished anew before the nodes were heard, with the wish's password", () => {
     const { lost, found, restored } = lose((state) => put(state, "alpha", { passwordHashes: PASSWORDS.old }));
     const wished = put(restored, "alpha", { passwordHashes: PASSWORDS.new });
-    const state = adopt(wished, found, { wasWished: (name) => name === "alpha" });
+    const state = adopt(wished, found, { wasDeclared: (name) => name === "alpha" });
     expect(state.tables.size).toBe(2);
     expect(findTable(state, "alpha")?.table).toMatchObject({
       hashSeed: identityOf(lost, "alpha"),
@@ -96,7 +96,7 @@ describe("what a node knows and the metadata do not", () => {
       const result = relayChange(before, { id: "", table, knownEpoch: 0, change });
       return result.ok ? result.state : expect.unreachable(result.message);
     });
-    const state = adopt(put(withLevel(restored, 3), name, declared("added")), found, { wasWished: () => true });
+    const state = adopt(put(withLevel(restored, 3), name, declared("added")), found, { wasDeclared: () => true });
     expect(findTable(state, name)?.table.users?.map((user) => user.name)).toEqual(["added", "job"]);
   });
 
@@ -154,7 +154,7 @@ describe("what a node knows and the metadata do not", () => {
       table: { passwordHashes: PASSWORDS.new, replicas: 2 },
     });
     expect(state.assignments.get(id)).toEqual(lost.assignments.get(id));
-    const wished = adopt(restored, found, { wasWished: (name) => name === "old" });
+    const wished = adopt(restored, found, { wasDeclared: (name) => name === "old" });
     expect(findTable(wished, "old")?.table.passwordHashes).toEqual(PASSWORDS.old);
   });
 

@@ -37,7 +37,7 @@ const ALL = [[0], [1], [2]] as const;
 const inputAt = (nowMs: number) => ({
   nowMs,
   isHeard: () => true,
-  wasWished: () => false,
+  wasDeclared: () => false,
   positionOf: () => ({ term: REPORTED_TERM, index: 1, state: 0 }),
 });
 

@@ -146,7 +146,7 @@ test("restored metadata lose a confirmation that the nodes' newer topology contr
   const copy = scene.state;
   scene.put(SPEC);
   const isHeard = (node: NodeId) => memberIds(copy).includes(node);
-  const input = { nowMs: 0, isHeard, wasWished: () => false, positionOf: () => undefined };
+  const input = { nowMs: 0, isHeard, wasDeclared: () => false, positionOf: () => undefined };
   scene.state = adoptTopology(copy, toTopology(scene.state, []), input);
   expect([scene.record.table.readOnly, scene.record.readOnlyConfirmed]).toEqual([undefined, undefined]);
 });
@@ -156,7 +156,7 @@ test("restored metadata that keep the setting wait until the nodes have it again
   const copy = scene.state;
   scene.put(SPEC);
   scene.store(scene.leader, scene.follower);
-  const input = { nowMs: 0, isHeard: () => true, wasWished: () => true, positionOf: () => undefined };
+  const input = { nowMs: 0, isHeard: () => true, wasDeclared: () => true, positionOf: () => undefined };
   scene.state = adoptTopology(copy, toTopology(scene.state, []), input);
   expect(scene.plan()).toBe("Applying store the change");
 });

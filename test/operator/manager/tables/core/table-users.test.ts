@@ -262,7 +262,7 @@ test("any sequence of puts and changes agrees with a model, reaches nodes by del
       }
     }
     const before = metadata.users();
-    const input = { nowMs: 0, isHeard: () => true, wasWished: () => false, positionOf: () => undefined };
+    const input = { nowMs: 0, isHeard: () => true, wasDeclared: () => false, positionOf: () => undefined };
     const { quota, users } = metadata.record("t").spec;
     metadata.state = rebuildFrom(emptyState(CLUSTER), seen, input);
     expect(metadata.record("t").spec.quota).toEqual(quota);

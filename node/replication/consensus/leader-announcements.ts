@@ -1,20 +1,20 @@
 /**
- * Who says that it leads which group. An elected leader tells every node that has dialled it, whether or not that has a replica.
- * A claim lasts until its leader ends it or its link closes, and does not count while its node is missed.
+ * Who says that it leads which group. An elected leader notifies every node that has dialled it, whether or not that has a replica.
+ * An announcement lasts until its leader ends it or its link closes, and does not count while its node is missed.
  * A node that is blocked by a command is not missed (blocked-peers.ts).
  */
 
 import type { NodeId } from "../../meta/ids.ts";
-import type { GroupTerm, LeaderClaim, Leading } from "../../wire/replication/consensus.ts";
+import type { GroupTerm, LeaderAnnouncement, Leading } from "../../wire/replication/consensus.ts";
 import { type Channel, slotKey } from "../channel.ts";
 import type { GroupName } from "./core/electorate.ts";
 import type { ElectedLeader, ElectedTopology } from "./elected-topology.ts";
 import type { Links } from "./links.ts";
 
-/** Claims of one message: 23 bytes each, so that it stays within a frame. */
-const MAX_CLAIMS_PER_MESSAGE = 20_000;
+/** Announcements of one message: 23 bytes each, so that it stays within a frame. */
+const MAX_PER_MESSAGE = 20_000;
 
-export interface LeaderClaimsDeps {
+export interface LeaderAnnouncementsDeps {
   readonly self: NodeId;
   readonly accepted: Links;
   readonly routes: ElectedTopology | undefined;
@@ -25,11 +25,11 @@ export interface LeaderClaimsDeps {
 /** A leader has stopped serving in this term, so its grants bind nobody. */
 export interface EndedTerm {
   readonly term: number;
-  /** See LeaderClaim. */
+  /** See LeaderAnnouncement. */
   readonly successor: number;
 }
 
-interface GroupClaims {
+interface GroupAnnouncements {
   readonly name: GroupName;
   readonly terms: Map<NodeId, number>;
   ended: EndedTerm;
@@ -37,17 +37,17 @@ interface GroupClaims {
 
 const NONE_ENDED: EndedTerm = { term: 0, successor: 0 };
 
-export class LeaderClaims {
-  readonly #deps: LeaderClaimsDeps;
-  readonly #groups = new Map<number, GroupClaims>();
+export class LeaderAnnouncements {
+  readonly #deps: LeaderAnnouncementsDeps;
+  readonly #groups = new Map<number, GroupAnnouncements>();
   readonly #missed = new Set<NodeId>();
-  #untold: LeaderClaim[] = [];
+  #unsent: LeaderAnnouncement[] = [];
 
-  constructor(deps: LeaderClaimsDeps) {
+  constructor(deps: LeaderAnnouncementsDeps) {
     this.#deps = deps;
   }
 
-  /** The claim of the highest term that counts. */
+  /** The announcement of the highest term that counts. */
   leaderOf({ table, slot }: GroupName): ElectedLeader | undefined {
     let leader: ElectedLeader | undefined;
     for (const [node, term] of this.#groups.get(slotKey(table, slot))?.terms ?? []) {
@@ -66,29 +66,30 @@ export class LeaderClaims {
   }
 
   /** This node has begun or ceased to lead. */
-  announce(claim: LeaderClaim): void {
-    this.take(this.#deps.self, { claims: [claim] });
-    if (this.#untold.push(claim) > 1) return;
+  announce(announcement: LeaderAnnouncement): void {
+    this.take(this.#deps.self, { announcements: [announcement] });
+    if (this.#unsent.push(announcement) > 1) return;
     queueMicrotask(() => {
-      const claims = this.#untold;
-      this.#untold = [];
-      for (const channel of this.#deps.accepted.all()) send(channel, claims);
+      const announcements = this.#unsent;
+      this.#unsent = [];
+      for (const channel of this.#deps.accepted.all()) send(channel, announcements);
     });
   }
 
   /** A node has dialled this one. */
   greet(channel: Channel): void {
-    const claims = [...this.#groups.values()].flatMap(({ name, terms }) => {
+    const announcements = [...this.#groups.values()].flatMap(({ name, terms }) => {
       const term = terms.get(this.#deps.self);
       return term === undefined ? [] : [{ ...name, term, hasEnded: false, successor: 0 }];
     });
-    send(channel, claims);
+    send(channel, announcements);
   }
 
-  take(node: NodeId, { claims }: Leading): void {
-    for (const claim of claims) {
-      if (claim.hasEnded) this.noteEnded(claim, claim.successor);
-      else if (claim.term > this.endedOf(claim).term) this.#change(claim, ({ terms }) => terms.set(node, claim.term));
+  take(node: NodeId, { announcements }: Leading): void {
+    for (const announcement of announcements) {
+      if (announcement.hasEnded) this.noteEnded(announcement, announcement.successor);
+      else if (announcement.term > this.endedOf(announcement).term)
+        this.#change(announcement, ({ terms }) => terms.set(node, announcement.term));
     }
   }
 
@@ -104,7 +105,7 @@ export class LeaderClaims {
   /** The link to the node has closed. */
   forget(node: NodeId): void {
     this.#missed.delete(node);
-    for (const group of this.#groups.values()) if (group.terms.delete(node)) this.#tell(group.name);
+    for (const group of this.#groups.values()) if (group.terms.delete(node)) this.#notify(group.name);
   }
 
   /** To be called once a round for each peer that has a link, and when such a peer is missed. */
@@ -113,26 +114,26 @@ export class LeaderClaims {
     if (isMissed === this.#missed.has(node)) return;
     if (isMissed) this.#missed.add(node);
     else this.#missed.delete(node);
-    for (const { name, terms } of this.#groups.values()) if (terms.has(node)) this.#tell(name);
+    for (const { name, terms } of this.#groups.values()) if (terms.has(node)) this.#notify(name);
   }
 
-  #change({ table, slot }: GroupName, change: (group: GroupClaims) => void): void {
+  #change({ table, slot }: GroupName, change: (group: GroupAnnouncements) => void): void {
     const key = slotKey(table, slot);
     const group = this.#groups.get(key) ?? { name: { table, slot }, terms: new Map(), ended: NONE_ENDED };
     this.#groups.set(key, group);
     change(group);
-    this.#tell(group.name);
+    this.#notify(group.name);
   }
 
-  #tell(name: GroupName): void {
+  #notify(name: GroupName): void {
     const leader = this.leaderOf(name);
     if (leader !== undefined) this.#deps.routes?.note(name, leader);
     this.#deps.onChange(name);
   }
 }
 
-function send(channel: Channel, claims: readonly LeaderClaim[]): void {
-  for (let at = 0; at < claims.length; at += MAX_CLAIMS_PER_MESSAGE) {
-    channel.send("leading", 0, { claims: claims.slice(at, at + MAX_CLAIMS_PER_MESSAGE) });
+function send(channel: Channel, announcements: readonly LeaderAnnouncement[]): void {
+  for (let at = 0; at < announcements.length; at += MAX_PER_MESSAGE) {
+    channel.send("leading", 0, { announcements: announcements.slice(at, at + MAX_PER_MESSAGE) });
   }
 }

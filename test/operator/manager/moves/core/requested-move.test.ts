@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { tableId } from "../../../../../node/meta/ids.ts";
-import { beginWishedMove } from "../../../../../operator/manager/moves/core/wished-move.ts";
+import { beginRequestedMove } from "../../../../../operator/manager/moves/core/requested-move.ts";
 import { planContext } from "../../../../support/managers/cluster-states.ts";
 import { ALL_WELL, placedCluster, withNodes } from "../../../../support/managers/planned-clusters.ts";
 import { nodeIdOf } from "../../../../support/topology-arbitrary.ts";
@@ -28,11 +28,13 @@ test.each([
   [3, "zone b has a replica already"],
   [4, "placement does not allow"],
 ])("what the next plan would take back is refused: %i, %s", (to, text) => {
-  expect(beginWishedMove(state, wish(to), view)).toMatchObject({ fault: { message: expect.stringContaining(text) } });
+  expect(beginRequestedMove(state, wish(to), view)).toMatchObject({
+    fault: { message: expect.stringContaining(text) },
+  });
 });
 
 test("a move that is asked for again, at an old epoch, changes nothing", () => {
-  const first = beginWishedMove(state, wish(2), view);
+  const first = beginRequestedMove(state, wish(2), view);
   const begun = { ...(first.ok ? first.state : state), epoch: 1 };
-  expect(beginWishedMove(begun, wish(2), view)).toEqual({ ok: true, state: begun });
+  expect(beginRequestedMove(begun, wish(2), view)).toEqual({ ok: true, state: begun });
 });

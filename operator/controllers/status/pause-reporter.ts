@@ -1,6 +1,6 @@
 /**
- * Tells by an event that a node is back, and how long the slots that it led paused. The managers' word, told once: an
- * operator that has just started tells only what has just happened.
+ * Reports by an event that a node is back, and how long the slots that it led paused. The managers' word, reported once: an
+ * operator that has just started reports only what has just happened.
  */
 
 import type { NodeReply } from "../../../node/meta/api/manager-api.ts";
@@ -8,10 +8,10 @@ import { type KubeObject, keyOf } from "../../kube/core/api-object.ts";
 import type { EventRecorder } from "../../kube/event-recorder.ts";
 import { PIKA_CLUSTERS } from "../../resources/kinds.ts";
 
-/** Older ones were told by the operator before. */
+/** Older ones were reported by the operator before. */
 const RECENT_MS = 60_000;
 
-export class PauseTeller {
+export class PauseReporter {
   readonly #events: Pick<EventRecorder, "record">;
   /** By cluster and node: when the pause ended that was seen last. */
   readonly #seen = new Map<string, Map<string, number>>();
@@ -21,7 +21,7 @@ export class PauseTeller {
   }
 
   /** @param nowMs since 1970. */
-  tell(cluster: KubeObject, nodes: readonly NodeReply[], nowMs: number): void {
+  report(cluster: KubeObject, nodes: readonly NodeReply[], nowMs: number): void {
     const key = keyOf(cluster);
     const seen = this.#seen.get(key);
     const now = new Map<string, number>();

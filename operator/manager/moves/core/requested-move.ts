@@ -14,23 +14,23 @@ import { epochFault, refuse, type StepResult } from "./node-steps.ts";
 import { explainRoom } from "./plan-moves.ts";
 import type { PlannedMove } from "./table-balance.ts";
 
-export function beginWishedMove(
+export function beginRequestedMove(
   state: ClusterState,
-  wish: MoveSlotRequest & Pick<PlannedMove, "table" | "slot" | "slotCount">,
+  request: MoveSlotRequest & Pick<PlannedMove, "table" | "slot" | "slotCount">,
   view: FailoverView & MoveView,
 ): StepResult {
-  const [from, to] = [state.nodes.get(wish.from)?.node, state.nodes.get(wish.to)?.node];
-  const record = state.tables.get(wish.table);
+  const [from, to] = [state.nodes.get(request.from)?.node, state.nodes.get(request.to)?.node];
+  const record = state.tables.get(request.table);
   if (record === undefined) return refuse("NotFound", "the table was deleted");
   if (from === undefined || to === undefined)
-    return refuse("NotFound", `there is no node ${from ? wish.to : wish.from}`);
+    return refuse("NotFound", `there is no node ${from ? request.to : request.from}`);
   const bytes =
     view
-      .loadsOf(wish.table)
-      ?.bytes.subarray(wish.slot, wish.slot + wish.slotCount)
+      .loadsOf(request.table)
+      ?.bytes.subarray(request.slot, request.slot + request.slotCount)
       .reduce((a, b) => a + b, 0) ?? 0;
-  const move = { ...wish, bytes, isNeeded: false };
-  const diskBytes = diskBytesOf(view.loadsOf(wish.table), wish.slot, wish.slotCount);
+  const move = { ...request, bytes, isNeeded: false };
+  const diskBytes = diskBytesOf(view.loadsOf(request.table), request.slot, request.slotCount);
   const slots = slotsOf(state, move).map(({ slot }) => slot);
   // The caller may not have had its answer.
   if (slots.every((slot) => nodeOf(slot, slot.move?.from) === from.id && nodeOf(slot, slot.move?.to) === to.id))
@@ -63,9 +63,9 @@ export function beginWishedMove(
   ];
   const text = faults.find(([isSo]) => isSo)?.[1];
   const what =
-    wish.slotCount > 1
+    request.slotCount > 1
       ? `table ${record.table.name}, whose slots lead together,`
-      : `slot ${record.table.name}/${wish.slot}`;
+      : `slot ${record.table.name}/${request.slot}`;
   if (text !== undefined) return refuse("MoveRefused", `${what} cannot move: ${text}`);
-  return epochFault(state, wish.expectedEpoch) ?? { ok: true, state: beginMoves(state, [move]) };
+  return epochFault(state, request.expectedEpoch) ?? { ok: true, state: beginMoves(state, [move]) };
 }

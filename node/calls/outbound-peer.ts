@@ -33,11 +33,11 @@ interface Question {
   take: TakeAnswer | undefined;
 }
 
-export class ToldPeer {
+export class OutboundPeer {
   readonly link: BusLink;
   /** A message was dropped since the last greeting. */
   hasGap = false;
-  /** A greeting is as large as the state that it tells, and must not make a gap. */
+  /** A greeting is as large as the state that it carries, and must not make a gap. */
   isGreeting = false;
   readonly #questions = new Map<number, Question>();
   #lastId = 0;

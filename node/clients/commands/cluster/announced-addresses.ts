@@ -1,5 +1,5 @@
 /**
- * The address of a node that a connection is told. A connection on the external port gets external addresses.
+ * The address of a node that a connection is given. A connection on the external port gets external addresses.
  * A node that has none yet is represented by the node that answers, which forwards its commands.
  */
 

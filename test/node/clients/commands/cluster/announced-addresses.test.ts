@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { addressFor, readdressFollowers } from "../../../../../node/clients/commands/cluster/told-addresses.ts";
+import { addressFor, readdressFollowers } from "../../../../../node/clients/commands/cluster/announced-addresses.ts";
 import type { ExternalAccess } from "../../../../../node/meta/topology/external-access.ts";
 import type { Topology } from "../../../../../node/meta/topology/topology.ts";
 import { nodeIdOf, topologyNode } from "../../../../support/topology-arbitrary.ts";
