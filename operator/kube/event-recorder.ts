@@ -10,6 +10,7 @@ import { BoundedQueue } from "../../node/base/bounded-queue.ts";
 import type { Clock } from "../../node/base/clock.ts";
 import { messageOf } from "../../node/base/errors.ts";
 import type { Logger } from "../../node/base/log.ts";
+import { formatMoment } from "../../node/base/text/format-time.ts";
 import { statusOf } from "./api-error.ts";
 import type { KubeObject, Resource } from "./core/api-object.ts";
 import { apiVersionOf } from "./core/api-object.ts";
@@ -132,8 +133,8 @@ export class EventRecorder implements EventSink {
       message,
       reportingComponent: controller,
       source: { component: controller },
-      firstTimestamp: secondTime(nowMs),
-      lastTimestamp: secondTime(nowMs),
+      firstTimestamp: formatMoment(nowMs),
+      lastTimestamp: formatMoment(nowMs),
       count: 1,
     };
     const newer = {
@@ -163,7 +164,7 @@ export class EventRecorder implements EventSink {
     const nowMs = clock.wallMs();
     const series = { count, lastObservedTime: microTime(nowMs) };
     await orNewer(
-      () => client.merge(EVENTS, { scope, body: { series, count, lastTimestamp: secondTime(nowMs) } }),
+      () => client.merge(EVENTS, { scope, body: { series, count, lastTimestamp: formatMoment(nowMs) } }),
       () => client.merge(NEWER_EVENTS, { scope, body: { series } }),
     );
   }
@@ -182,9 +183,4 @@ async function orNewer(core: () => Promise<unknown>, newer: () => Promise<unknow
     if (statusOf(error) !== 403) throw error;
     await newer();
   }
-}
-
-/** RFC 3339 in whole seconds, which is all that the older fields take. */
-function secondTime(wallMs: number): string {
-  return `${new Date(wallMs).toISOString().slice(0, 19)}Z`;
 }

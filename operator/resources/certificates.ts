@@ -3,6 +3,7 @@
  * and which objects hold it. Also the Secrets that are for clients. Pure.
  */
 
+import { formatTime } from "../../node/base/text/format-time.ts";
 import { BINDING_TYPE } from "../api/v1alpha1/table/binding.ts";
 import { SECRETS } from "../kube/secret-reader.ts";
 import {
@@ -73,7 +74,7 @@ export function authoritySecret(
   place: Place,
   { texts, previousUntilMs }: { readonly texts: SecretTexts; readonly previousUntilMs?: number | undefined },
 ): PlannedChild {
-  const annotations = previousUntilMs === undefined ? {} : { [PREVIOUS_UNTIL]: timeText(previousUntilMs) };
+  const annotations = previousUntilMs === undefined ? {} : { [PREVIOUS_UNTIL]: formatTime(previousUntilMs) };
   const metadata = childMetadata(place, secretNames.authority(place.name), labelsOf(place.name));
   const object = { metadata: { ...metadata, annotations }, type: "Opaque", data: encoded(texts) };
   return { resource: SECRETS, object };
@@ -87,7 +88,7 @@ export function certificateSecret(
 ): PlannedChild {
   const labels = labelsOf(place.name, role === "operator" ? undefined : role);
   const metadata = childMetadata(place, secretNames.certificate(place.name, role), labels);
-  const annotations = { [AUTHORITIES_SINCE]: timeText(authoritiesSinceMs) };
+  const annotations = { [AUTHORITIES_SINCE]: formatTime(authoritiesSinceMs) };
   const object = { metadata: { ...metadata, annotations }, type: "kubernetes.io/tls", data: encoded(texts) };
   return { resource: SECRETS, object };
 }
@@ -146,10 +147,6 @@ export function bindingSecret(place: Place, name: string, texts: SecretTexts): P
 
 function isIpAddress(host: string): boolean {
   return host.includes(":") || /^\d+(\.\d+){3}$/.test(host);
-}
-
-function timeText(ms: number): string {
-  return new Date(ms).toISOString();
 }
 
 function encoded(texts: SecretTexts): Record<string, string> {

@@ -14,6 +14,7 @@ import type { Service } from "../lifecycle.ts";
 import type { Logger } from "../log.ts";
 import type { Metrics } from "../metrics.ts";
 import { decodeText } from "../text/encoding.ts";
+import { formatTime } from "../text/format-time.ts";
 import { createTlsCredentials, type TlsCredentials, type TlsMaterial, type TlsSource } from "./credentials.ts";
 import { findValidityFault } from "./validity.ts";
 
@@ -147,9 +148,5 @@ async function readText(path: string): Promise<string> {
 }
 
 function untilText({ validity }: TlsCredentials): string | undefined {
-  return validity && timeText(validity.untilMs);
-}
-
-function timeText(wallMs: number): string {
-  return new Date(wallMs).toISOString();
+  return validity && formatTime(validity.untilMs);
 }

@@ -1,9 +1,10 @@
 /** The part of `pika status` about standbys. A cluster without any prints nothing here. */
 
 import { formatBytes } from "../../../node/base/text/format-bytes.ts";
+import { formatMoment } from "../../../node/base/text/format-time.ts";
 import type { TableReply } from "../../../node/meta/api/manager-api.ts";
 import type { StandbyStatus } from "../../../node/meta/api/standby-api.ts";
-import { formatMoment, formatSeconds } from "../../diagnosis/wording.ts";
+import { formatSeconds } from "../../diagnosis/wording.ts";
 import type { Output } from "../output.ts";
 
 const HEADINGS = ["STANDBY", "STATE", "REACHED", "LAG", "DELAY", "SOURCE"];

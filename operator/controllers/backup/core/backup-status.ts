@@ -2,6 +2,7 @@
 
 import type { V1Deployment } from "@kubernetes/client-node";
 import { dropAbsent } from "../../../../node/base/plain-data.ts";
+import { formatMoment } from "../../../../node/base/text/format-time.ts";
 import type { BackupStatus } from "../../../../node/meta/api/backup-api.ts";
 import type { KubeObject, Wire } from "../../../kube/core/api-object.ts";
 import type { Condition } from "../../../kube/core/status-change.ts";
@@ -46,20 +47,15 @@ export function backupPartOf(observation: ClusterObservation): Pick<ClusterStatu
   const isKept = isNear(fromMs, before?.restorableFrom) && isNear(untilMs, before?.restorableUntil);
   const window = isKept
     ? { restorableFrom: before?.restorableFrom, restorableUntil: before?.restorableUntil }
-    : fromMs <= untilMs && { restorableFrom: timeText(fromMs), restorableUntil: timeText(untilMs) };
+    : fromMs <= untilMs && { restorableFrom: formatMoment(fromMs), restorableUntil: formatMoment(untilMs) };
   const backup = dropAbsent({
     ...window,
-    lastBaseCopyTime: lastBaseCopyMs === undefined ? undefined : timeText(lastBaseCopyMs),
-    lastCheckTime: check?.last && timeText(check.last.timeMs),
+    lastBaseCopyTime: lastBaseCopyMs === undefined ? undefined : formatMoment(lastBaseCopyMs),
+    lastCheckTime: check?.last && formatMoment(check.last.timeMs),
     lastCheckResult: check?.last?.result,
-    lastDamageTime: lastDamageMs === undefined ? undefined : timeText(lastDamageMs),
+    lastDamageTime: lastDamageMs === undefined ? undefined : formatMoment(lastDamageMs),
   });
   return Object.keys(backup).length === 0 ? {} : { backup };
-}
-
-/** RFC 3339, in whole seconds. */
-export function timeText(timeMs: number): string {
-  return `${new Date(timeMs).toISOString().slice(0, 19)}Z`;
 }
 
 /** Undefined while no manager knows. */

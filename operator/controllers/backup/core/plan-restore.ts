@@ -5,6 +5,7 @@
  */
 
 import { dropAbsent, isSameData } from "../../../../node/base/plain-data.ts";
+import { formatMoment } from "../../../../node/base/text/format-time.ts";
 import type { TableReply } from "../../../../node/meta/api/manager-api.ts";
 import {
   findSourceFault,
@@ -33,7 +34,6 @@ import {
   type TableStatus,
   tableNameOf,
 } from "../../table/core/table-observation.ts";
-import { timeText } from "./backup-status.ts";
 import { hasEnded, type JobFacts, PROGRESS_POLL_MS, RESTORE_FAILED, RESTORING } from "./judge-restore.ts";
 
 /** The Job stays this long after the restore, for its log. */
@@ -159,7 +159,7 @@ export function restorePartOf(
         time,
         percent: 100,
         keys,
-        completionTime: timeText(finishedMs),
+        completionTime: formatMoment(finishedMs),
       } as const),
     };
   }

@@ -4,11 +4,11 @@
  */
 
 import { dropAbsent } from "../../../../node/base/plain-data.ts";
+import { formatMoment } from "../../../../node/base/text/format-time.ts";
 import type { TableReply } from "../../../../node/meta/api/manager-api.ts";
 import type { StandbyStatus } from "../../../../node/meta/api/standby-api.ts";
 import { formatExpired } from "../../../../node/meta/tables/expiry-modes.ts";
 import type { Condition } from "../../../kube/core/status-change.ts";
-import { timeText } from "../../backup/core/backup-status.ts";
 import { makeCondition, SUSPENDED, type Why } from "../../core/conditions.ts";
 import { formatFinding } from "../../core/health/health.ts";
 import { reportedReason } from "../../core/reasons/reported-reason.ts";
@@ -38,10 +38,11 @@ export function standbyPartOf(
   const { state: phase, reachedMs, lagSeconds, promotedMs = observation.nowMs } = standby;
   // With its milliseconds, so that a restore of this time gives the same data.
   const reachedTime = reachedMs === undefined ? undefined : new Date(reachedMs).toISOString();
-  if (phase === "Promoted") return { standby: dropAbsent({ phase, reachedTime, promotedTime: timeText(promotedMs) }) };
+  if (phase === "Promoted")
+    return { standby: dropAbsent({ phase, reachedTime, promotedTime: formatMoment(promotedMs) }) };
   // A manager that has just been elected knows no moment until the replicator reports.
   if (reachedMs === undefined && standby.reportedMs === undefined) return { standby: { ...before, phase } };
-  const updateTime = reachedTime && timeText(observation.nowMs);
+  const updateTime = reachedTime && formatMoment(observation.nowMs);
   return { standby: dropAbsent({ phase, reachedTime, lagSeconds, updateTime }) };
 }
 

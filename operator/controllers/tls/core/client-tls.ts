@@ -3,6 +3,7 @@
  * the status says of both. Nodes mount a copy of the last good certificate, so a bad renewal does not keep one from starting. Pure.
  */
 
+import { formatMoment } from "../../../../node/base/text/format-time.ts";
 import { listSome } from "../../../../node/base/text/list-some.ts";
 import { findValidityFault } from "../../../../node/base/tls/validity.ts";
 import { CLIENT_CA_FILE, hasCertificateSource } from "../../../api/v1alpha1/cluster/client-tls.ts";
@@ -61,7 +62,7 @@ function chooseClientCertificate({ live, spec, clientTls, issuance, nowMs }: Clu
   const rest =
     validity.untilMs <= nowMs
       ? "the nodes' current certificate has expired, and clients refuse it"
-      : `the nodes keep their current certificate, which expires at ${timeText(validity.untilMs)}`;
+      : `the nodes keep their current certificate, which expires at ${formatMoment(validity.untilMs)}`;
   return { certificate: kept.certificate, fault: { ...fault, message: `${fault.message}; ${rest}` } };
 }
 
@@ -141,7 +142,7 @@ export function clientsStatusOf(observation: ClusterObservation): ClientsStatus 
   const shapes = nodeShapesOf(observation);
   return {
     mode,
-    notAfter: timeText(validity.untilMs),
+    notAfter: formatMoment(validity.untilMs),
     ...(host === undefined ? {} : { host }),
     ...(shapes.length > 0 && shapes.every(requiresCertificate) && { requiresCertificate: true }),
   };
@@ -162,7 +163,7 @@ export function judgeClientCertificate(observation: ClusterObservation): Conditi
     const remedy = spec.tls.secretRef
       ? `put a new one into Secret ${spec.tls.secretRef.name}`
       : `kubectl describe certificate ${issuedCertificateName(live.metadata.name ?? "")} says why cert-manager has not renewed it`;
-    return risk(reason, `the certificate for clients ${verb} at ${timeText(untilMs)}: ${remedy}`);
+    return risk(reason, `the certificate for clients ${verb} at ${formatMoment(untilMs)}: ${remedy}`);
   }
   const { uncertifiedHosts = [] } = observation;
   if (uncertifiedHosts.length > 0) {
@@ -176,8 +177,4 @@ export function judgeClientCertificate(observation: ClusterObservation): Conditi
   const service = `${live.metadata.name}.${live.metadata.namespace}.svc`;
   const message = `the certificate for clients is not valid for any name of the Service, such as ${service}: clients that use such a name refuse it`;
   return risk("CertificateNameMismatch", message);
-}
-
-function timeText(ms: number): string {
-  return new Date(ms).toISOString().replace(/\.\d+/, "");
 }

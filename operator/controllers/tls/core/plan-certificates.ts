@@ -6,6 +6,7 @@
  * Refuses an authority that is malformed, expired, or not the one of the certificates that are in use: it is never replaced.
  */
 
+import { formatTime } from "../../../../node/base/text/format-time.ts";
 import type { CertificateRole } from "../../../resources/child-names.ts";
 import { COMPLETE, retry, type TaskResult, waitFor } from "../../core/task.ts";
 import type {
@@ -114,19 +115,15 @@ function isAlive({ notBeforeMs, notAfterMs }: CertificateFacts, nowMs: number): 
 function findFault({ current, next }: KnownAuthority, { roles, nowMs }: CertificateInput): string | undefined {
   const remedy = "delete the Secret to get a new CA";
   if (current.notBeforeMs > nowMs) {
-    return `the CA is not valid before ${timeText(current.notBeforeMs)}: check the operator's clock, or ${remedy}`;
+    return `the CA is not valid before ${formatTime(current.notBeforeMs)}: check the operator's clock, or ${remedy}`;
   }
   if (current.notAfterMs <= nowMs && next === undefined) {
-    return `the CA expired at ${timeText(current.notAfterMs)}: ${remedy}`;
+    return `the CA expired at ${formatTime(current.notAfterMs)}: ${remedy}`;
   }
   const inUse = roles.filter((facts) => issuerInUse(facts, nowMs) !== undefined) as readonly KnownCertificate[];
   const isKnown = inUse.some(({ bundle }) => bundle?.some(({ fingerprint }) => fingerprint === current.fingerprint));
   if (inUse.length === 0 || isKnown) return undefined;
   return "the CA did not issue the certificates in use: restore the old CA, or delete the Secret to rotate to a new one";
-}
-
-function timeText(ms: number): string {
-  return new Date(ms).toISOString();
 }
 
 function planAuthority(authority: KnownAuthority, input: CertificateInput): AuthorityStep | undefined {

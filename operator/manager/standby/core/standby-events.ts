@@ -1,8 +1,8 @@
 /** The timeline's events about standbys. Pure. */
 
 import { isSameData } from "../../../../node/base/plain-data.ts";
+import { formatMoment } from "../../../../node/base/text/format-time.ts";
 import type { StandbyStatus } from "../../../../node/meta/api/standby-api.ts";
-import { formatMoment } from "../../../diagnosis/wording.ts";
 import { isAwaitingSource, type TableRecord } from "../../core/cluster-state.ts";
 import type { EventStep } from "../../insight/core/event-log.ts";
 

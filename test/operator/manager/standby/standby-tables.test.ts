@@ -5,6 +5,7 @@ import { describeTableRow } from "../../../../console/server/core/table-rows.ts"
 import { present } from "../../../../node/base/assert.ts";
 import { ProvenCaller } from "../../../../node/base/auth/proven-caller.ts";
 import { Metrics } from "../../../../node/base/metrics.ts";
+import { formatMoment } from "../../../../node/base/text/format-time.ts";
 import type { TableSpec } from "../../../../node/meta/api/manager-api.ts";
 import { tagOfPromotion } from "../../../../node/meta/api/promotion-tag.ts";
 import {
@@ -16,7 +17,6 @@ import {
 import { firstKeysOf } from "../../../../node/meta/tables/split-keys.ts";
 import type { Output } from "../../../../operator/cli/output.ts";
 import { printStandbys } from "../../../../operator/cli/status/standby-tables.ts";
-import { formatMoment } from "../../../../operator/diagnosis/wording.ts";
 import {
   type ClusterState,
   emptyState,
