@@ -9,6 +9,7 @@
 
 import { delay } from "../../node/base/clock.ts";
 import { messageOf, OperatingError } from "../../node/base/errors.ts";
+import { comparePositions } from "../../node/meta/api/backup-moment.ts";
 import type { NodeId } from "../../node/meta/ids.ts";
 import type { SlotAssignment } from "../../node/meta/topology/topology.ts";
 import { Gate } from "../../node/replication/gate.ts";
@@ -161,7 +162,7 @@ export class LogFollower {
           }
         } else {
           const [end, missed] = [ends.get(slot) as LogPosition, this.#missed.get(slot)];
-          if (missed === undefined || isAhead(end, missed)) this.#missed.set(slot, end);
+          if (missed === undefined || comparePositions(end, missed) > 0) this.#missed.set(slot, end);
           ends.delete(slot);
         }
       }
@@ -175,7 +176,7 @@ export class LogFollower {
 
   #lacks(slot: number, end: LogPosition | undefined): boolean {
     const chain = this.#context.log.chains[slot];
-    return chain !== undefined && end !== undefined && isAhead(end, chain.position);
+    return chain !== undefined && end !== undefined && comparePositions(end, chain.position) > 0;
   }
 
   /** Undefined also for a node that has been linked again, since it may have restarted. */
@@ -206,8 +207,4 @@ export class LogFollower {
     for (const chain of log.chains) if (chain !== undefined) chain.timeMs = lastMs;
     log.lastEntryMs = Math.max(log.lastEntryMs, lastMs);
   }
-}
-
-function isAhead(a: LogPosition, b: LogPosition): boolean {
-  return a.term > b.term || (a.term === b.term && a.index > b.index);
 }

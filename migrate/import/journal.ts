@@ -119,15 +119,7 @@ export class Journal {
     // While the finished databases are checked again, the file keeps how far the copy had come.
     const position = given.database < this.#position.database ? this.#position : given;
     this.#position = position;
-    try {
-      const text = `${JSON.stringify({ version: 1, job: this.#job, position, losses: this.losses })}\n`;
-      replaceFile(this.path, text, 0o600);
-    } catch (error) {
-      throw new OperatingError(
-        "StateFile",
-        `the state cannot be written, pass another --state-file: ${messageOf(error)}`,
-      );
-    }
+    writeStateFile(this.path, { version: 1, job: this.#job, position, losses: this.losses });
   }
 
   /** @throws OperatingError `StateFile` */
@@ -140,5 +132,15 @@ export class Journal {
 
   remove(): void {
     rmSync(this.path, { force: true });
+  }
+}
+
+/** A crash leaves the old file or the new one. @throws OperatingError `StateFile` */
+export function writeStateFile(path: string, state: object): void {
+  try {
+    replaceFile(path, `${JSON.stringify(state)}\n`, 0o600);
+  } catch (error) {
+    const text = `the state cannot be written, pass another --state-file: ${messageOf(error)}`;
+    throw new OperatingError("StateFile", text);
   }
 }

@@ -7,7 +7,7 @@
 
 import { closeSync, constants, fstatSync, openSync, readdirSync, readSync, realpathSync, statSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
-import { codeOf, OperatingError } from "../../node/base/errors.ts";
+import { OperatingError, unlessDiskFails } from "../../node/base/errors.ts";
 
 export const AOF_REMEDY =
   "To get all data, start redis-server with --appendonly yes on a copy of the files, and import from that server into an empty table";
@@ -29,7 +29,7 @@ interface Manifest {
  * @throws OperatingError `Unreadable`
  */
 export function findRdbFile(source: string): string {
-  const isFolder = attempt(() => statSync(source).isDirectory()) ?? false;
+  const isFolder = unlessDiskFails(() => statSync(source).isDirectory()) ?? false;
   const manifests = isFolder ? listManifests(source) : [readManifest(source)].filter((one) => one !== undefined);
   const [manifest, another] = manifests;
   if (manifest === undefined && !isFolder) return source;
@@ -43,7 +43,8 @@ export function findRdbFile(source: string): string {
   if (another !== undefined) throw refuse("has the manifests of several append-only files: name one of them");
   if (manifest.base === undefined) throw refuse(`is an append-only file that has only commands. ${AOF_REMEDY}`);
   const path = join(isFolder ? source : dirname(source), manifest.base);
-  if (attempt(() => statSync(path)) === undefined) throw refuse(`names the base file ${path}, which is missing`);
+  if (unlessDiskFails(() => statSync(path)) === undefined)
+    throw refuse(`names the base file ${path}, which is missing`);
   return path;
 }
 
@@ -53,7 +54,7 @@ export function findRdbFile(source: string): string {
  * @param isMarkedAsBase whether the file says that it was written as a base.
  */
 export function findLaterWrites(path: string, isMarkedAsBase: boolean): string | undefined {
-  const places = [path, attempt(() => realpathSync(path)) ?? path];
+  const places = [path, unlessDiskFails(() => realpathSync(path)) ?? path];
   for (const place of places) {
     const manifest = listManifests(dirname(place)).find(({ base }) => base === basename(place));
     if (manifest === undefined) continue;
@@ -72,7 +73,7 @@ export function findLaterWrites(path: string, isMarkedAsBase: boolean): string |
 function listManifests(folder: string): Manifest[] {
   // The server writes a new manifest under this prefix, and then renames it.
   const isManifest = (name: string) => name.endsWith(".manifest") && !name.startsWith("temp-");
-  const names = attempt(() => readdirSync(folder)) ?? [];
+  const names = unlessDiskFails(() => readdirSync(folder)) ?? [];
   return names.filter(isManifest).flatMap((name) => readManifest(join(folder, name)) ?? []);
 }
 
@@ -100,7 +101,7 @@ function unquote(text: string): string {
 
 /** The first bytes of a regular file, one character each. Undefined if it cannot be read. */
 function readHead(path: string, maxBytes: number): { readonly text: string; readonly sizeBytes: number } | undefined {
-  return attempt(() => {
+  return unlessDiskFails(() => {
     // Opening a named pipe would disturb its writer.
     if (!statSync(path).isFile()) return undefined;
     const fd = openSync(path, constants.O_RDONLY);
@@ -112,14 +113,4 @@ function readHead(path: string, maxBytes: number): { readonly text: string; read
       closeSync(fd);
     }
   });
-}
-
-/** Undefined if the file system refuses. */
-function attempt<Result>(work: () => Result): Result | undefined {
-  try {
-    return work();
-  } catch (error) {
-    if (codeOf(error) === undefined) throw error;
-    return undefined;
-  }
 }

@@ -34,3 +34,13 @@ export function codeOf(thrown: unknown): string | undefined {
   if (typeof thrown !== "object" || thrown === null || !("code" in thrown)) return undefined;
   return typeof thrown.code === "string" ? thrown.code : undefined;
 }
+
+/** Undefined if `run` fails with a code, as the file system does. Any other error is passed on. */
+export function unlessDiskFails<T>(run: () => T): T | undefined {
+  try {
+    return run();
+  } catch (thrown) {
+    if (codeOf(thrown) === undefined) throw thrown;
+    return undefined;
+  }
+}

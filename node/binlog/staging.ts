@@ -6,7 +6,7 @@
  */
 
 import type { Clock, Timer } from "../base/clock.ts";
-import { codeOf } from "../base/errors.ts";
+import { unlessDiskFails } from "../base/errors.ts";
 import { ENTRY_HEADER_BYTES } from "./entry.ts";
 import type { FileSystem, LogFile } from "./file-system.ts";
 import { RECORD_HEADER_BYTES } from "./segment.ts";
@@ -85,15 +85,6 @@ export class Staging {
   remove({ file, path }: StagedFile): void {
     unlessDiskFails(() => file.close());
     unlessDiskFails(() => this.#files.remove(path));
-  }
-}
-
-function unlessDiskFails<T>(run: () => T): T | undefined {
-  try {
-    return run();
-  } catch (thrown) {
-    if (codeOf(thrown) === undefined) throw thrown;
-    return undefined;
   }
 }
 

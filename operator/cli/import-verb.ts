@@ -9,6 +9,7 @@ import type { Address, GivenEnd, Side } from "../redis/address.ts";
 import type { ImportDeps } from "../redis/patience.ts";
 import { addFeedOptions, type FeedArchive, readFeedArchive } from "./backup/feed-flags.ts";
 import type { Output } from "./output.ts";
+import { parseSeconds } from "./time-option.ts";
 import { addVerb } from "./verb-groups.ts";
 
 export interface ImportOptions {
@@ -109,11 +110,6 @@ const MORE_HELP = `
 To end an import with --follow, stop the writes to the source and run: import finish [--state-file <file>]
 Exit codes: 0 everything was copied, 3 the data that the output names was not copied, 1 the import failed.
 After Ctrl-C or a failure, run the same command again to resume.`;
-
-function parseSeconds(text: string): number {
-  if (!/^\d{1,6}$/.test(text)) throw new InvalidArgumentError("expected a whole number of seconds.");
-  return Number(text);
-}
 
 function parseKeyRate(text: string): number {
   if (!/^[1-9]\d{0,8}$/.test(text)) throw new InvalidArgumentError("expected a whole number of keys, at least 1.");

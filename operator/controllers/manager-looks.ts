@@ -9,19 +9,12 @@
 import { crc32 } from "node:zlib";
 import type { Clock } from "../../node/base/clock.ts";
 import { codeOf, OperatingError } from "../../node/base/errors.ts";
-import { BACKUP_LEVEL, type NamedBackupsReply } from "../../node/meta/api/backup-api.ts";
-import type { ClusterReply, NodeReply, StatusReply, TableReply } from "../../node/meta/api/manager-api.ts";
-import { SETTLING } from "./core/cluster-observation.ts";
+import { BACKUP_LEVEL } from "../../node/meta/api/backup-api.ts";
+import type { NodeReply } from "../../node/meta/api/manager-api.ts";
+import { type LeadingManager, SETTLING } from "./core/cluster-observation.ts";
 import type { ManagerPort } from "./manager-port.ts";
 
-export interface ManagerLook {
-  readonly status: StatusReply;
-  readonly cluster: ClusterReply;
-  readonly nodes: readonly NodeReply[];
-  readonly tables: readonly TableReply[];
-  /** Only of a cluster that is archived. */
-  readonly backups?: NamedBackupsReply;
-}
+export type ManagerLook = Omit<LeadingManager, "kind">;
 
 /** Which object asks, of which cluster: keys `namespace/name`, the asker's with its kind. */
 export interface Asker {

@@ -1,6 +1,6 @@
 /** A table's state, figures and quota as the page shows them. Pure. */
 
-import type { LiveReply, Traffic } from "../../../node/meta/api/insight-api.ts";
+import { type LiveReply, NO_TRAFFIC, type Traffic } from "../../../node/meta/api/insight-api.ts";
 import type { TableReply } from "../../../node/meta/api/manager-api.ts";
 import type { StandbyStatus } from "../../../node/meta/api/standby-api.ts";
 import { LAGGING } from "../../../operator/diagnosis/rules/standbys.ts";
@@ -16,15 +16,6 @@ export interface Rates {
   readonly hitsPerSecond: number;
   readonly latencyMs: Traffic["latencyMs"];
 }
-
-const IDLE: Traffic = {
-  commandsPerSecond: 0,
-  errorsPerSecond: 0,
-  hitsPerSecond: 0,
-  missesPerSecond: 0,
-  clients: 0,
-  latencyMs: null,
-};
 
 const NEARLY_FULL_SHARE = 0.8;
 const FULL_SHARE = 0.95;
@@ -42,7 +33,7 @@ export function indexRates(live: LiveReply | undefined): (table: string) => Rate
   const isComplete = live.missing.every(({ reason }) => reason === "down");
   const known = (figure: number) => (figure > 0 || isComplete ? figure : null);
   return (table) => {
-    const traffic = byName.get(table) ?? IDLE;
+    const traffic = byName.get(table) ?? NO_TRAFFIC;
     const commandsPerSecond = known(traffic.commandsPerSecond);
     return {
       commandsPerSecond,

@@ -2,8 +2,8 @@
 
 import { readFileSync } from "node:fs";
 import { z } from "zod";
-import { codeOf, messageOf, OperatingError } from "../../../node/base/errors.ts";
-import { replaceFile } from "../../../node/base/files/whole-file.ts";
+import { codeOf, OperatingError } from "../../../node/base/errors.ts";
+import { writeStateFile } from "../journal.ts";
 
 export const DEFAULT_STATE_FILE = "pika-import-follow.json";
 
@@ -38,12 +38,5 @@ export function readState(path: string): FollowState | undefined {
 
 /** A crash leaves the old file or the new one. @throws OperatingError `StateFile` */
 export function writeState(path: string, state: FollowState): void {
-  try {
-    replaceFile(path, `${JSON.stringify({ kind: "follow", version: 1, ...state })}\n`, 0o600);
-  } catch (error) {
-    throw new OperatingError(
-      "StateFile",
-      `the state cannot be written, pass another --state-file: ${messageOf(error)}`,
-    );
-  }
+  writeStateFile(path, { kind: "follow", version: 1, ...state });
 }

@@ -19,6 +19,16 @@ export function readU32(buf: Uint8Array, at: number): number {
   );
 }
 
+/** Little-endian and signed, as hashes take their input. */
+export function readI32LE(buf: Uint8Array, at: number): number {
+  return (
+    (buf[at] as number) |
+    ((buf[at + 1] as number) << 8) |
+    ((buf[at + 2] as number) << 16) |
+    ((buf[at + 3] as number) << 24)
+  );
+}
+
 export function readU48(buf: Uint8Array, at: number): number {
   return readU16(buf, at) * 0x100000000 + readU32(buf, at + 2);
 }

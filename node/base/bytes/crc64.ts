@@ -4,6 +4,8 @@
  * Example: `123456789` → 0xe9c6d914c4b8d9ca.
  */
 
+import { readI32LE } from "./bytes.ts";
+
 const POLYNOMIAL = 0x95ac9329ac4bc9b5n;
 const STEP_BYTES = 8;
 
@@ -29,8 +31,8 @@ export function crc64(buf: Uint8Array, start: number, end: number, before = 0n):
   let high = Number(BigInt.asIntN(32, before >> 32n));
   let at = start;
   for (; at + STEP_BYTES <= end; at += STEP_BYTES) {
-    const first = low ^ readWord(buf, at);
-    const second = high ^ readWord(buf, at + 4);
+    const first = low ^ readI32LE(buf, at);
+    const second = high ^ readI32LE(buf, at + 4);
     low = lookUp(LOW, first, 1024) ^ lookUp(LOW, second, 0);
     high = lookUp(HIGH, first, 1024) ^ lookUp(HIGH, second, 0);
   }
@@ -40,15 +42,6 @@ export function crc64(buf: Uint8Array, start: number, end: number, before = 0n):
     high = (high >>> 8) ^ (HIGH[index] as number);
   }
   return (BigInt(high >>> 0) << 32n) | BigInt(low >>> 0);
-}
-
-function readWord(buf: Uint8Array, at: number): number {
-  return (
-    (buf[at] as number) |
-    ((buf[at + 1] as number) << 8) |
-    ((buf[at + 2] as number) << 16) |
-    ((buf[at + 3] as number) << 24)
-  );
 }
 
 /** The share of four bytes, the last of which has its row of the table at `base`. */

@@ -3,6 +3,8 @@
  * with Redis's seed. Its 64 bits are kept as two 32-bit halves, because BigInt would allocate in every operation.
  */
 
+import { readI32LE } from "../../base/bytes/bytes.ts";
+
 /** The low bits of the hash choose the register. */
 export const INDEX_BITS = 14;
 export const REGISTER_COUNT = 1 << INDEX_BITS;
@@ -24,8 +26,8 @@ export function placeElement(buf: Buffer, start: number, end: number): number {
   let low = Math.imul(end - start, FACTOR_LOW) ^ SEED;
   let at = start;
   for (; at + 8 <= end; at += 8) {
-    const readLow = readWord(buf, at);
-    const mixedHigh = productHigh(readWord(buf, at + 4), readLow);
+    const readLow = readI32LE(buf, at);
+    const mixedHigh = productHigh(readI32LE(buf, at + 4), readLow);
     const mixedLow = Math.imul(readLow, FACTOR_LOW) ^ (mixedHigh >>> SHIFT);
     low ^= Math.imul(mixedLow, FACTOR_LOW);
     high = productHigh(high ^ productHigh(mixedHigh, mixedLow), low);
@@ -55,14 +57,4 @@ function productHigh(high: number, low: number): number {
   // The double is off by 2^10 at most. Without its exact low half it is that close to a multiple of 2^32, so rounding is exact.
   const carry = (((low >>> 0) * FACTOR_LOW - (Math.imul(low, FACTOR_LOW) >>> 0)) / 0x1_0000_0000 + 0.5) | 0;
   return (carry + Math.imul(low, FACTOR_HIGH) + Math.imul(high, FACTOR_LOW)) | 0;
-}
-
-/** Four bytes, little-endian. */
-function readWord(buf: Buffer, at: number): number {
-  return (
-    (buf[at] as number) |
-    ((buf[at + 1] as number) << 8) |
-    ((buf[at + 2] as number) << 16) |
-    ((buf[at + 3] as number) << 24)
-  );
 }

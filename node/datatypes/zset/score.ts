@@ -5,6 +5,7 @@
  */
 
 import { assert } from "../../base/assert.ts";
+import { readU32 } from "../../base/bytes/bytes.ts";
 import { prefixOf } from "../../engine/trees/key-search.ts";
 
 export const SCORE_BYTES = 8;
@@ -50,20 +51,10 @@ export function scoredWordAt(score: number, name: { buf: Buffer; start: number; 
 
 /** The score that is stored at `buf[at]`. */
 export function readScore(buf: Uint8Array, at: number): number {
-  const high = readWord(buf, at);
-  const low = readWord(buf, at + 4);
+  const high = readU32(buf, at);
+  const low = readU32(buf, at + 4);
   const isNegative = high >>> 31 === 0;
   words[HIGH] = isNegative ? ~high : high & 0x7fffffff;
   words[LOW] = isNegative ? ~low : low;
   return double[0] as number;
-}
-
-function readWord(buf: Uint8Array, at: number): number {
-  return (
-    (((buf[at] as number) << 24) |
-      ((buf[at + 1] as number) << 16) |
-      ((buf[at + 2] as number) << 8) |
-      (buf[at + 3] as number)) >>>
-    0
-  );
 }

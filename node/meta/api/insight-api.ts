@@ -36,6 +36,15 @@ const trafficSchema = z.object({
 });
 export type Traffic = z.infer<typeof trafficSchema>;
 
+export const NO_TRAFFIC: Traffic = {
+  commandsPerSecond: 0,
+  errorsPerSecond: 0,
+  hitsPerSecond: 0,
+  missesPerSecond: 0,
+  clients: 0,
+  latencyMs: null,
+};
+
 const liveNodeSchema = z.object({
   id: nodeIdSchema,
   name: nodeNameSchema,

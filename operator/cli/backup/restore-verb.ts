@@ -6,7 +6,7 @@ import { INTERNAL_DATABASE } from "../../../node/meta/tables/databases.ts";
 import { EXPIRY_MODES, type ExpiryMode } from "../../../node/meta/tables/expiry-modes.ts";
 import { collect } from "../cluster-flags.ts";
 import type { Variables } from "../local/supervisor.ts";
-import { parseTimeOption } from "../time-option.ts";
+import { parseSeconds, parseTimeOption } from "../time-option.ts";
 import { addVerb } from "../verb-groups.ts";
 import {
   type ArchiveDeps,
@@ -203,9 +203,4 @@ function parseRoom(text: string): number {
   const sizeBytes = parseSize(text);
   if (sizeBytes === undefined) throw new InvalidArgumentError("expected a size such as 500Mi or 20Gi.");
   return sizeBytes;
-}
-
-function parseSeconds(text: string): number {
-  if (!/^\d{1,6}$/.test(text)) throw new InvalidArgumentError("expected a whole number of seconds.");
-  return Number(text);
 }

@@ -7,6 +7,7 @@ import type { BackupStatus } from "../../../node/meta/api/backup-api.ts";
 import {
   type KeysReply,
   MAX_KEY_BYTES,
+  NO_TRAFFIC,
   type SlotsReply,
   type SlowCommandsReply,
   type Traffic,
@@ -30,15 +31,6 @@ import { describeThreadShare, formatNodeShare } from "./thread-shares.ts";
 /** The limit for each list. The JSON has more. */
 const MAX_ROWS = 10;
 const MAX_COMMAND_LENGTH = 120;
-
-const IDLE: Traffic = {
-  commandsPerSecond: 0,
-  errorsPerSecond: 0,
-  hitsPerSecond: 0,
-  missesPerSecond: 0,
-  clients: 0,
-  latencyMs: null,
-};
 
 export type TableStatusSource = Pick<
   ManagerClient,
@@ -99,7 +91,7 @@ async function readDetails(source: TableStatusSource, name: string): Promise<Tab
       source.tableKeys(name).catch(ignoreReadOnly),
       source.slowCommands(name),
     ]);
-    const { name: _, ...traffic } = live.tables.find((table) => table.name === name) ?? { name, ...IDLE };
+    const { name: _, ...traffic } = live.tables.find((table) => table.name === name) ?? { name, ...NO_TRAFFIC };
     return { traffic, slots, keys, slowCommands };
   } catch (error) {
     if (codeOf(error) === "ManagerTooOld") return undefined;

@@ -7,7 +7,8 @@
 import type { Clock } from "../../../node/base/clock.ts";
 import type { HeartbeatRequest, Incident } from "../../../node/meta/api/manager-api.ts";
 import { nodeNameSchema } from "../../../node/meta/schemas.ts";
-import { countOf, type EventStep, type Tally } from "../insight/core/event-log.ts";
+import { countOf } from "../../diagnosis/wording.ts";
+import type { EventStep, Tally } from "../insight/core/event-log.ts";
 import type { Failover } from "./leadership.ts";
 
 const REPORTED_FOR_MS = 3600 * 1000;

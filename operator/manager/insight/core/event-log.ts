@@ -122,8 +122,3 @@ export class EventLog {
 function pageOf(id: number): number {
   return Math.floor(id / PAGE_EVENTS) % PAGES;
 }
-
-/** `1 slot`, `2 slots`. */
-export function countOf(count: number, noun: string): string {
-  return `${count} ${noun}${count === 1 ? "" : "s"}`;
-}

@@ -4,8 +4,8 @@ import type { SlotSample } from "../../../../node/meta/api/insight-relay.ts";
 import type { Measure, ProposalReply } from "../../../../node/meta/api/ranges-api.ts";
 import type { KeyRange } from "../../../../node/meta/tables/key-ranges.ts";
 import { MAX_SPLIT_KEY_BYTES } from "../../../../node/meta/tables/split-keys.ts";
+import { countOf } from "../../../diagnosis/wording.ts";
 import { cutEvenly, type Part, type Steps, type WeightedKey } from "./even-cuts.ts";
-import { countOf } from "./event-log.ts";
 import { roundFigure } from "./traffic.ts";
 
 /** With fewer sampled keys for each range, the note warns of chance. */

@@ -3,6 +3,7 @@
 import type { NodeId } from "../../../../node/meta/ids.ts";
 import { listDeclared, listDynamic } from "../../../../node/meta/tables/table-users.ts";
 import type { SlotAssignment, TopologyTable } from "../../../../node/meta/topology/topology.ts";
+import { countOf } from "../../../diagnosis/wording.ts";
 import type { ClusterState } from "../../core/cluster-state.ts";
 import { leaderNodeOf } from "../../core/slot-changes.ts";
 import { nodeOf } from "../../core/together.ts";
@@ -10,7 +11,7 @@ import { findLoadEvents } from "../../leader-load/core/load-events.ts";
 import { holdingsOf } from "../../moves/core/holdings.ts";
 import { isBeingReplaced, replaceAfterSecondsOf } from "../../replacement/core/replacement-marks.ts";
 import { findStandbyEvents } from "../../standby/core/standby-events.ts";
-import { countOf, type EventStep, type Tally } from "./event-log.ts";
+import type { EventStep, Tally } from "./event-log.ts";
 import { describeLoginChange, describePriorityChange, describeQuotaChange } from "./table-changes.ts";
 
 const BURST_MS = 10_000;
