@@ -3,15 +3,16 @@ import { Argv } from "../../../node/base/argv.ts";
 import { EntryHeader, isWellFormedEntry } from "../../../node/binlog/entry.ts";
 import { isGrouped, readGroupLink } from "../../../node/binlog/group-link.ts";
 import { appendGroup } from "../../../node/binlog/group-writer.ts";
-import { TestShards } from "../../support/storage/test-shards.ts";
+import { leadSlots } from "../../support/storage/test-data-plane.ts";
 
 test("the entries of a group name each other in a ring, and one alone is no group", async () => {
-  const { log, replicas, shards } = await new TestShards().leadAll();
+  const { plane } = await leadSlots();
+  const replicas = [...plane.replicas.all()];
   const members = replicas.map(({ shard }) => ({ log: shard.log, commands: [{ argv: Argv.of("DEL", "k") }] }));
   const stamp = { nowMs: 1, seed: 0, level: 2 };
-  appendGroup(log.writer, stamp, members.slice(0, 1));
-  appendGroup(log.writer, stamp, members);
-  shards.endTurn();
+  appendGroup(plane.log.writer, stamp, members.slice(0, 1));
+  appendGroup(plane.log.writer, stamp, members);
+  plane.executors.endTurn();
   const bodies = replicas.flatMap((replica) => replica.entriesFrom(1, 1e6) ?? []);
   const links = bodies.map((body) => isGrouped(body) && Object.values(readGroupLink(body)));
   expect(links).toEqual([false, [1, 1, 1], [2, 1, 1], [0, 1, 2]]);
@@ -23,10 +24,12 @@ test("the entries of a group name each other in a ring, and one alone is no grou
 test("lent arguments give the same entries as copied ones", async () => {
   const commands = [Argv.of("SET", "k", Buffer.alloc(600_000, 7)), Argv.of("DEL", "j")].map((argv) => ({ argv }));
   const write = async (isLent: boolean) => {
-    const { log, replicas, shards } = await new TestShards().leadAll();
+    const { plane } = await leadSlots();
+    const replicas = [...plane.replicas.all()];
     const members = replicas.map(({ shard }, at) => ({ log: shard.log, commands, isLent: isLent && at !== 1 }));
-    for (const some of [members, members.slice(0, 1)]) appendGroup(log.writer, { nowMs: 1, seed: 0, level: 2 }, some);
-    shards.endTurn();
+    for (const some of [members, members.slice(0, 1)])
+      appendGroup(plane.log.writer, { nowMs: 1, seed: 0, level: 2 }, some);
+    plane.executors.endTurn();
     return Buffer.concat(replicas.flatMap((replica) => replica.entriesFrom(1, 1e7) ?? []));
   };
   const copied = await write(false);

@@ -5,17 +5,17 @@ import { Activity } from "../../../node/base/activity.ts";
 import { dataCommands } from "../../../node/commands/registry.ts";
 import { runningCommandSchema } from "../../../node/meta/reports/node-busy.ts";
 import { ActivityNames } from "../../../node/status/activity-names.ts";
-import { TestShards } from "../../support/storage/test-shards.ts";
+import { leadSlots, type TestDataPlane } from "../../support/storage/test-data-plane.ts";
 
 const names = new ActivityNames(dataCommands.map(({ name }) => name));
 
 /** Collects what the HTTP thread would read whenever INCR runs. */
-function watchIncr(shards: TestShards): unknown[] {
+function watchIncr(shards: TestDataPlane): unknown[] {
   const seen: unknown[] = [];
   const incr = dataCommands.find(({ name }) => name === "incr") as (typeof dataCommands)[number];
   const { execute } = incr;
   vi.spyOn(incr, "execute").mockImplementationOnce((context) => {
-    const current = new Activity(shards.node.activity.memory).read();
+    const current = new Activity(shards.plane.executors.activity.memory).read();
     seen.push(current && names.describe(current));
     return execute(context);
   });
@@ -23,21 +23,27 @@ function watchIncr(shards: TestShards): unknown[] {
 }
 
 test("a command is named while it runs, alone, in EXEC and in a replay, and only the replay is not counted", async () => {
-  const shards = await new TestShards().leadAll();
+  const shards = await leadSlots();
   const { table } = shards.shard(0);
   const alone = watchIncr(shards);
-  shards.run(0, "INCR", "a");
-  expect([alone, shards.node.activity.read()]).toEqual([[{ table, command: "INCR" }], undefined]);
+  shards.execute(0, "INCR", "a");
+  expect([alone, shards.plane.executors.activity.read()]).toEqual([[{ table, command: "INCR" }], undefined]);
   const queued = watchIncr(shards);
-  shards.runAll(0, ["GET", "a"], ["INCR", "a"]);
-  expect([queued, shards.node.activity.read()]).toEqual([[{ table, command: "INCR", within: "EXEC" }], undefined]);
-  expect(shards.shards.executedCount).toBe(3);
+  shards.executeAll(0, ["GET", "a"], ["INCR", "a"]);
+  expect([queued, shards.plane.executors.activity.read()]).toEqual([
+    [{ table, command: "INCR", within: "EXEC" }],
+    undefined,
+  ]);
+  expect(shards.plane.executors.executedCount).toBe(3);
   await shards.endTurn();
-  const restarted = shards.restart();
+  const restarted = await shards.restart();
   const replayed = watchIncr(restarted);
   await restarted.leadAll();
-  expect([replayed, restarted.node.activity.read()]).toEqual([[{ table, command: "INCR", isReplay: true }], undefined]);
-  expect(restarted.shards.executedCount).toBe(0);
+  expect([replayed, restarted.plane.executors.activity.read()]).toEqual([
+    [{ table, command: "INCR", isReplay: true }],
+    undefined,
+  ]);
+  expect(restarted.plane.executors.executedCount).toBe(0);
 });
 
 test("the managers accept the name of every command", () => {

@@ -1,30 +1,40 @@
 import fc from "fast-check";
 import { expect, test, vi } from "vitest";
 import { Argv } from "../../../node/base/argv.ts";
+import { present } from "../../../node/base/assert.ts";
 import { BLOCK, type DataCommand } from "../../../node/commands/table/command.ts";
 import { MISS } from "../../../node/engine/transaction.ts";
 import { ReplyWriter } from "../../../node/resp/reply.ts";
 import { testCommand } from "../../support/commands/test-command.ts";
 import { budget } from "../../support/random-budget.ts";
-import { ONE_SLOT } from "../../support/storage/test-log.ts";
-import { TestShards } from "../../support/storage/test-shards.ts";
+import { commandOf, leadSlots, type TestDataPlane } from "../../support/storage/test-data-plane.ts";
+import { ONE_SLOT, TABLE } from "../../support/storage/test-log.ts";
+
+function flush({ plane: { engine } }: TestDataPlane, slot: number): Promise<void> {
+  return engine.flusher.flush(present(engine.slot(TABLE, slot), "the slot"));
+}
+
+function repairDisk({ disk, plane }: TestDataPlane): void {
+  disk.files.failWriteWith = undefined;
+  plane.room.makeRoom();
+}
 
 test("a write makes an entry, a read or a write without effect makes none", async () => {
-  const node = await new TestShards().leadAll();
-  expect(node.run(0, "SET", "a", "1").reply).toBe("+OK\r\n");
-  expect(node.run(0, "GET", "a").reply).toBe("$1\r\n1\r\n");
-  expect(node.run(0, "DEL", "none").reply).toBe(":0\r\n");
-  expect(node.run(0, "SETNX", "a", "2").reply).toBe(":0\r\n");
+  const node = await leadSlots();
+  expect(node.execute(0, "SET", "a", "1").reply).toBe("+OK\r\n");
+  expect(node.execute(0, "GET", "a").reply).toBe("$1\r\n1\r\n");
+  expect(node.execute(0, "DEL", "none").reply).toBe(":0\r\n");
+  expect(node.execute(0, "SETNX", "a", "2").reply).toBe(":0\r\n");
   expect(await node.endTurn()).toBeUndefined();
   expect(node.shard(0).log.index).toBe(1);
   expect(node.shard(0).state).toMatchObject({ index: 1, term: 1, crc: node.shard(0).log.crc });
 });
 
 test("a command that throws what it must not is refused with a text, and has changed nothing", async () => {
-  const node = await new TestShards().leadAll();
-  node.run(0, "SET", "a", "1");
+  const node = await leadSlots();
+  node.execute(0, "SET", "a", "1");
   const fault = new Error("a broken invariant");
-  const set = node.command(Argv.of("SET", "a", "2"));
+  const set = commandOf(Argv.of("SET", "a", "2"));
   const command: DataCommand = {
     ...set,
     execute: (context) => {
@@ -44,87 +54,87 @@ test("a command that throws what it must not is refused with a text, and has cha
     expect(reply.length).toBe(0);
   }
   expect(node.failures).toEqual([fault, fault]);
-  expect(node.run(0, "GET", "a").reply).toBe("$1\r\n1\r\n");
+  expect(node.execute(0, "GET", "a").reply).toBe("$1\r\n1\r\n");
   expect(shard.log.index).toBe(1);
 });
 
 test("what the log has no memory for is refused, and those behind it are served", async () => {
-  const node = await new TestShards().leadAll();
+  const node = await leadSlots();
   const fails = () => {
     throw new RangeError("Array buffer allocation failed");
   };
   const spies = [
-    vi.spyOn(node.log.writer, "append").mockImplementation(fails),
-    vi.spyOn(node.log.writer, "appendAll").mockImplementation(fails),
+    vi.spyOn(node.plane.log.writer, "append").mockImplementation(fails),
+    vi.spyOn(node.plane.log.writer, "appendAll").mockImplementation(fails),
   ];
-  expect(node.run(0, "SET", "a", "1").outcome).toBe("refused");
-  expect(node.runAll(0, ["SET", "a", "1"]).outcome).toBe("refused");
+  expect(node.execute(0, "SET", "a", "1").outcome).toBe("refused");
+  expect(node.executeAll(0, ["SET", "a", "1"]).outcome).toBe("refused");
   for (const spy of spies) spy.mockRestore();
-  expect(node.run(0, "GET", "a").reply).toBe("$-1\r\n");
-  expect(node.run(0, "SET", "a", "2").reply).toBe("+OK\r\n");
+  expect(node.execute(0, "GET", "a").reply).toBe("$-1\r\n");
+  expect(node.execute(0, "SET", "a", "2").reply).toBe("+OK\r\n");
 });
 
 test("only a leader that has applied its log serves", async () => {
-  const node = await new TestShards().leadAll();
-  node.run(0, "SET", "a", "1");
-  node.shards.endTurn();
-  const again = node.restart();
-  expect(again.run(0, "GET", "a").outcome).toBe("refused");
+  const node = await leadSlots();
+  node.execute(0, "SET", "a", "1");
+  node.plane.executors.endTurn();
+  const again = await node.restart();
+  expect(again.execute(0, "GET", "a").outcome).toBe("refused");
   expect(again.shard(0).refusal).toEqual({ reason: "recovering" });
   await again.leadAll();
-  expect(again.run(0, "GET", "a").reply).toBe("$1\r\n1\r\n");
+  expect(again.execute(0, "GET", "a").reply).toBe("$1\r\n1\r\n");
   again.shard(0).setFenced(true);
-  expect(again.run(0, "GET", "a").outcome).toBe("refused");
+  expect(again.execute(0, "GET", "a").outcome).toBe("refused");
   expect(again.shard(0).refusal).toEqual({ reason: "fenced" });
   again.shard(0).setFenced(false);
-  expect(again.run(0, "GET", "a").outcome).toBe("done");
+  expect(again.execute(0, "GET", "a").outcome).toBe("done");
   again.shard(0).setRole("follower");
-  expect(again.run(0, "GET", "a").outcome).toBe("refused");
+  expect(again.execute(0, "GET", "a").outcome).toBe("refused");
   expect(again.shard(0).refusal).toEqual({ reason: "notLeader" });
 });
 
 test("a leader serves while its lease lasts", async () => {
-  const node = await new TestShards().leadAll();
-  node.node.lease.set(node.machine.clock.monotonicMs() + 100);
-  expect(node.run(0, "GET", "a").outcome).toBe("done");
-  node.machine.clock.advance(100);
-  node.shards.endTurn();
-  expect(node.run(0, "GET", "a").outcome).toBe("refused");
+  const node = await leadSlots();
+  node.plane.executors.lease.set(node.clock.monotonicMs() + 100);
+  expect(node.execute(0, "GET", "a").outcome).toBe("done");
+  node.clock.advance(100);
+  node.plane.executors.endTurn();
+  expect(node.execute(0, "GET", "a").outcome).toBe("refused");
   expect(node.shard(0).refusal).toEqual({ reason: "fenced" });
 });
 
 test("a turn during which the lease runs out is logged, and the next one serves nothing", async () => {
-  const node = await new TestShards().leadAll();
-  node.node.lease.set(node.machine.clock.monotonicMs() + 100);
-  node.run(0, "SET", "a", 1);
-  node.machine.clock.advance(100);
-  expect([node.node.isLeased, node.node.lease.isHeld]).toEqual([true, false]);
+  const node = await leadSlots();
+  node.plane.executors.lease.set(node.clock.monotonicMs() + 100);
+  node.execute(0, "SET", "a", 1);
+  node.clock.advance(100);
+  expect([node.shard(0).isServing, node.plane.executors.lease.isHeld]).toEqual([true, false]);
   expect(await node.endTurn()).toBeUndefined();
-  expect(node.node.isLeased).toBe(false);
+  expect(node.shard(0).isServing).toBe(false);
 });
 
 test("time does not stand still when nobody ends the turn", async () => {
-  const node = await new TestShards().leadAll();
-  node.node.lease.set(node.machine.clock.monotonicMs() + 100);
+  const node = await leadSlots();
+  node.plane.executors.lease.set(node.clock.monotonicMs() + 100);
   expect(node.shard(0).isServing).toBe(true);
   await new Promise((resolve) => setImmediate(resolve));
-  node.machine.clock.advance(100);
+  node.clock.advance(100);
   expect(node.shard(0).isServing).toBe(false);
 });
 
 test("time never goes back within a slot, though the clock does", async () => {
-  const node = await new TestShards().leadAll();
-  node.run(0, "SET", "a", "1", "PX", 1000);
-  node.machine.clock.advance(5000);
-  node.shards.endTurn();
-  node.run(0, "SET", "b", "1");
-  node.shards.endTurn();
-  node.machine.clock.jumpWall(-60_000);
-  expect(node.run(0, "GET", "a").reply).toBe("$-1\r\n");
+  const node = await leadSlots();
+  node.execute(0, "SET", "a", "1", "PX", 1000);
+  node.clock.advance(5000);
+  node.plane.executors.endTurn();
+  node.execute(0, "SET", "b", "1");
+  node.plane.executors.endTurn();
+  node.clock.jumpWall(-60_000);
+  expect(node.execute(0, "GET", "a").reply).toBe("$-1\r\n");
   const before = node.shard(0).state.nowMs;
-  const again = await node.restart().leadAll();
-  expect(again.run(0, "GET", "a").reply).toBe("$-1\r\n");
-  again.run(0, "SET", "c", "1");
+  const again = await (await node.restart()).leadAll();
+  expect(again.execute(0, "GET", "a").reply).toBe("$-1\r\n");
+  again.execute(0, "SET", "c", "1");
   expect(again.shard(0).state.nowMs).toBe(before);
 });
 
@@ -132,73 +142,72 @@ test.each(["goes on", "starts anew"])(
   "what expires still expires while the clock is set back, in a node that %s",
   async (how) => {
     const hourMs = 3_600_000;
-    let node = await new TestShards().leadAll();
-    const { clock } = node.machine;
+    let node = await leadSlots();
     const pass = (byMs: number) => {
-      clock.advance(byMs);
-      node.shards.endTurn();
+      node.clock.advance(byMs);
+      node.plane.executors.endTurn();
     };
-    clock.jumpWall(hourMs);
-    node.run(0, "SET", "a", "1", "PX", 1000);
-    node.shards.endTurn();
-    clock.jumpWall(-hourMs);
-    if (how === "starts anew") node = await node.restart().leadAll();
-    expect(node.run(0, "GET", "a").reply).toBe("$1\r\n1\r\n");
-    node.run(0, "SET", "b", "1", "PX", 3000);
+    node.clock.jumpWall(hourMs);
+    node.execute(0, "SET", "a", "1", "PX", 1000);
+    node.plane.executors.endTurn();
+    node.clock.jumpWall(-hourMs);
+    if (how === "starts anew") node = await (await node.restart()).leadAll();
+    expect(node.execute(0, "GET", "a").reply).toBe("$1\r\n1\r\n");
+    node.execute(0, "SET", "b", "1", "PX", 3000);
     pass(1000);
-    expect(node.run(0, "PTTL", "a").reply).toBe(":500\r\n");
+    expect(node.execute(0, "PTTL", "a").reply).toBe(":500\r\n");
     pass(1000);
-    expect(node.run(0, "GET", "a").reply).toBe("$-1\r\n");
+    expect(node.execute(0, "GET", "a").reply).toBe("$-1\r\n");
     pass(5000);
-    expect(node.run(0, "GET", "b").reply).toBe("$-1\r\n");
+    expect(node.execute(0, "GET", "b").reply).toBe("$-1\r\n");
     // Two hours later the clock has caught up, and times are right again.
     pass(3 * hourMs);
-    node.run(0, "SET", "c", "1");
-    expect(node.shard(0).state.nowMs).toBe(clock.wallMs());
+    node.execute(0, "SET", "c", "1");
+    expect(node.shard(0).state.nowMs).toBe(node.clock.wallMs());
   },
 );
 
 test("EXEC is one entry of its writing commands, whose replies come one after the other", async () => {
-  const node = await new TestShards().leadAll();
-  const { reply } = node.runAll(0, ["SET", "a", "1"], ["GET", "a"], ["INCR", "a"], ["GET", "a"]);
+  const node = await leadSlots();
+  const { reply } = node.executeAll(0, ["SET", "a", "1"], ["GET", "a"], ["INCR", "a"], ["GET", "a"]);
   expect(reply).toBe("+OK\r\n$1\r\n1\r\n:2\r\n$1\r\n2\r\n");
-  node.shards.endTurn();
+  node.plane.executors.endTurn();
   expect(node.shard(0).log.index).toBe(1);
-  expect((await node.restart().leadAll()).run(0, "GET", "a").reply).toBe("$1\r\n2\r\n");
+  expect((await (await node.restart()).leadAll()).execute(0, "GET", "a").reply).toBe("$1\r\n2\r\n");
 });
 
 test("a failed turn vanishes from every slot that it touched", async () => {
-  const node = await new TestShards().leadAll();
-  node.run(0, "SET", "a", "1");
-  node.run(1, "SET", "b", "1");
-  node.shards.endTurn();
-  node.data[0]?.flush();
-  node.machine.files.failWriteWith = "ENOSPC";
-  node.run(0, "SET", "a", "2");
-  node.run(1, "DEL", "b");
-  node.run(2, "SET", "c", "1");
+  const node = await leadSlots();
+  node.execute(0, "SET", "a", "1");
+  node.execute(1, "SET", "b", "1");
+  node.plane.executors.endTurn();
+  await flush(node, 0);
+  node.disk.files.failWriteWith = "ENOSPC";
+  node.execute(0, "SET", "a", "2");
+  node.execute(1, "DEL", "b");
+  node.execute(2, "SET", "c", "1");
   expect(await node.endTurn()).toMatch(/^MISCONF Errors writing to the log: ENOSPC/);
-  node.machine.files.failWriteWith = undefined;
-  expect(node.run(0, "GET", "a").reply).toBe("$1\r\n1\r\n");
-  expect(node.run(1, "GET", "b").reply).toBe("$1\r\n1\r\n");
-  expect(node.run(2, "GET", "c").reply).toBe("$-1\r\n");
-  node.run(0, "SET", "a", "3");
+  repairDisk(node);
+  expect(node.execute(0, "GET", "a").reply).toBe("$1\r\n1\r\n");
+  expect(node.execute(1, "GET", "b").reply).toBe("$1\r\n1\r\n");
+  expect(node.execute(2, "GET", "c").reply).toBe("$-1\r\n");
+  node.execute(0, "SET", "a", "3");
   expect(await node.endTurn()).toBeUndefined();
-  expect((await node.restart().leadAll()).run(0, "GET", "a").reply).toBe("$1\r\n3\r\n");
+  expect((await (await node.restart()).leadAll()).execute(0, "GET", "a").reply).toBe("$1\r\n3\r\n");
 });
 
 test("commands that need room are refused while there is none, others go on", async () => {
-  const node = await new TestShards().leadAll();
-  node.run(0, "SET", "a", "1");
-  node.roomError = "OOM the disk is full";
-  expect(node.run(0, "SET", "a", "2").outcome).toBe("refused");
-  expect(node.shard(0).refusal).toEqual({ reason: "limit", error: "OOM the disk is full" });
-  expect(node.runAll(0, ["GET", "a"], ["SET", "a", "2"]).outcome).toBe("refused");
-  expect(node.run(0, "DEL", "a").reply).toBe(":1\r\n");
+  const node = await leadSlots();
+  node.execute(0, "SET", "a", "1");
+  node.plane.room.noteFailedWrite("ENOSPC");
+  expect(node.execute(0, "SET", "a", "2").outcome).toBe("refused");
+  expect(node.shard(0).refusal).toEqual({ reason: "limit", error: expect.stringMatching(/^OOM the disk is full/) });
+  expect(node.executeAll(0, ["GET", "a"], ["SET", "a", "2"]).outcome).toBe("refused");
+  expect(node.execute(0, "DEL", "a").reply).toBe(":1\r\n");
 });
 
 test("WATCH sees changes, expiry, FLUSHDB and undone turns, and nothing else", async () => {
-  const node = await new TestShards().leadAll();
+  const node = await leadSlots();
   const version = () => node.shard(0).watchVersion({ database: 0, key: Buffer.from("k") });
   const changes = (change: () => void) => {
     const before = version();
@@ -206,50 +215,50 @@ test("WATCH sees changes, expiry, FLUSHDB and undone turns, and nothing else", a
     change();
     return version() !== before;
   };
-  expect(changes(() => node.run(0, "SET", "k", "1"))).toBe(true);
-  expect(changes(() => node.run(0, "SET", "other", "1"))).toBe(false);
-  expect(changes(() => node.run(0, "GET", "k"))).toBe(false);
-  expect(changes(() => node.run(0, "PEXPIRE", "k", 1000))).toBe(true);
+  expect(changes(() => node.execute(0, "SET", "k", "1"))).toBe(true);
+  expect(changes(() => node.execute(0, "SET", "other", "1"))).toBe(false);
+  expect(changes(() => node.execute(0, "GET", "k"))).toBe(false);
+  expect(changes(() => node.execute(0, "PEXPIRE", "k", 1000))).toBe(true);
   const expires = () => {
-    node.machine.clock.advance(2000);
-    node.shards.endTurn();
+    node.clock.advance(2000);
+    node.plane.executors.endTurn();
   };
   expect(changes(expires)).toBe(true);
   expect(changes(expires)).toBe(false);
-  node.run(0, "SET", "k", "1");
-  node.shards.endTurn();
+  node.execute(0, "SET", "k", "1");
+  node.plane.executors.endTurn();
   const fails = () => {
-    node.machine.files.failWriteWith = "EIO";
-    node.run(0, "SET", "other", "2");
-    node.shards.endTurn();
-    node.machine.files.failWriteWith = undefined;
+    node.disk.files.failWriteWith = "EIO";
+    node.execute(0, "SET", "other", "2");
+    node.plane.executors.endTurn();
+    node.disk.files.failWriteWith = undefined;
   };
   expect(changes(fails)).toBe(true);
   await node.shard(0).undone();
-  expect(changes(() => node.run(0, "FLUSHDB"))).toBe(true);
-  node.run(0, "SET", "other", "1");
-  expect(changes(() => node.run(0, "FLUSHDB"))).toBe(false);
+  expect(changes(() => node.execute(0, "FLUSHDB"))).toBe(true);
+  node.execute(0, "SET", "other", "1");
+  expect(changes(() => node.execute(0, "FLUSHDB"))).toBe(false);
 });
 
 test("hooks are called once, after the commit, and can be forgotten", async () => {
-  const node = await new TestShards().leadAll();
+  const node = await leadSlots();
   const seen: string[] = [];
   const hook = (name: string) => () => seen.push(`${name}:${node.shard(0).state.index}`);
   node.shard(0).onTouched({ database: 0, key: Buffer.from("k") }, hook("a"));
   const forget = node.shard(0).onTouched({ database: 0, key: Buffer.from("k") }, hook("b"));
   forget();
-  node.run(0, "SET", "other", "1");
-  node.run(0, "SET", "k", "1");
-  node.run(0, "SET", "k", "2");
+  node.execute(0, "SET", "other", "1");
+  node.execute(0, "SET", "k", "1");
+  node.execute(0, "SET", "k", "2");
   expect(seen).toEqual(["a:2"]);
 });
 
-function commandOf(execute: DataCommand["execute"], flags: DataCommand["flags"] = ["write"]): DataCommand {
+function customCommand(execute: DataCommand["execute"], flags: DataCommand["flags"] = ["write"]): DataCommand {
   return testCommand({ name: "x", arity: -1, flags, execute });
 }
 
 test("a command that misses, blocks or throws leaves no trace", async () => {
-  const node = await new TestShards().leadAll();
+  const node = await leadSlots();
   const reply = new ReplyWriter();
   reply.ok();
   const before = reply.length;
@@ -258,20 +267,22 @@ test("a command that misses, blocks or throws leaves no trace", async () => {
     reply.ok();
   };
   const shard = node.shard(0);
-  const missing = commandOf((context) => {
+  const missing = customCommand((context) => {
     write(context);
     throw MISS;
   });
+  // The engine has nothing to load for a miss that the test throws.
+  vi.spyOn(shard.data, "rollbackMiss").mockImplementationOnce(() => shard.data.rollback());
   expect(shard.execute(missing, Argv.of("x"), reply)).toBe("miss");
   await shard.loaded();
   expect(
     shard.execute(
-      commandOf(() => BLOCK),
+      customCommand(() => BLOCK),
       Argv.of("x"),
       reply,
     ),
   ).toBe("block");
-  const failing = commandOf((context) => {
+  const failing = customCommand((context) => {
     write(context);
     throw new TypeError("broken");
   });
@@ -279,11 +290,11 @@ test("a command that misses, blocks or throws leaves no trace", async () => {
   expect(shard.refusal).toEqual({ reason: "limit", error: "ERR internal error: broken" });
   expect(node.failures).toEqual([new TypeError("broken")]);
   expect(reply.length).toBe(before);
-  expect(node.contents(0).size).toBe(0);
+  expect(node.shard(0).recordCount).toBe(0);
   expect(shard.log.index).toBe(0);
-  expect(shard.execute(commandOf(write, ["readonly"]), Argv.of("x"), reply)).toBe("refused");
+  expect(shard.execute(customCommand(write, ["readonly"]), Argv.of("x"), reply)).toBe("refused");
   expect(shard.refusal).toEqual({ reason: "limit", error: expect.stringContaining("flag write") });
-  expect(node.contents(0).size).toBe(0);
+  expect(node.shard(0).recordCount).toBe(0);
 });
 
 test("after any crash the state is that of a prefix with all that was acknowledged", async () => {
@@ -300,29 +311,28 @@ test("after any crash the state is that of a prefix with all that was acknowledg
   );
   await fc.assert(
     fc.asyncProperty(fc.array(step, { maxLength: 50 }), async (steps) => {
-      let node = await new TestShards(undefined, undefined, { fsync: "always", segmentBytes: 2000 }).leadAll();
-      let acknowledged = [0, 1, 2].map((slot) => node.contents(slot));
+      let node = await leadSlots({ fsync: "always", segmentBytes: 2000 });
+      const contents = () => [0, 1, 2].map((slot) => node.execute(slot, "MGET", "a", "b", "c").reply);
+      let acknowledged = contents();
       for (const at of steps) {
-        if (at.kind === "set") node.run(at.slot, "SET", at.key, at.value);
-        else if (at.kind === "incr") node.run(at.slot, "INCR", at.key);
-        else if (at.kind === "del") node.run(at.slot, "DEL", at.key);
+        if (at.kind === "set") node.execute(at.slot, "SET", at.key, at.value);
+        else if (at.kind === "incr") node.execute(at.slot, "INCR", at.key);
+        else if (at.kind === "del") node.execute(at.slot, "DEL", at.key);
         else if (at.kind === "flush") {
-          // The flusher's rule: the log is synced up to the index that is flushed.
-          if (node.shard(at.slot).state.index === node.log.writer.writtenIndex(node.shard(at.slot).log)) {
-            node.data[at.slot]?.flush();
-          }
+          await flush(node, at.slot);
+          // A flush ends the turn if the log lacks what it writes.
+          if (!node.plane.log.writer.hasUnwritten) acknowledged = contents();
         } else if (at.kind === "turn") {
           expect(await node.endTurn()).toBeUndefined();
-          acknowledged = [0, 1, 2].map((slot) => node.contents(slot));
+          acknowledged = contents();
         } else if (at.kind === "failingTurn") {
-          node.machine.files.failWriteWith = "ENOSPC";
+          node.disk.files.failWriteWith = "ENOSPC";
           await node.endTurn();
-          node.machine.files.failWriteWith = undefined;
-          expect([0, 1, 2].map((slot) => node.contents(slot))).toEqual(acknowledged);
+          repairDisk(node);
+          expect(contents()).toEqual(acknowledged);
         } else {
-          if (at.kind === "power") node.machine.files.losePower(at.seed);
-          node = await node.restart({ fsync: "always", segmentBytes: 2000 }).leadAll();
-          expect([0, 1, 2].map((slot) => node.contents(slot))).toEqual(acknowledged);
+          node = await (await node.restart(at.kind === "power" ? at.seed : undefined)).leadAll();
+          expect(contents()).toEqual(acknowledged);
         }
       }
     }),

@@ -7,20 +7,16 @@ import { Argv } from "../../../node/base/argv.ts";
 import { assert, present } from "../../../node/base/assert.ts";
 import type { Clock } from "../../../node/base/clock.ts";
 import { messageOf } from "../../../node/base/errors.ts";
-import { CommandRegistry, loggedCommands } from "../../../node/commands/registry.ts";
-import type { DataCommand } from "../../../node/commands/table/command.ts";
 import type { DataPlane, DataPlaneOptions } from "../../../node/data-plane.ts";
 import type { Store } from "../../../node/engine/store/store.ts";
 import { replicaId } from "../../../node/meta/ids.ts";
-import { ReplyWriter } from "../../../node/resp/reply.ts";
 import type { SlotHost } from "../../../node/shard/replica/slot-host.ts";
 import type { SlotReplica } from "../../../node/shard/replica/slot-replica.ts";
 import { ProcessClock, VirtualClock } from "../clocks/virtual-clock.ts";
-import { createDataPlane, runAtLeader, TestDisk } from "../storage/test-data-plane.ts";
+import { createDataPlane, executeAt, runAtLeader, TestDisk } from "../storage/test-data-plane.ts";
 import { TABLE } from "../storage/test-log.ts";
 import { ReplicaWatch } from "./replica-watch.ts";
 
-const registry = new CommandRegistry<never>(loggedCommands);
 const KEY_COUNT = 16;
 /** Some twenty entries fill a segment, so that short logs can lose their beginning. */
 const SEGMENT_BYTES = 2000;
@@ -38,7 +34,6 @@ export class ReplicaMachine {
   disk = new TestDisk();
   readonly #clock: Clock;
   readonly #diskTime: () => Promise<void>;
-  readonly #reply = new ReplyWriter();
   #process: Process | undefined;
   #held: Promise<void> | undefined;
 
@@ -123,9 +118,7 @@ export class ReplicaMachine {
   write(slot: number, count = 1, firstValue = 0): void {
     const replica = this.replica(slot);
     for (let value = firstValue; value < firstValue + count; value++) {
-      const argv = Argv.of("APPEND", `key-${value % KEY_COUNT}`, `${value},`);
-      this.#reply.rewind(0);
-      const outcome = replica.shard.execute(registry.resolve(argv) as DataCommand, argv, this.#reply);
+      const { outcome } = executeAt(replica.shard, Argv.of("APPEND", `key-${value % KEY_COUNT}`, `${value},`));
       assert(outcome === "done", `a leader takes a write, and answered ${outcome}`);
       this.watch.onMade(replica);
     }

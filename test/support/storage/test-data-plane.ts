@@ -4,8 +4,8 @@ import { Argv } from "../../../node/base/argv.ts";
 import { silentLogger } from "../../../node/base/log.ts";
 import { Prng } from "../../../node/base/prng.ts";
 import { CommandRegistry, loggedCommands } from "../../../node/commands/registry.ts";
-import type { DataPlaneDeps } from "../../../node/data-plane.ts";
-import { DataPlane, type DataPlaneOptions } from "../../../node/data-plane.ts";
+import type { DataCommand } from "../../../node/commands/table/command.ts";
+import { DataPlane, type DataPlaneDeps, type DataPlaneOptions } from "../../../node/data-plane.ts";
 import { MemoryStore } from "../../../node/engine/store/memory-store.ts";
 import type { ReplicaId } from "../../../node/meta/ids.ts";
 import { ReplyWriter } from "../../../node/resp/reply.ts";
@@ -14,11 +14,19 @@ import type { SlotReplica } from "../../../node/shard/replica/slot-replica.ts";
 import type { SlotShard } from "../../../node/shard/slot-shard.ts";
 import { VirtualClock } from "../clocks/virtual-clock.ts";
 import { MemoryFileSystem } from "./memory-file-system.ts";
-import { LOG_IDENTITY, TABLE } from "./test-log.ts";
+import { LOG_IDENTITY, ONE_SLOT, TABLE } from "./test-log.ts";
 import { TestRun } from "./test-run.ts";
 
 const registry = new CommandRegistry<never>(loggedCommands);
 const reply = new ReplyWriter();
+const MIB = 1024 * 1024;
+
+type Words = readonly (string | number)[];
+
+interface Execution {
+  readonly outcome: Outcome;
+  readonly reply: string;
+}
 
 /** The disk, which outlives the process. */
 export class TestDisk {
@@ -50,7 +58,7 @@ export function createDataPlane(
       paths: { root: "/data", binlog: "/data/binlog", lostWrites: "/data/lost-writes" },
       identity: LOG_IDENTITY,
       fsync: "no",
-      cacheBytes: 1024 * 1024,
+      cacheBytes: MIB,
       watermarkBytes: 0,
       hashKeyOf: () => ({ k0: 1, k1: 2 }),
       hasPeers: () => false,
@@ -68,14 +76,28 @@ export function createDataPlane(
   );
 }
 
-/** Runs a command within the current turn, and waits for what it misses. @throws Error if the slot refuses it. */
-export async function runAtLeader(shard: SlotShard, argv: Argv): Promise<string> {
+/** @throws Error unless the arguments are a valid command on data. */
+export function commandOf(argv: Argv): DataCommand {
   const command = registry.resolve(argv);
   if (typeof command === "string" || command.scope !== "data") throw new Error(String(command));
+  return command;
+}
+
+function withReply(execute: () => Outcome): Execution {
+  reply.rewind(0);
+  return { outcome: execute(), reply: reply.buf.toString("latin1", 0, reply.length) };
+}
+
+/** Tries a command once, within the current turn. */
+export function executeAt(shard: SlotShard, argv: Argv): Execution {
+  return withReply(() => shard.execute(commandOf(argv), argv, reply));
+}
+
+/** Runs a command within the current turn, and waits for what it misses. @throws Error if the slot refuses it. */
+export async function runAtLeader(shard: SlotShard, argv: Argv): Promise<string> {
   for (;;) {
-    reply.rewind(0);
-    const outcome: Outcome = shard.execute(command, argv, reply);
-    if (outcome === "done") return reply.buf.toString("latin1", 0, reply.length);
+    const { outcome, reply: text } = executeAt(shard, argv);
+    if (outcome === "done") return text;
     if (outcome === "long") return await new TestRun(shard, argv).finish();
     if (outcome !== "miss") throw new Error(`${outcome} ${JSON.stringify(shard.refusal)}`);
     await shard.loaded();
@@ -87,27 +109,41 @@ export class TestDataPlane {
   readonly clock: VirtualClock;
   readonly plane: DataPlane;
   readonly fatals: unknown[] = [];
+  /** The errors that were logged, such as what commands threw. */
+  readonly failures: unknown[] = [];
   /** What `run` runs in. */
   database = 0;
-  #isDead = false;
+  readonly #options: Partial<DataPlaneOptions>;
 
   constructor(disk: TestDisk, options: Partial<DataPlaneOptions> = {}, wallMs?: number) {
     this.disk = disk;
     this.clock = new VirtualClock(wallMs);
+    this.#options = options;
+    const error = (fields: object) => void this.failures.push("error" in fields ? fields.error : fields);
     this.plane = createDataPlane(
       disk,
       { fsync: "always", segmentBytes: 10_000, ...options },
-      { clock: this.clock, fatal: (error) => this.fatals.push(error) },
+      { clock: this.clock, logger: { ...silentLogger, error }, fatal: (cause) => this.fatals.push(cause) },
     );
   }
 
-  /** Starts; makes the slots where there are none, and leads them all. */
-  async lead(slots: number): Promise<this> {
+  /** Starts, and makes the slots where there are none. They have no role yet. */
+  async open(slots = 0): Promise<this> {
     await this.plane.start();
     const missing = Array.from({ length: slots }, (_, slot) => slot).filter(
       (slot) => !this.plane.replicas.find(TABLE, slot),
     );
     await this.plane.replicas.create(missing.map((slot) => ({ table: TABLE, slot, replica: (slot + 1) as ReplicaId })));
+    return this;
+  }
+
+  /** As `open`, and leads all slots. */
+  async lead(slots: number): Promise<this> {
+    await this.open(slots);
+    return await this.leadAll();
+  }
+
+  async leadAll(): Promise<this> {
     for (const replica of this.plane.replicas.all()) await replica.becomeLeader(replica.term + 1);
     return this;
   }
@@ -118,9 +154,24 @@ export class TestDataPlane {
     return replica;
   }
 
+  shard(slot: number): SlotShard {
+    return this.replica(slot).shard;
+  }
+
+  /** Tries a command once, within the current turn. */
+  execute(slot: number, ...parts: Words): Execution {
+    return executeAt(this.shard(slot), Argv.of(...parts));
+  }
+
+  /** Tries the commands once, as one EXEC. */
+  executeAll(slot: number, ...commands: readonly Words[]): Execution {
+    const batch = commands.map((parts) => Argv.of(...parts)).map((argv) => ({ argv, command: commandOf(argv) }));
+    return withReply(() => this.shard(slot).executeAll(batch, reply, ONE_SLOT));
+  }
+
   /** Runs a command within the current turn; waits for what it misses. */
-  run(slot: number, ...parts: readonly (string | number)[]): Promise<string> {
-    return runAtLeader(this.replica(slot).shard, Object.assign(Argv.of(...parts), { database: this.database }));
+  run(slot: number, ...parts: Words): Promise<string> {
+    return runAtLeader(this.shard(slot), Object.assign(Argv.of(...parts), { database: this.database }));
   }
 
   async endTurn(): Promise<string | undefined> {
@@ -138,7 +189,6 @@ export class TestDataPlane {
 
   /** The process dies between two turns of the event loop; with `powerSeed` the machine too. */
   async die(powerSeed?: number): Promise<TestDisk> {
-    this.#isDead = true;
     this.disk.endProcess();
     await this.plane.engine.abandon();
     if (powerSeed === undefined) await this.disk.store.close();
@@ -146,7 +196,18 @@ export class TestDataPlane {
     return this.disk;
   }
 
-  get isDead(): boolean {
-    return this.#isDead;
+  /** As `die`. Gives the next process, whose slots have no role yet. */
+  async restart(powerSeed?: number): Promise<TestDataPlane> {
+    return await new TestDataPlane(await this.die(powerSeed), this.#options, this.clock.wallMs()).open();
   }
+}
+
+/** Three slots without a role. They have peers, so a start replays nothing. */
+export function openSlots(options: Partial<DataPlaneOptions> = {}): Promise<TestDataPlane> {
+  const usual = { fsync: "no", cacheBytes: 64 * MIB, segmentBytes: 64 * MIB, hasPeers: () => true } as const;
+  return new TestDataPlane(new TestDisk(), { ...usual, ...options }).open(3);
+}
+
+export async function leadSlots(options: Partial<DataPlaneOptions> = {}): Promise<TestDataPlane> {
+  return await (await openSlots(options)).leadAll();
 }

@@ -3,9 +3,8 @@ import { Argv } from "../../../../node/base/argv.ts";
 import { RDB_TYPE, RdbWriter } from "../../../../node/base/bytes/rdb-payload.ts";
 import { MAX_FEATURE_LEVEL } from "../../../../node/meta/protocol-version.ts";
 import { replyLimit } from "../../../../node/resp/limits.ts";
-import { TestDataPlane, TestDisk } from "../../../support/storage/test-data-plane.ts";
+import { leadSlots, TestDataPlane, TestDisk } from "../../../support/storage/test-data-plane.ts";
 import { elements, runWhole } from "../../../support/storage/test-run.ts";
-import { TestShards } from "../../../support/storage/test-shards.ts";
 
 const MIB = 1024 * 1024;
 const { hasRoom } = replyLimit;
@@ -18,24 +17,24 @@ function start(disk = new TestDisk()) {
 }
 
 test("work that the node has no memory for is refused with its whole transaction", async () => {
-  const shards = await new TestShards().leadAll();
-  shards.run(0, "SETBIT", "k", 2 ** 32 - 1, 1);
-  shards.run(0, "SET", "text", "t".repeat(10_000));
-  const before = shards.contents(0);
+  const shards = await leadSlots();
+  shards.execute(0, "SETBIT", "k", 2 ** 32 - 1, 1);
+  shards.execute(0, "SET", "text", "t".repeat(10_000));
+  const before = await shards.replica(0).digest();
   replyLimit.hasRoom = () => false;
   for (const parts of [
     ["bitop", "NOT", "d", "k"],
     ["bitfield", "k", ...elements(1000, (i) => ["SET", "u1", 40_000 * i, 1])],
     ["lcs", "text", "text"],
   ]) {
-    expect(shards.runAll(0, ["SET", "other", 1], parts).outcome).toBe("refused");
+    expect(shards.executeAll(0, ["SET", "other", 1], parts).outcome).toBe("refused");
     expect(shards.shard(0).refusal).toEqual({
       reason: "limit",
       error: expect.stringMatching(`^OOM '${parts[0]}' needs`),
     });
   }
-  expect(shards.contents(0)).toEqual(before);
-  expect(shards.run(0, "BITOP", "XOR", "d", "k", "text").reply).toBe(`:${512 * MIB}\r\n`);
+  expect(await shards.replica(0).digest()).toBe(before);
+  expect(shards.execute(0, "BITOP", "XOR", "d", "k", "text").reply).toBe(`:${512 * MIB}\r\n`);
   expect(shards.failures).toEqual([]);
 });
 

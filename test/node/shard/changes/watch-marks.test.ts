@@ -5,34 +5,32 @@ import { Argv } from "../../../../node/base/argv.ts";
 import { LARGE_ENTRY_BYTES } from "../../../../node/binlog/entry.ts";
 import type { MarkedKeys, WatchMark } from "../../../../node/meta/watch-mark.ts";
 import { CLOCK_SKEW_MS, MAX_SCAN_BYTES } from "../../../../node/shard/changes/watch-marks.ts";
-import type { SlotReplica } from "../../../../node/shard/replica/slot-replica.ts";
-import { REPLICA } from "../../../support/storage/test-log.ts";
-import { TestShards } from "../../../support/storage/test-shards.ts";
+import { leadSlots, openSlots, type TestDataPlane } from "../../../support/storage/test-data-plane.ts";
 
-async function lead(...lines: readonly string[]): Promise<TestShards> {
-  const node = await new TestShards().leadAll();
+async function lead(...lines: readonly string[]): Promise<TestDataPlane> {
+  const node = await leadSlots();
   for (const line of lines) write(node, line);
   return node;
 }
 
 /** Commands that are joined by "; " are one EXEC. */
-function write(node: TestShards, line: string): void {
+function write(node: TestDataPlane, line: string): void {
   const commands = line.split("; ").map((one) => one.split(" "));
-  expect(node.runAll(0, ...commands).outcome).toBe("done");
+  expect(node.executeAll(0, ...commands).outcome).toBe("done");
 }
 
-function watch(node: TestShards, ...names: readonly string[]): MarkedKeys {
+function watch(node: TestDataPlane, ...names: readonly string[]): MarkedKeys {
   const keys = names.map((name) => ({ database: 0, key: Buffer.from(name) }));
   return { keys, mark: node.shard(0).markWatch(keys) as WatchMark };
 }
 
 /** Another node, which has taken the leader's log up to `lastIndex` and leads now. */
-async function successorOf(leader: TestShards, lastIndex?: number): Promise<TestShards> {
+async function successorOf(leader: TestDataPlane, lastIndex?: number): Promise<TestDataPlane> {
   await leader.endTurn();
-  const next = new TestShards();
-  const replica = next.replicas[0] as SlotReplica;
+  const next = await openSlots();
+  const replica = next.replica(0);
   replica.becomeFollower(1);
-  replica.appendFromLeader(leader.replicas[0]?.entriesFrom(1, Number.POSITIVE_INFINITY)?.slice(0, lastIndex) ?? []);
+  replica.appendFromLeader(leader.replica(0).entriesFrom(1, Number.POSITIVE_INFINITY)?.slice(0, lastIndex) ?? []);
   await next.endTurn();
   await replica.becomeLeader(2);
   return next;
@@ -104,7 +102,7 @@ test("a log that begins with a snapshot tells only of marks from that snapshot o
   write(node, "SET a 2");
   const atSnapshot = watch(node, "k");
   await node.endTurn();
-  node.log.writer.appendPosition(node.shard(0).log, REPLICA, atSnapshot.mark.position);
+  node.plane.log.writer.appendPosition(node.shard(0).log, node.replica(0).replica, atSnapshot.mark.position);
   write(node, "SET a 3");
   expect([before, atSnapshot].map((watched) => node.shard(0).areUnchanged([watched]))).toEqual([false, true]);
 });
@@ -113,22 +111,22 @@ test("a key counts as changed when the former leader's clock may have passed its
   const leader = await lead("SET k 1 PX 5000", "SET late 1 PX 9000", "SET never 1");
   const watched = watch(leader, "late", "k", "never");
   const next = await successorOf(leader);
-  next.machine.clock.advance(5000 - CLOCK_SKEW_MS - 1);
+  next.clock.advance(5000 - CLOCK_SKEW_MS - 1);
   await next.endTurn();
   expect(next.shard(0).areUnchanged([watched])).toBe(true);
-  next.machine.clock.advance(1);
+  next.clock.advance(1);
   await next.endTurn();
   expect(next.shard(0).areUnchanged([watched])).toBe(false);
 });
 
 test("a key that had expired counts as changed while the successor's clock would bring it back", async () => {
   const leader = await lead("SET k 1 PX 5000");
-  leader.machine.clock.advance(5000);
+  leader.clock.advance(5000);
   await leader.endTurn();
   const watched = watch(leader, "k");
   const next = await successorOf(leader);
   expect(next.shard(0).areUnchanged([watched])).toBe(false);
-  next.machine.clock.advance(5000);
+  next.clock.advance(5000);
   await next.endTurn();
   expect(next.shard(0).areUnchanged([watched])).toBe(true);
 });
@@ -140,7 +138,7 @@ test.each([
   const node = await lead();
   const watched = watch(node, "k");
   for (const isRead of [true, false]) {
-    for (let i = 0; i < count; i++) node.run(0, "SET", "other", "v".repeat(sizeBytes));
+    for (let i = 0; i < count; i++) node.execute(0, "SET", "other", "v".repeat(sizeBytes));
     await node.endTurn();
     expect(node.shard(0).areUnchanged([watched])).toBe(isRead);
   }
@@ -149,8 +147,8 @@ test.each([
 test("a large entry that is not in its file yet leaves the keys in doubt", async () => {
   const node = await lead();
   const watched = watch(node, "k");
-  const { writer } = node.log;
+  const { writer } = node.plane.log;
   const prepared = writer.prepare([Argv.of("SET", "other", Buffer.alloc(LARGE_ENTRY_BYTES))]);
-  writer.appendPrepared(node.shard(0).log, node.node.stamp, prepared);
+  writer.appendPrepared(node.shard(0).log, { nowMs: node.clock.wallMs(), seed: 0, level: 1 }, prepared);
   expect(node.shard(0).areUnchanged([watched])).toBe(false);
 });

@@ -1,47 +1,35 @@
-import { expect, test } from "vitest";
-import { replayAtStart } from "../../../../node/shard/replay/start-replay.ts";
-import { TestShards } from "../../../support/storage/test-shards.ts";
+import { expect, test, vi } from "vitest";
+import { settle } from "../../../support/clocks/virtual-clock.ts";
+import { leadSlots, TestDataPlane } from "../../../support/storage/test-data-plane.ts";
 import { waitFor } from "../../../support/wait-for.ts";
 
-const signal = new AbortController().signal;
-
-/** A process that ended with 1,000 entries in the log of each of its three slots, none of them in the database. */
-async function crashed(): Promise<TestShards> {
-  const before = await new TestShards().leadAll();
-  for (let n = 0; n < 1000; n++) for (const slot of [0, 1, 2]) before.run(slot, "SET", `k${n % 7}`, `${slot}:${n}`);
-  expect(await before.endTurn()).toBeUndefined();
-  return before;
+/** A process with 1,000 entries in the log of each of its three slots, none of them in the database. */
+async function filled(): Promise<TestDataPlane> {
+  const node = await leadSlots();
+  for (let n = 0; n < 1000; n++) for (const slot of [0, 1, 2]) node.execute(slot, "SET", `k${n % 7}`, `${slot}:${n}`);
+  expect(await node.endTurn()).toBeUndefined();
+  return node;
 }
 
-test("executes what the database lacks of the wanted slots, and leaves the others alone", async () => {
-  const before = await crashed();
-  const after = before.restart();
-  const { node, shards } = after;
-  const { clock } = after.machine;
-  const isWanted = ({ slot }: { readonly slot: number }) => slot !== 1;
-  const count = await replayAtStart({ node, shards, clock }, { isWanted, pauseMs: () => 0, signal });
-  // Of each slot the entries, and the one that its leader began its term with.
-  expect(count).toBeGreaterThanOrEqual(2000);
-  expect(after.contents(0)).toEqual(before.contents(0));
-  expect(after.contents(2)).toEqual(before.contents(2));
-  expect(after.contents(1).size).toBe(0);
-  expect(after.shard(0).state.index).toBe(before.shard(0).state.index);
-  expect(await replayAtStart({ node, shards, clock }, { isWanted, pauseMs: () => 0, signal })).toBe(0);
+test("executes what the database lacks of the slots without peers, and leaves the others alone", async () => {
+  const twin = await filled();
+  const after = await new TestDataPlane(await (await filled()).die(), { hasPeers: (_, slot) => slot === 1 }).open();
+  expect(after.plane.report.replayedCount).toBe(2000);
+  for (const slot of [0, 2]) expect(await after.replica(slot).digest()).toBe(await twin.replica(slot).digest());
+  expect(after.shard(1).recordCount).toBe(0);
+  expect(after.shard(0).state.index).toBe(twin.shard(0).state.index);
+  await after.plane.save();
+  expect((await after.restart()).plane.report.replayedCount).toBe(0);
 });
 
 test("waits while the flusher is behind", async () => {
-  const after = (await crashed()).restart();
-  const { node, shards } = after;
-  const { clock } = after.machine;
-  let askedCount = 0;
-  const pauseMs = () => (askedCount++ === 0 ? 50 : 0);
-  let count: number | undefined;
-  const replay = replayAtStart({ node, shards, clock }, { isWanted: () => true, pauseMs, signal }).then((entries) => {
-    count = entries;
-  });
-  await waitFor(() => clock.pendingCount > 0);
-  expect(count).toBeUndefined();
+  const { plane, clock } = new TestDataPlane(await (await filled()).die());
+  const asked = vi.spyOn(plane, "writeDelayMs").mockReturnValueOnce(50);
+  const starting = plane.start();
+  await waitFor(() => asked.mock.calls.length > 0);
+  await settle();
+  expect([asked.mock.calls.length, plane.report.replayedCount]).toEqual([1, 0]);
   clock.advance(50);
-  await replay;
-  expect(count).toBeGreaterThanOrEqual(3000);
+  await starting;
+  expect(plane.report.replayedCount).toBe(3000);
 });

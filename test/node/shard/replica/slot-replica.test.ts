@@ -2,39 +2,40 @@ import { expect, test } from "vitest";
 import { nextTurn } from "../../../../node/base/clock.ts";
 import type { ReplicaId } from "../../../../node/meta/ids.ts";
 import type { SlotReplica } from "../../../../node/shard/replica/slot-replica.ts";
+import { readText } from "../../../contract/transaction.contract.ts";
+import { leadSlots, openSlots } from "../../../support/storage/test-data-plane.ts";
 import { TABLE } from "../../../support/storage/test-log.ts";
-import { TestShards } from "../../../support/storage/test-shards.ts";
 
 async function pair() {
-  const leader = await new TestShards().leadAll();
-  const follower = new TestShards();
-  const from = leader.replicas[0] as SlotReplica;
-  const to = follower.replicas[0] as SlotReplica;
+  const leader = await leadSlots();
+  const follower = await openSlots();
+  const from = leader.replica(0);
+  const to = follower.replica(0);
   to.becomeFollower(1);
   const set = (...values: (string | number)[]) => {
     for (const value of values) {
-      leader.run(0, "SET", `key${value}`, value, "PX", 1000);
+      leader.execute(0, "SET", `key${value}`, value, "PX", 1000);
     }
-    leader.shards.endTurn();
+    leader.plane.executors.endTurn();
   };
   const copy = (index: number) => to.appendFromLeader(from.entriesFrom(index, 1e9) ?? []);
   const settle = async () => {
-    follower.shards.endTurn();
+    follower.plane.executors.endTurn();
     await to.shard.replayRest();
   };
   return { leader, follower, from, to, set, copy, settle };
 }
 
 test("a follower that takes the leader's entries has the leader's state and position", async () => {
-  const { leader, follower, from, to, set, copy, settle } = await pair();
+  const { follower, from, to, set, copy, settle } = await pair();
   set(1, 2, 3);
   expect(copy(1)).toEqual({ kind: "appended", last: from.last });
   expect(to.last.index).toBe(0);
   await settle();
   expect(to.last).toEqual(from.last);
   expect(to.applied).toEqual(from.last);
-  expect(follower.contents(0)).toEqual(leader.contents(0));
-  expect(follower.run(0, "GET", "key1").outcome).toBe("refused");
+  expect(await to.digest()).toBe(await from.digest());
+  expect(follower.execute(0, "GET", "key1").outcome).toBe("refused");
 });
 
 test("a follower executes entries however shortly after the ones before they come", async () => {
@@ -43,7 +44,7 @@ test("a follower executes entries however shortly after the ones before they com
     for (const value of [1, 2]) {
       set(value);
       copy(from.last.index);
-      follower.shards.endTurn();
+      follower.plane.executors.endTurn();
       if (value === 1) for (let count = 0; count < microtasks; count++) await Promise.resolve();
     }
     await nextTurn();
@@ -56,7 +57,7 @@ test("a follower that was away executes what it had once that is known to be the
   set(1, 2, 3);
   copy(1);
   await settle();
-  const again = follower.restart().replicas[0] as SlotReplica;
+  const again = (await follower.restart()).replica(0);
   again.becomeFollower(again.term);
   expect(again.applied.index).toBe(0);
   expect(again.appendFromLeader([])).toEqual({ kind: "appended", last: from.last });
@@ -81,9 +82,9 @@ test("entries that are there already are passed over, a gap is named", async () 
 test("what is no entry of this slot is refused", async () => {
   const { leader, to, set } = await pair();
   set(1);
-  leader.run(1, "SET", "a", "1");
-  leader.shards.endTurn();
-  const other = leader.replicas[1]?.entriesFrom(1, 1000) as Buffer[];
+  leader.execute(1, "SET", "a", "1");
+  leader.plane.executors.endTurn();
+  const other = leader.replica(1).entriesFrom(1, 1000) as Buffer[];
   expect(to.appendFromLeader(other)).toEqual({ kind: "malformed" });
   expect(to.appendFromLeader([Buffer.from("garbage")])).toEqual({ kind: "malformed" });
 });
@@ -96,8 +97,8 @@ test("a returning leader finds its divergent tail, sets it aside and follows", a
   set("lost", "lost2");
   const common = to.last;
   await to.becomeLeader(2);
-  follower.run(0, "SET", "new", 1);
-  follower.shards.endTurn();
+  follower.execute(0, "SET", "new", 1);
+  follower.plane.executors.endTurn();
   from.becomeFollower(2);
   const conflict = from.appendFromLeader(to.entriesFrom(common.index + 1, 1e9) ?? []);
   expect(conflict).toMatchObject({ kind: "conflict", ours: { index: 3, term: 1 } });
@@ -105,14 +106,21 @@ test("a returning leader finds its divergent tail, sets it aside and follows", a
   const cut = await from.cutBehind(common);
   expect(cut).toEqual({ kind: "cut", lostCount: 2, path: `/data/lost-writes/${TABLE}-0-1-3.log` });
   expect(from.appendFromLeader(to.entriesFrom(common.index + 1, 1e9) ?? [])).toMatchObject({ kind: "appended" });
-  leader.shards.endTurn();
+  leader.plane.executors.endTurn();
   await from.shard.replayRest();
   expect(from.applied).toEqual(to.last);
-  expect(leader.contents(0)).toEqual(follower.contents(0));
-  const again = leader.restart();
-  expect(again.replicas[0]?.last).toEqual(to.last);
+  // A digest would flush, and leave nothing to replay after the restart.
+  const peek = ({ shard: { data } }: SlotReplica) => {
+    data.begin({ nowMs: 0, seed: 0, level: 1, mayMiss: false });
+    const values = ["key1", "key2", "keylost", "keylost2", "new"].map((key) => readText(data.tx, key));
+    data.rollback();
+    return values;
+  };
+  expect(peek(from)).toEqual(peek(to));
+  const again = await leader.restart();
+  expect(again.replica(0).last).toEqual(to.last);
   await again.leadAll();
-  expect(again.contents(0)).toEqual(follower.contents(0));
+  expect(await again.replica(0).digest()).toBe(await to.digest());
 });
 
 test("a log is cut when the replay under way has ended", async () => {
@@ -120,7 +128,7 @@ test("a log is cut when the replay under way has ended", async () => {
   set(...Array.from({ length: 300 }, (_, i) => i));
   copy(1);
   await settle();
-  const again = follower.restart().replicas[0] as SlotReplica;
+  const again = (await follower.restart()).replica(0);
   again.becomeFollower(again.term);
   const replay = again.shard.replayRest();
   expect(again.applied.index).toBeLessThan(250);
@@ -133,7 +141,7 @@ test("a log is cut when the replay under way has ended", async () => {
 test("a tail that the database holds already needs a snapshot", async () => {
   const { leader, from, set } = await pair();
   set(1, 2, 3);
-  leader.data[0]?.flush();
+  await leader.plane.save();
   const at = from.positionAt(2);
   from.becomeFollower(2);
   expect(await from.cutBehind(at as NonNullable<typeof at>)).toEqual({ kind: "needsSnapshot" });
@@ -143,7 +151,7 @@ test("a term is led in once, also across a restart", async () => {
   const { leader, from, set } = await pair();
   set(1);
   await expect(from.becomeLeader(1)).rejects.toThrow("not seen");
-  const again = leader.restart().replicas[0] as SlotReplica;
+  const again = (await leader.restart()).replica(0);
   expect(again.term).toBe(1);
   await expect(again.becomeLeader(1)).rejects.toThrow("not seen");
   await again.becomeLeader(2);
@@ -153,8 +161,7 @@ test("a term is led in once, also across a restart", async () => {
 test("a promise outlives a loss of power", async () => {
   const { follower, to } = await pair();
   await to.promise(7, 12 as ReplicaId);
-  follower.machine.files.losePower(1);
-  const again = follower.restart().replicas[0] as SlotReplica;
+  const again = (await follower.restart(1)).replica(0);
   expect(again.term).toBe(7);
   await expect(again.becomeLeader(7)).rejects.toThrow("not seen");
 });
@@ -166,7 +173,7 @@ test("a term that it has promised to itself is led in, once, and not after a res
   await from.becomeLeader(7);
   expect(from.role).toBe("leader");
   await expect(from.becomeLeader(7)).rejects.toThrow("not seen");
-  const again = leader.restart().replicas[0] as SlotReplica;
+  const again = (await leader.restart()).replica(0);
   expect(again.promised).toEqual({ term: 7, vote: from.replica });
   await expect(again.becomeLeader(7)).rejects.toThrow("not seen");
 });
@@ -193,10 +200,10 @@ test("what is durable is known by index", async () => {
 test("a turn of a follower that could not be written is as if it had not come", async () => {
   const { follower, to, set, copy, settle } = await pair();
   set(1, 2);
-  follower.machine.files.failWriteWith = "ENOSPC";
+  follower.disk.files.failWriteWith = "ENOSPC";
   copy(1);
-  expect(follower.shards.endTurn()).toMatch(/ENOSPC/);
-  follower.machine.files.failWriteWith = undefined;
+  expect(follower.plane.executors.endTurn()).toMatch(/ENOSPC/);
+  follower.disk.files.failWriteWith = undefined;
   expect(to.last.index).toBe(0);
   expect(copy(1)).toMatchObject({ kind: "appended" });
   await settle();

@@ -1,21 +1,23 @@
 import { expect, test } from "vitest";
 import { ExpiryClock } from "../../../../node/shard/time/expiry-clock.ts";
 import { settle } from "../../../support/clocks/virtual-clock.ts";
-import { TestShards } from "../../../support/storage/test-shards.ts";
+import { leadSlots, type TestDataPlane } from "../../../support/storage/test-data-plane.ts";
+import { TABLE } from "../../../support/storage/test-log.ts";
 
 async function withDue(...dueInMs: readonly number[]) {
-  const node = await new TestShards().leadAll();
-  const { clock } = node.machine;
-  const nowMs = clock.wallMs();
+  const node = await leadSlots();
+  const { clock } = node;
+  // The plane's own clock and its expirer stay out of it.
+  node.plane.setActiveExpiry(false);
   for (const [slot, inMs] of dueInMs.entries()) {
-    const data = node.data[slot];
-    if (data) data.nextExpiryMs = nowMs + inMs;
+    const space = node.plane.engine.slot(TABLE, slot);
+    if (space) space.nextExpiryMs = clock.wallMs() + inMs;
   }
-  return { node, clock, expiry: new ExpiryClock({ clock, shards: node.shards }) };
+  return { node, clock, expiry: new ExpiryClock({ clock, shards: node.plane.executors }) };
 }
 
-function indexes(node: TestShards): readonly number[] {
-  return node.replicas.map(({ last }) => last.index);
+function indexes(node: TestDataPlane): readonly number[] {
+  return [0, 1, 2].map((slot) => node.replica(slot).last.index);
 }
 
 test("a slot gets one entry once something is due, and no other before that is removed", async () => {
@@ -25,11 +27,12 @@ test("a slot gets one entry once something is due, and no other before that is r
   expect(indexes(node)).toEqual([0, 0, 0]);
   await clock.advanceAsync(3000);
   expect(indexes(node)).toEqual([1, 0, 0]);
-  expect(node.shard(0).state.nowMs).toBeGreaterThanOrEqual(node.data[0]?.nextExpiryMs as number);
+  expect(node.shard(0).state.nowMs).toBeGreaterThanOrEqual(node.shard(0).data.nextExpiryMs);
   await clock.advanceAsync(3000);
   expect(indexes(node)).toEqual([1, 1, 0]);
+  const { pendingCount } = clock;
   expiry.stop();
-  expect(clock.pendingCount).toBe(0);
+  expect(clock.pendingCount).toBe(pendingCount - 1);
 });
 
 test("followers, fenced leaders and a full disk get none; a replay moves the time as the entry did", async () => {
@@ -37,16 +40,16 @@ test("followers, fenced leaders and a full disk get none; a replay moves the tim
   clock.advance(2000);
   node.shard(0).setRole("follower");
   node.shard(1).setFenced(true);
-  node.roomError = "OOM the disk is full";
+  node.plane.room.noteFailedWrite("ENOSPC");
   expiry.tick();
   await settle();
   expect(indexes(node)).toEqual([0, 0, 0]);
-  node.roomError = undefined;
+  node.plane.room.makeRoom();
   expiry.tick();
   await settle();
   expect(indexes(node)).toEqual([0, 0, 1]);
   expect(expiry.entryCount).toBe(1);
-  const again = await node.restart().leadAll();
+  const again = await (await node.restart()).leadAll();
   expect(again.shard(2).state).toEqual(node.shard(2).state);
 });
 
