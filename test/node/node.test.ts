@@ -3,13 +3,11 @@ import { hostname, tmpdir } from "node:os";
 import { join } from "node:path";
 import { Cluster, Redis } from "ioredis";
 import { afterEach, beforeEach, expect, it } from "vitest";
-import { silentLogger } from "../../node/base/log.ts";
-import { readOptions } from "../../node/base/options.ts";
-import { createNode, type RunningNode } from "../../node/node.ts";
-import { nodeOptions } from "../../node/options/node-options.ts";
+import type { RunningNode } from "../../node/node.ts";
 import { RespClient } from "../support/clients/resp-client.ts";
 import { freePort } from "../support/free-port.ts";
 import { Playground, putClusterRequest, putTableRequest, SECRET, waitForLeader } from "../support/managers/managers.ts";
+import { createWholeNode } from "../support/nodes/whole-node.ts";
 import { waitFor } from "../support/wait-for.ts";
 
 let directory: string;
@@ -23,9 +21,7 @@ afterEach(async () => {
 });
 
 async function start(values: Record<string, string> = {}): Promise<RunningNode> {
-  const own = { host: "127.0.0.1", port: "0", peerPort: "0", httpPort: "0", dataDir: directory, ...values };
-  const options = readOptions(nodeOptions, [{ describe: (option) => option, values: own }]);
-  node = createNode(options, { log: silentLogger, onStop: () => {} });
+  node = createWholeNode({ dataDir: directory, ...values });
   await node.start();
   return node;
 }
@@ -135,11 +131,8 @@ it("says what it waits for, joins once a manager is there, and gives a start up 
   await writeFile(secretFile, SECRET);
   const stopping = new AbortController();
   const [port, peerPort] = [`${await freePort()}`, `${await freePort()}`];
-  const values = { host: "127.0.0.1", port, peerPort, httpPort: "0", dataDir: join(directory, "data") };
-  const options = (managers: string) =>
-    readOptions(nodeOptions, [{ describe: (name) => name, values: { ...values, managers, secretFile } }]);
-  const deps = { log: silentLogger, onStop: () => {}, signal: stopping.signal };
-  const waiting = createNode(options("http://127.0.0.1:1"), deps);
+  const values = { port, peerPort, secretFile, dataDir: join(directory, "data") };
+  const waiting = createWholeNode({ ...values, managers: "http://127.0.0.1:1" }, { signal: stopping.signal });
   const started = waiting.start();
   const failed = expect(started).rejects.toMatchObject({ code: "Stopping" });
   const readyz = async (one: RunningNode) => fetch(`http://127.0.0.1:${one.httpPort}/readyz`);
@@ -151,11 +144,11 @@ it("says what it waits for, joins once a manager is there, and gives a start up 
   const client = play.client([manager]);
   await client.putCluster(putClusterRequest(1));
   await client.putTable("default", putTableRequest({ slots: 4, replicas: 1 }));
-  node = createNode(options(manager.url), { log: silentLogger, onStop: () => {} });
+  node = createWholeNode({ ...values, managers: manager.url });
   await node.start();
   expect(await (await readyz(node)).text()).toBe("ok\n");
   await node.stop();
-  node = createNode(options(manager.url), { log: silentLogger, onStop: () => {} });
+  node = createWholeNode({ ...values, managers: manager.url });
   await node.start();
   const redis = new Redis({ port: node.clientPort, host: "127.0.0.1", retryStrategy: () => null });
   expect(await redis.set("a", "1")).toBe("OK");

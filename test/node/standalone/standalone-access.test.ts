@@ -7,9 +7,7 @@ import { networkInterfaces, tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { silentLogger } from "../../../node/base/log.ts";
-import { readOptions } from "../../../node/base/options.ts";
-import { createNode, type RunningNode } from "../../../node/node.ts";
-import { nodeOptions } from "../../../node/options/node-options.ts";
+import type { RunningNode } from "../../../node/node.ts";
 import { RespClient } from "../../support/clients/resp-client.ts";
 import { freePort } from "../../support/free-port.ts";
 import {
@@ -19,6 +17,7 @@ import {
   SECRET,
   waitForLeader,
 } from "../../support/managers/managers.ts";
+import { createWholeNode } from "../../support/nodes/whole-node.ts";
 import { canRun } from "../../support/not-run.ts";
 import { waitFor } from "../../support/wait-for.ts";
 
@@ -42,12 +41,8 @@ afterEach(async () => {
 
 /** Without a host, as `pika node` and the operator's pods are started. */
 async function start(values: Record<string, string>): Promise<RunningNode> {
-  const own = { port: "0", peerPort: "0", httpPort: "0", dataDir: join(directory, "data"), ...values };
   const log = { ...silentLogger, warn: (_fields: unknown, message: string) => void warnings.push(message) };
-  node = createNode(readOptions(nodeOptions, [{ describe: (option) => option, values: own }]), {
-    log,
-    onStop: () => {},
-  });
+  node = createWholeNode({ host: undefined, dataDir: join(directory, "data"), ...values }, { log });
   await node.start();
   return node;
 }

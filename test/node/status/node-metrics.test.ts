@@ -5,20 +5,14 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Redis } from "ioredis";
 import { expect, onTestFinished, test } from "vitest";
-import { silentLogger } from "../../../node/base/log.ts";
-import { readOptions } from "../../../node/base/options.ts";
-import { createNode } from "../../../node/node.ts";
-import { nodeOptions } from "../../../node/options/node-options.ts";
 import { parseSamples } from "../../support/metric-samples.ts";
+import { createWholeNode } from "../../support/nodes/whole-node.ts";
 import { waitFor } from "../../support/wait-for.ts";
 
 test("a node shows its table and its resources, and metrics-tables takes effect at once", async () => {
   const dataDir = mkdtempSync(join(tmpdir(), "pika-metrics-"));
   onTestFinished(() => rmSync(dataDir, { recursive: true, force: true }));
-  const ports = { host: "127.0.0.1", port: "0", peerPort: "0", httpPort: "0" };
-  const values = { ...ports, dataDir, memoryBytes: "1Gi", cacheBytes: "8Mi" };
-  const options = readOptions(nodeOptions, [{ describe: (name) => name, values }]);
-  const node = createNode(options, { log: silentLogger, onStop: () => {} });
+  const node = createWholeNode({ dataDir, memoryBytes: "1Gi", cacheBytes: "8Mi" });
   await node.start();
   onTestFinished(() => node.stop());
   const redis = new Redis({ host: "127.0.0.1", port: node.clientPort, retryStrategy: () => null });

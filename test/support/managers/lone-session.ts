@@ -1,8 +1,7 @@
 /** The session of a manager that leads without an election. */
 
-import type { Clock } from "../../../node/base/clock.ts";
 import { silentLogger } from "../../../node/base/log.ts";
-import { LeaderSession, type SessionDeps } from "../../../operator/manager/leader-session.ts";
+import { LeaderSession, type SessionDeps, type SessionOptions } from "../../../operator/manager/leader-session.ts";
 import { MetadataKeys } from "../../../operator/manager/store/keys.ts";
 import type { MetadataStore } from "../../../operator/manager/store/metadata-store.ts";
 
@@ -13,22 +12,24 @@ const URL = "http://127.0.0.1:9230";
 /** It takes the leader's key, and has loaded nothing yet. */
 export async function createLoneSession(
   store: MetadataStore,
-  deps: { readonly clock: Clock } & Pick<SessionDeps, "managerLevels" | "takePulse" | "findStall">,
+  deps: Pick<SessionDeps, "clock" | "managerLevels" | "takePulse"> & Partial<SessionDeps>,
+  options: Partial<SessionOptions> = {},
 ): Promise<LeaderSession> {
   await store.commit({ compares: [], writes: [{ kind: "delete", key: KEYS.leader }] });
   await store.commit({ compares: [], writes: [{ kind: "put", key: KEYS.leader, value: Buffer.from("x") }] });
   const token = (await store.get(KEYS.leader))?.createdRevision ?? 0;
   const self = { token, selfId: "a".repeat(32), selfUrl: URL, secretIds: () => [] };
   return new LeaderSession(
-    { ...self, heartbeatMs: HEARTBEAT_MS, grantMs: 2000, aliveMs: 2000 },
+    { ...self, heartbeatMs: HEARTBEAT_MS, grantMs: 2000, aliveMs: 2000, ...options },
     {
-      ...{ store, keys: KEYS, logger: silentLogger, ...deps },
+      ...{ store, keys: KEYS, logger: silentLogger },
       randomHex: (sizeBytes) => "0".repeat(2 * sizeBytes),
       isLeading: () => true,
       managerUrls: () => [URL],
       onFailed: (reason) => {
         throw new Error(reason);
       },
+      ...deps,
     },
   );
 }

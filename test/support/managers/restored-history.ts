@@ -4,7 +4,6 @@
  * What must never be is checked when it happens: a node that leads a slot by data of another table.
  */
 
-import { silentLogger } from "../../../node/base/log.ts";
 import type { Prng } from "../../../node/base/prng.ts";
 import type { RegisterReply, ReplicaPosition, TopologyReply } from "../../../node/meta/api/manager-api.ts";
 import type { ClusterId, NodeId, ReplicaId } from "../../../node/meta/ids.ts";
@@ -14,14 +13,12 @@ import { keepDisplaced, listDisplaced } from "../../../node/meta/topology/displa
 import type { SlotAssignment, Topology } from "../../../node/meta/topology/topology.ts";
 import type { ApiReply } from "../../../operator/manager/api/api-reply.ts";
 import { matchRoute } from "../../../operator/manager/api/routes.ts";
-import { LeaderSession } from "../../../operator/manager/leader-session.ts";
-import { MetadataKeys } from "../../../operator/manager/store/keys.ts";
+import type { LeaderSession } from "../../../operator/manager/leader-session.ts";
 import { VirtualClock } from "../clocks/virtual-clock.ts";
 import { registerRequest } from "./cluster-states.ts";
+import { createLoneSession } from "./lone-session.ts";
 import { MemoryMetadata, MemoryMetadataStore } from "./memory-metadata-store.ts";
 
-const keys = new MetadataKeys("/sim");
-const URL = "http://m:9230";
 const CLUSTER = "c".repeat(32) as ClusterId;
 
 /** A replica that a node holds. */
@@ -66,26 +63,15 @@ export class RestoredHistory {
   /** Another manager leads from now on. */
   async elect(): Promise<void> {
     this.#session?.close();
-    const store = new MemoryMetadataStore(this.#data);
-    await store.commit({ compares: [], writes: [{ kind: "delete", key: keys.leader }] });
-    await store.commit({ compares: [], writes: [{ kind: "put", key: keys.leader, value: Buffer.from("x") }] });
-    const token = (await store.get(keys.leader))?.createdRevision ?? 0;
-    const session = new LeaderSession(
+    const session = await createLoneSession(
+      new MemoryMetadataStore(this.#data),
       {
-        ...{ token, selfId: this.hex(16), selfUrl: URL, secretIds: () => [] },
-        ...{ heartbeatMs: 200, grantMs: 1000, aliveMs: 1000 },
-      },
-      {
-        ...{ store, keys, clock: this.clock, logger: silentLogger },
+        clock: this.clock,
         randomHex: (sizeBytes) => this.hex(sizeBytes),
-        isLeading: () => true,
-        managerUrls: () => [URL],
         takePulse: async () => "silent",
         managerLevels: () => [1],
-        onFailed: (reason) => {
-          throw new Error(reason);
-        },
       },
+      { selfId: this.hex(16), heartbeatMs: 200, grantMs: 1000, aliveMs: 1000 },
     );
     await session.load(CLUSTER);
     this.#session = session;

@@ -4,20 +4,15 @@ import { mkdtemp, readdir, readFile, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Redis } from "ioredis";
-import { silentLogger } from "../../../node/base/log.ts";
-import { readOptions } from "../../../node/base/options.ts";
 import { encodeDump } from "../../../node/datatypes/dump/dump-format.ts";
-import { createNode } from "../../../node/node.ts";
-import { nodeOptions } from "../../../node/options/node-options.ts";
 import { describeNode } from "../../../node/status/node-info.ts";
+import { createWholeNode } from "../nodes/whole-node.ts";
 
 /** Starts a node on its own, asks it, and leaves nothing behind. */
 export async function runningNodeLines(): Promise<readonly string[]> {
   const dataDir = await mkdtemp(join(tmpdir(), "pika-surface-"));
-  const given = { host: "127.0.0.1", port: "0", httpPort: "0", dataDir, standaloneSlots: "1", cacheBytes: "8Mi" };
   // INFO has more lines on a node with an ordered index.
-  const options = readOptions(nodeOptions, [{ describe: (name) => name, values: { ...given, orderedKeys: "true" } }]);
-  const node = createNode(options, { log: silentLogger, onStop: () => {} });
+  const node = createWholeNode({ dataDir, standaloneSlots: "1", cacheBytes: "8Mi", orderedKeys: "true" });
   try {
     await node.start();
     const redis = new Redis({ host: "127.0.0.1", port: node.clientPort });
