@@ -10,7 +10,7 @@ import { resolve } from "node:path";
 import { parseArgs, promisify } from "node:util";
 import { BenchCluster } from "./harness/bench-cluster.ts";
 import { runRedisBenchmark } from "./harness/redis-benchmark.ts";
-import { cpuSecondsOf, findFreePorts, ROOT } from "./harness/server-process.ts";
+import { cpuSecondsOf, ROOT } from "./harness/server-process.ts";
 import { formatSpread, spreadOf } from "./harness/statistics.ts";
 
 const { values, positionals } = parseArgs({
@@ -62,7 +62,7 @@ for (let round = 0; round < Number(rounds); round++) {
   );
   try {
     pin(process.pid, "0,1");
-    for (const cluster of clusters) await cluster.start(await findFreePorts(50));
+    for (const cluster of clusters) await cluster.start();
     for (const { pid } of clusters.flatMap(({ nodes }) => nodes)) pin(pid, "0");
     pin(process.pid, "1");
     for (const [i, load] of LOADS.entries()) {

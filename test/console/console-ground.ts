@@ -23,24 +23,14 @@ export interface Layout {
 }
 
 function manifestOf({ nodes, spec, archived, open, tables }: Layout, cluster: LocalClusterProcess): string {
-  const object = (kind: string, name: string, spec: object) =>
-    JSON.stringify({ apiVersion: "pika.io/v1alpha1", kind, metadata: { name }, spec });
   const backup = archived ? { backup: { url: cluster.archiveUrl, tables: archived } } : {};
-  const clusterRef = { name: cluster.cluster };
   const secret = { apiVersion: "v1", kind: "Secret", metadata: { name: "shop" }, stringData: { password: PASSWORD } };
   const passwordOf = (table: string) =>
     !open?.includes(table) && { passwordSecretRef: { name: "shop", key: "password" } };
-  return [
-    JSON.stringify(secret),
-    object("PikaCluster", cluster.cluster, {
-      nodes: { replicas: nodes, zones: ["a", "b", "c"].map((name) => ({ name })) },
-      ...backup,
-      ...spec,
-    }),
-    ...Object.entries(tables).map(([name, table]) =>
-      object("PikaTable", name, { clusterRef, ...passwordOf(name), ...table }),
-    ),
-  ].join("\n---\n");
+  const zones = ["a", "b", "c"].map((name) => ({ name }));
+  const specs = Object.entries(tables).map(([name, table]) => [name, { ...passwordOf(name), ...table }]);
+  const own = cluster.manifestOf({ nodes: { replicas: nodes, zones }, ...backup, ...spec }, Object.fromEntries(specs));
+  return `${JSON.stringify(secret)}\n---\n${own}`;
 }
 
 export class ConsoleGround {

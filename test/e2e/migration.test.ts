@@ -1,17 +1,21 @@
 /** One short case of `make test-long PART=migration`, so that its parts keep working between nightly runs. */
 
-import { onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import { Application } from "../migration/application.ts";
 import { FollowingImport } from "../migration/following-import.ts";
-import { expectEqual, finishAndCompare, MigrationCluster } from "../migration/migration-cluster.ts";
+import { expectEqual, finishAndCompare, prepare } from "../migration/migration-steps.ts";
 import { startSingleSource } from "../migration/sources.ts";
 import { makeFolder } from "../support/backup/import-bench.ts";
+import { LocalClusterProcess } from "../support/processes/local-cluster.ts";
 
 test("a Redis under writes moves into a table, through a kill of the import", { timeout: 300_000 }, async () => {
-  const cluster = await MigrationCluster.create({ nodeCount: 1, tables: { orders: "slots: 2, replicas: 1" } });
+  const cluster = await LocalClusterProcess.create("c", 1);
   onTestFinished(() => cluster.remove());
-  const [redis] = await Promise.all([startSingleSource("redis-server"), cluster.start()]);
-  const table = await cluster.prepare("orders", redis.place.databases);
+  const spec = { nodes: { replicas: 1 }, manager: { replicas: 1 } };
+  const manifest = cluster.writeManifest(cluster.manifestOf(spec, { orders: { slots: 2, replicas: 1 } }));
+  const [redis, up] = await Promise.all([startSingleSource("redis-server"), cluster.up(manifest)]);
+  expect(up).toMatchObject({ code: 0 });
+  const table = await prepare(cluster, "orders", redis.place.databases);
   const application = new Application(redis.place, { pauseMs: 20 });
   onTestFinished(() => application.stop());
   await application.fill();

@@ -7,6 +7,7 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vit
 import { install } from "../apps/languages.ts";
 import { makeFolder } from "../support/backup/import-bench.ts";
 import { installCondaProgram } from "../support/conda.ts";
+import { LocalClusterProcess } from "../support/processes/local-cluster.ts";
 import type { ProcessOptions } from "../support/processes/pika-process.ts";
 import { NEWER_SERVERS, programOf } from "../support/redis/field-servers.ts";
 import { waitFor } from "../support/wait-for.ts";
@@ -14,22 +15,30 @@ import { Application } from "./application.ts";
 import type { Place } from "./checker.ts";
 import { FollowingImport } from "./following-import.ts";
 import { startJobQueue } from "./job-queue.ts";
-import { expectEqual, finishAndCompare, MigrationCluster } from "./migration-cluster.ts";
+import { expectEqual, finishAndCompare, PATIENCE_MS, prepare } from "./migration-steps.ts";
 import { MUTANTS, withMutant } from "./mutants.ts";
 import { type Source, startClusterSource, startSingleSource } from "./sources.ts";
 
-const TABLES = {
-  orders: "slots: 4, replicas: 2",
-  ranges: "consistency: Consistent, distribution: Range, splitKeys: [c, p]",
-};
+let cluster: LocalClusterProcess;
 
-let cluster: MigrationCluster;
+function writeManifest(isOrdersReadOnly = false): string {
+  const spec = { nodes: { replicas: 3 }, manager: { replicas: 1 }, backup: { url: cluster.archiveUrl } };
+  const orders = { slots: 4, replicas: 2, ...(isOrdersReadOnly && { readOnly: true }) };
+  const ranges = { consistency: "Consistent", distribution: "Range", splitKeys: ["c", "p"] };
+  return cluster.writeManifest(cluster.manifestOf(spec, { orders, ranges }));
+}
+
+/** Resolves when that holds. */
+async function setOrdersReadOnly(isReadOnly: boolean): Promise<void> {
+  await cluster.ready(PATIENCE_MS);
+  expect(await cluster.apply(writeManifest(isReadOnly), ["--wait"])).toMatchObject({ code: 0 });
+}
 
 beforeAll(async () => {
   for (const pinned of [NEWER_SERVERS.redis8, NEWER_SERVERS.valkey9]) installCondaProgram(pinned, pinned.name);
   install("javascript", (line) => process.stderr.write(`${line}\n`));
-  cluster = await MigrationCluster.create({ nodeCount: 3, tables: TABLES, hasBackup: true });
-  await cluster.start();
+  cluster = await LocalClusterProcess.create("c", 3);
+  expect(await cluster.up(writeManifest())).toMatchObject({ code: 0 });
 });
 afterAll(() => cluster.remove());
 
@@ -64,7 +73,7 @@ interface Migration {
 
 /** Follows the source into `orders` under load. `disturb` runs once the import is in sync. */
 async function moveIn(source: Source, disturb: (migration: Migration) => Promise<void>, options?: ProcessOptions) {
-  const table = await cluster.prepare("orders", source.place.databases);
+  const table = await prepare(cluster, "orders", source.place.databases);
   const writers = await startWriters(source.place);
   const following = await follow([source.url, cluster.urlOf("orders")], options);
   await writers.work();
@@ -86,8 +95,8 @@ async function restart({ following, writers }: Migration): Promise<void> {
 /** The writers go on trying while the table is read-only. */
 async function leaveTable({ following, writers }: Migration, table: Place, target: Place): Promise<void> {
   await writers.work();
-  onTestFinished(() => cluster.setReadOnly(undefined));
-  await cluster.setReadOnly("orders");
+  onTestFinished(() => setOrdersReadOnly(false));
+  await setOrdersReadOnly(true);
   expectEqual(await finishAndCompare(following, table, target));
   await waitFor(() => writers.application.lastError.includes("READONLY"));
 }
@@ -144,7 +153,7 @@ describe("a change that the source does not announce", () => {
 });
 
 test("a new shape: from a hash table to a consistent Range table", async () => {
-  const [old, ranges] = [await cluster.prepare("orders", [0, 3]), await cluster.prepare("ranges", [0, 3])];
+  const [old, ranges] = [await prepare(cluster, "orders", [0, 3]), await prepare(cluster, "ranges", [0, 3])];
   const writers = await startWriters(old);
   const following = await follow([cluster.urlOf("orders"), cluster.urlOf("ranges")]);
   await restart({ following, writers });
@@ -153,9 +162,10 @@ test("a new shape: from a hash table to a consistent Range table", async () => {
 });
 
 test("back to Redis with the changes from the table's archive, and a killed leader", async () => {
-  const [table, redis] = [await cluster.prepare("orders", [0, 3]), await startSingleSource("redis-server")];
+  const [table, redis] = [await prepare(cluster, "orders", [0, 3]), await startSingleSource("redis-server")];
   const writers = await startWriters(table);
-  const following = await follow([cluster.urlOf("orders"), redis.url, ...cluster.archiveFlags]);
+  const changes = ["--changes", cluster.archiveUrl, "--source-data-dir", cluster.dataDir];
+  const following = await follow([cluster.urlOf("orders"), redis.url, ...changes]);
   await writers.work();
   await cluster.killLeader("orders");
   await leaveTable({ following, writers }, table, redis.place);

@@ -10,7 +10,6 @@
 import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
 import { join } from "node:path";
-import { stringify } from "yaml";
 import { type S3Proxy, startS3Proxy } from "../support/backup/s3-proxy.ts";
 import { type S3Server, startS3Server } from "../support/backup/s3-server.ts";
 import { MemoryGroup } from "../support/limits/memory-group.ts";
@@ -41,22 +40,18 @@ export interface Setup {
 function writeManifest({ cluster, store, proxies }: Setup): string {
   const { url, region } = store.location();
   const archive = ({ endpoint }: S3Proxy) => ({ url, region, endpoint });
-  const object = (kind: string, name: string, spec: object) =>
-    stringify({ apiVersion: "pika.io/v1alpha1", kind, metadata: { name }, spec });
-  const table = (name: string, spec: object) =>
-    object("PikaTable", name, { clusterRef: { name: cluster.cluster }, ...spec });
-  const documents = [
-    object("PikaCluster", cluster.cluster, {
-      // Small segments keep the binlog's sawtooth shorter than a run.
-      nodes: { replicas: NODES.length, config: { memoryBytes: LIMIT_BYTES, segmentBytes: "8Mi" } },
-      backup: { ...archive(proxies.archiver), schedule: "* * * * *", retentionDays: 1, tables: ["app", "ledger"] },
-    }),
-    table("default", { slots: 16, replicas: 3 }),
-    table("app", { slots: 8, replicas: 2, redisVersion: "7.4" }),
-    table("ledger", { slots: 4, consistency: "Consistent" }),
-    table("standby", { replicaOf: { ...archive(proxies[REPLICATOR]), table: "app" } }),
-  ];
-  return cluster.write("soak.yaml", documents.join("---\n"));
+  const spec = {
+    // Small segments keep the binlog's sawtooth shorter than a run.
+    nodes: { replicas: NODES.length, config: { memoryBytes: LIMIT_BYTES, segmentBytes: "8Mi" } },
+    backup: { ...archive(proxies.archiver), schedule: "* * * * *", retentionDays: 1, tables: ["app", "ledger"] },
+  };
+  const tables = {
+    default: { slots: 16, replicas: 3 },
+    app: { slots: 8, replicas: 2, redisVersion: "7.4" },
+    ledger: { slots: 4, consistency: "Consistent" },
+    standby: { replicaOf: { ...archive(proxies[REPLICATOR]), table: "app" } },
+  };
+  return cluster.write("soak.yaml", cluster.manifestOf(spec, tables));
 }
 
 /** Everything that it starts is stopped and removed by `cleanup`, also if it throws. */

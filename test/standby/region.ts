@@ -37,7 +37,7 @@ export class Region {
   }
 
   urlOf(table: string, node = 0): string {
-    return `redis://${table}:any@127.0.0.1:${this.cluster.clientPort(node)}`;
+    return this.cluster.urlOf(table, node);
   }
 
   async up(): Promise<void> {
@@ -65,25 +65,8 @@ export class Region {
 
   /** The processes that hold the table's first slot, the leader first. */
   async holdersOf(table: string): Promise<string[]> {
-    const manager = this.cluster.connect();
-    const { tables, assignments, nodes } = await manager.topology().finally(() => manager.close());
-    const slot = [...assignments].find(([id]) => tables.get(id)?.name === table)?.[1][0];
-    const leader = slot?.replicas[slot.leader];
-    if (slot === undefined || leader === undefined) throw new Error(`the first slot of ${table} has no leader`);
-    const ordered = [leader, ...slot.replicas.filter((replica) => replica !== leader)];
-    return ordered.map(({ node }) => `node-${nodes.get(node)?.name.at(-1)}`);
-  }
-
-  async killLeader(table: string): Promise<void> {
-    await this.cluster.ready(PATIENCE_MS);
-    await this.cluster.kill((await this.holdersOf(table))[0] as string);
-  }
-
-  /** Returns how to let the process go on. */
-  freeze(name: string): () => void {
-    const pid = this.cluster.pidOf(name) as number;
-    process.kill(pid, "SIGSTOP");
-    return () => process.kill(pid, "SIGCONT");
+    const [holders = []] = await this.cluster.holdersOf(table);
+    return holders.map((node) => `node-${node}`);
   }
 
   /** Kills the supervisor and every process at once. */
@@ -96,16 +79,10 @@ export class Region {
 
   #write(): string {
     const { nodeCount, archive, config, detectionSeconds = 30 } = this.#shape;
-    const name = this.cluster.cluster;
-    const object = (kind: string, objectName: string, spec: object) =>
-      JSON.stringify({ apiVersion: "pika.io/v1alpha1", kind, metadata: { name: objectName }, spec });
     // A busy machine must not pass for a failed node. A killed process is noticed at once all the same.
     const spec = { nodes: { replicas: nodeCount, config }, manager: { replicas: 1 }, failover: { detectionSeconds } };
-    const tables = [...this.tables].map(([table, fields]) =>
-      object("PikaTable", table, { clusterRef: { name }, ...fields }),
-    );
-    const cluster = object("PikaCluster", name, { ...spec, backup: archive });
-    return this.cluster.write("cluster.yaml", [cluster, ...tables].join("\n---\n"));
+    const manifest = this.cluster.manifestOf({ ...spec, backup: archive }, Object.fromEntries(this.tables));
+    return this.cluster.write("cluster.yaml", manifest);
   }
 }
 

@@ -111,8 +111,8 @@ describe.runIf(hasS3Server())("a standby in another cluster", () => {
       expect(await call(west.urlOf(name), "GET", "database")).toBe("0");
     }
     for (const name of NAMES) {
-      await east.killLeader(name);
-      await west.killLeader(name);
+      await east.cluster.killLeader(name);
+      await west.cluster.killLeader(name);
       await west.cluster.kill(`replicator-${name}`);
       await work();
     }
@@ -171,7 +171,7 @@ describe.runIf(hasS3Server())("a standby in another cluster", () => {
     await west.reach("bank");
     const repairs = (cause: string) => west.cluster.log("replicator-bank").includes(`"${cause}"`);
 
-    const thawFollower = east.freeze(follower);
+    const thawFollower = east.cluster.pause(follower);
     // A killed follower loses what its socket had taken.
     const followerPid = east.cluster.pidOf(follower) as number;
     await call(url, "SET", "doomed", "1").catch(async (error) => {
@@ -183,7 +183,7 @@ describe.runIf(hasS3Server())("a standby in another cluster", () => {
       (value) => value === "1",
       PATIENCE_MS,
     );
-    const thawLeader = east.freeze(leader);
+    const thawLeader = east.cluster.pause(leader);
     process.kill(followerPid, "SIGKILL");
     const failOver = async () => {
       const result = await east.cluster.pika("failover", leader.replace("node", "east-nodes"), "--accept-data-loss");
@@ -197,7 +197,7 @@ describe.runIf(hasS3Server())("a standby in another cluster", () => {
     expect(await call(west.urlOf("bank"), "GET", "doomed")).toBeNull();
     expect(repairs("LostWrites")).toBe(true);
 
-    const thawArchiver = east.freeze("archiver");
+    const thawArchiver = east.cluster.pause("archiver");
     try {
       await writeMegabytes(url, "large", 150);
       await load.work();
@@ -212,7 +212,7 @@ describe.runIf(hasS3Server())("a standby in another cluster", () => {
     await east.destroy();
     proxy.setFault("silent");
     await west.cluster.kill("replicator-bank");
-    await west.killLeader("bank");
+    await west.cluster.killLeader("bank");
     await load.stop();
     const promoted = await west.cluster.pika("promote", "bank", "--yes");
     expect(promoted.code, promoted.stdout + promoted.stderr).toBe(3);

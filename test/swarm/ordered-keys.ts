@@ -113,14 +113,9 @@ class Table implements Testbed {
 }
 
 function writeManifest(): string {
-  const object = (kind: string, name: string, spec: object) =>
-    JSON.stringify({ apiVersion: "pika.io/v1alpha1", kind, metadata: { name }, spec });
   const nodes = { replicas: NODES.length, config: { cacheBytes: "16Mi" } };
-  const objects = [
-    object("PikaCluster", "c", { nodes }),
-    ...tables.map(({ name, spec }) => object("PikaTable", name, spec)),
-  ];
-  return cluster.write("cluster.yaml", objects.join("\n---\n"));
+  const specs = Object.fromEntries(tables.map(({ name, spec }) => [name, spec]));
+  return cluster.write("cluster.yaml", cluster.manifestOf({ nodes }, specs));
 }
 
 /** The managers refuse some orders while they are busy with the last one. */

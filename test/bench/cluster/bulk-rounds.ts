@@ -8,7 +8,7 @@ import { LocalClusterProcess } from "../../support/processes/local-cluster.ts";
 import { run } from "../../support/processes/program.ts";
 import { BenchCluster } from "../harness/bench-cluster.ts";
 import { guardCluster } from "../harness/cluster-guard.ts";
-import { cpuSecondsOf, findFreePorts } from "../harness/server-process.ts";
+import { cpuSecondsOf } from "../harness/server-process.ts";
 import { VALUE_BYTES, write, writeManifest } from "./backup.ts";
 import {
   beginMove,
@@ -38,7 +38,6 @@ export interface Contest {
 }
 
 const POLL_MS = 50;
-const CLUSTER_PORTS = 50;
 /** The share of the keys that the archived log overwrites, as in the large table of backup.ts. */
 const LOGGED_SHARE = 0.05;
 
@@ -46,9 +45,8 @@ const LOGGED_SHARE = 0.05;
 export async function startMoves(roots: readonly string[], keyCount: number): Promise<Contest> {
   const clusters = roots.map((root) => new BenchCluster({ nodeCount: 2, slotCount: SLOTS, replicaCount: 1, root }));
   const managers: ManagerClient[] = [];
-  const portBase = await findFreePorts(CLUSTER_PORTS * clusters.length);
   const prepare = async (cluster: BenchCluster, side: number) => {
-    await cluster.start(portBase + CLUSTER_PORTS * side);
+    await cluster.start();
     const manager = cluster.connectManagers();
     managers[side] = manager;
     await setLimit(manager, NO_LIMIT);

@@ -7,7 +7,7 @@ import { findSealLack } from "../../support/processes/sealed.ts";
 import { BenchCluster } from "../harness/bench-cluster.ts";
 import { formatJudgement, type Judged } from "../harness/judgement.ts";
 import { type BenchmarkResult, runRedisBenchmark } from "../harness/redis-benchmark.ts";
-import { findFreePorts, pause } from "../harness/server-process.ts";
+import { pause } from "../harness/server-process.ts";
 import { formatSpread, spreadOf } from "../harness/statistics.ts";
 import { benchFailover } from "./failover.ts";
 
@@ -44,7 +44,7 @@ export async function benchConsistent(options: Options): Promise<string> {
   const judged: Judged[] = [];
   const lines = ["| load | thousand/s | p99 ms |", "|---|---|---|"];
   try {
-    for (const cluster of [plain, consistent]) await cluster.start(await findFreePorts(50));
+    for (const cluster of [plain, consistent]) await cluster.start();
     for (const load of LOADS) {
       const { line, row } = await compare([consistent, plain], load, options);
       lines.push(line);

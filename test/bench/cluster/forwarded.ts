@@ -3,7 +3,7 @@
 import { BenchCluster, type ClusterNode } from "../harness/bench-cluster.ts";
 import { type Judged, printJudgement } from "../harness/judgement.ts";
 import { runRedisBenchmark } from "../harness/redis-benchmark.ts";
-import { cpuSecondsOf, findFreePorts } from "../harness/server-process.ts";
+import { cpuSecondsOf } from "../harness/server-process.ts";
 import { formatSpread, spreadOf } from "../harness/statistics.ts";
 
 const REQUESTS: Readonly<Record<number, number>> = { 1: 100_000, 16: 300_000, 100: 500_000 };
@@ -17,7 +17,7 @@ interface Sample {
 export async function benchForwarded(options: { readonly rounds: number }): Promise<string> {
   const cluster = new BenchCluster({ nodeCount: 2, slotCount: 1, replicaCount: 1 });
   try {
-    await cluster.start(await findFreePorts(50));
+    await cluster.start();
     const { leader, other } = await cluster.roles();
     const judged: Judged[] = [];
     const lines: string[] = [];

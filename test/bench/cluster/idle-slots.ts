@@ -2,7 +2,7 @@
 
 import { BenchCluster } from "../harness/bench-cluster.ts";
 import { formatJudgement } from "../harness/judgement.ts";
-import { cpuSecondsOf, findFreePorts, pause } from "../harness/server-process.ts";
+import { cpuSecondsOf, pause } from "../harness/server-process.ts";
 import { formatSpread, spreadOf } from "../harness/statistics.ts";
 
 interface Options {
@@ -26,7 +26,7 @@ export async function benchIdleSlots({ rounds, isQuick }: Options): Promise<stri
   const seconds = isQuick ? 2 : ROUND_SECONDS;
   const percents: number[] = [];
   try {
-    for (const cluster of [plain, idle]) await cluster.start(await findFreePorts(50));
+    for (const cluster of [plain, idle]) await cluster.start();
     await pause(isQuick ? 0 : 1000 * SETTLE_SECONDS);
     for (let round = 0; round < rounds; round++) {
       const before = cpuOf(idle) - cpuOf(plain);

@@ -7,7 +7,7 @@ import { KVROCKS } from "../beyond-memory/servers.ts";
 import { BenchCluster, type ClusterNode } from "../harness/bench-cluster.ts";
 import { formatJudgement, type Judged } from "../harness/judgement.ts";
 import { runRedisBenchmark } from "../harness/redis-benchmark.ts";
-import { findFreePorts, type ServerCommand, ServerProcess } from "../harness/server-process.ts";
+import { type ServerCommand, ServerProcess } from "../harness/server-process.ts";
 import { formatSpread, spreadOf } from "../harness/statistics.ts";
 
 interface Options {
@@ -50,7 +50,7 @@ async function compareAlone(options: Options) {
   const cluster = new BenchCluster({ nodeCount: 1, slotCount: 64, replicaCount: 1 });
   const rival = await ServerProcess.start(kvrocks());
   try {
-    await cluster.start(await findFreePorts(50));
+    await cluster.start();
     const ports = [(cluster.nodes[0] as ClusterNode).port, rival.port] as const;
     return [...(await compare(ports, 16, options)), ...(await compare(ports, 1, options))];
   } finally {
@@ -63,7 +63,7 @@ async function compareReplicated(options: Options) {
   const cluster = new BenchCluster({ nodeCount: 3, slotCount: 64, replicaCount: 2, leaders: "Together" });
   const servers: ServerProcess[] = [];
   try {
-    await cluster.start(await findFreePorts(50));
+    await cluster.start();
     const master = await ServerProcess.start(kvrocks());
     servers.push(master, await ServerProcess.start(kvrocks("--slaveof", `127.0.0.1 ${master.port}`)));
     const client = await RespClient.connect(master.port);

@@ -11,7 +11,7 @@ import { RespClient } from "../../support/clients/resp-client.ts";
 import { keysOf } from "../../support/clients/slot-keys.ts";
 import { BenchCluster } from "../harness/bench-cluster.ts";
 import { type Judged, printJudgement } from "../harness/judgement.ts";
-import { cpuSecondsOf, findFreePorts, pause } from "../harness/server-process.ts";
+import { cpuSecondsOf, pause } from "../harness/server-process.ts";
 import { percentileOf } from "../harness/statistics.ts";
 import type { ProbePlan, ProbeResult } from "../large-values/probe.ts";
 
@@ -93,7 +93,7 @@ async function onStage<T>(shape: Shape, measure: (stage: Stage) => Promise<T>): 
   const bystander = new BenchCluster({ nodeCount: 1, slotCount: SLOTS, replicaCount: 1 });
   let manager: ManagerClient | undefined;
   try {
-    for (const one of [cluster, bystander]) await one.start(await findFreePorts(50));
+    for (const one of [cluster, bystander]) await one.start();
     manager = cluster.connectManagers();
     await setLimit(manager, NO_LIMIT);
     await fill(cluster, shape);

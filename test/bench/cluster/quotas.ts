@@ -13,7 +13,6 @@ import type { TableQuota } from "../../../node/meta/tables/table-quota.ts";
 import { RecencySketch } from "../../../node/quota/core/recency-sketch.ts";
 import { VictimPool } from "../../../node/quota/core/victim-pool.ts";
 import { RespClient } from "../../support/clients/resp-client.ts";
-import { findPortBase } from "../../support/processes/local-cluster.ts";
 import { RedisServer } from "../../support/redis/redis-server.ts";
 import { BenchCluster } from "../harness/bench-cluster.ts";
 
@@ -342,7 +341,7 @@ if ((given.part ?? "sketch") === "sketch") benchSketch();
 if (parts.length > 0) {
   const bench = new Bench();
   try {
-    await bench.cluster.start(await findPortBase(3));
+    await bench.cluster.start();
     for (const [, run] of parts) await run(bench);
   } finally {
     await bench.remove();

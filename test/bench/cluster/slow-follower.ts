@@ -5,7 +5,7 @@ import { waitFor } from "../../support/wait-for.ts";
 import { BenchCluster } from "../harness/bench-cluster.ts";
 import { formatJudgement } from "../harness/judgement.ts";
 import { runRedisBenchmark } from "../harness/redis-benchmark.ts";
-import { benchModule, findFreePorts } from "../harness/server-process.ts";
+import { benchModule } from "../harness/server-process.ts";
 import { formatSpread, spreadOf } from "../harness/statistics.ts";
 
 /** Nearly every key is new, so the database is asked for each. */
@@ -18,13 +18,12 @@ export async function benchSlowFollower(options: {
   const cluster = new BenchCluster({ nodeCount: 2, slotCount: 1, replicaCount: 2, leaders: "Together", ...options });
   const { NODE_OPTIONS = "" } = process.env;
   try {
-    const portBase = await findFreePorts(50);
-    await cluster.start(portBase);
+    await cluster.start();
     await write(cluster, "filled");
     // A slot that has been empty since the start knows which keys it lacks.
     await cluster.stop();
     process.env.NODE_OPTIONS = `--import=${benchModule("delay-reads.ts")}`;
-    await cluster.start(portBase);
+    await cluster.start();
     const runs = [];
     for (let round = -1; round < options.rounds; round++) runs.push(await write(cluster, `round ${round}`));
     const ratio = spreadOf(runs.slice(1).map(({ leader, follower }) => follower / leader));

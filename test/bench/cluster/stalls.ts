@@ -10,7 +10,6 @@ import { Redis } from "ioredis";
 import type { Word } from "../../support/clients/resp-client.ts";
 import { RespClient } from "../../support/clients/resp-client.ts";
 import { BenchCluster } from "../harness/bench-cluster.ts";
-import { findFreePorts } from "../harness/server-process.ts";
 import { cpuMsOf, longestStallMs, untilIdle } from "../harness/stall-probe.ts";
 
 const { values, positionals } = parseArgs({
@@ -83,7 +82,7 @@ async function fill(client: RespClient): Promise<void> {
 
 const cluster = new BenchCluster({ nodeCount: 2, slotCount: 16, replicaCount: 2, leaders: "Together", ...values });
 try {
-  await cluster.start(await findFreePorts(50));
+  await cluster.start();
   const { leader, other } = await cluster.roles();
   const nodes = [leader, other];
   const filler = await RespClient.connect(leader.port);

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { present } from "../../../node/base/assert.ts";
 import type { TableQuota } from "../../../node/meta/tables/table-quota.ts";
 import type { ManagerClient } from "../../../operator/manager/api/client.ts";
-import { LocalClusterProcess } from "../../support/processes/local-cluster.ts";
+import { findPortBase, LocalClusterProcess } from "../../support/processes/local-cluster.ts";
 import type { CommandResult } from "../../support/processes/program.ts";
 import { guardCluster } from "./cluster-guard.ts";
 import { ROOT } from "./server-process.ts";
@@ -31,38 +31,13 @@ export interface ClusterShape {
   readonly quotas?: Readonly<Record<string, TableQuota>>;
 }
 
-const manifestOf = (shape: ClusterShape) => `apiVersion: pika.io/v1alpha1
-kind: PikaCluster
-metadata:
-  name: bench
-spec:
-  nodes:
-    replicas: ${shape.nodeCount}
-    config: ${JSON.stringify({ memoryBytes: shape.memory, maxClients: shape.maxClients, ioThreads: shape.ioThreads })}
----
-apiVersion: pika.io/v1alpha1
-kind: PikaTable
-metadata:
-  name: default
-spec:
-  clusterRef:
-    name: bench
-  slots: ${shape.slotCount}
-  replicas: ${shape.replicaCount}
-${shape.leaders ? `  leaders: ${shape.leaders}\n` : ""}${shape.consistency ? `  consistency: ${shape.consistency}\n` : ""}`;
-
-function fieldsOf({ table = {} }: ClusterShape): string {
-  return Object.entries(table)
-    .map(([name, value]) => `  ${name}: ${JSON.stringify(value)}\n`)
-    .join("");
-}
-
-function quotaTablesOf({ quotas = {}, slotCount: slots, replicaCount: replicas }: ClusterShape): string {
-  const tables = Object.entries(quotas).map(([name, quota]) => ({
-    ...{ apiVersion: "pika.io/v1alpha1", kind: "PikaTable", metadata: { name } },
-    spec: { clusterRef: { name: "bench" }, slots, replicas, quota: { ...quota, maxBytes: quota.maxBytes?.toString() } },
-  }));
-  return tables.map((table) => `---\n${JSON.stringify(table)}\n`).join("");
+function manifestOf(local: LocalClusterProcess, shape: ClusterShape): string {
+  const { slotCount: slots, replicaCount: replicas, leaders, consistency, quotas = {} } = shape;
+  const config = { memoryBytes: shape.memory, maxClients: shape.maxClients, ioThreads: shape.ioThreads };
+  const tables: Record<string, object> = { default: { slots, replicas, leaders, consistency, ...shape.table } };
+  for (const [name, quota] of Object.entries(quotas))
+    tables[name] = { slots, replicas, quota: { ...quota, maxBytes: quota.maxBytes?.toString() } };
+  return local.manifestOf({ nodes: { replicas: shape.nodeCount, config } }, tables);
 }
 
 export interface ClusterNode {
@@ -84,13 +59,14 @@ export class BenchCluster {
     if (shape.directory === undefined) guardCluster(this.#program, join(this.#directory, "data"), this.#directory);
   }
 
-  async start(portBase: number): Promise<void> {
+  /** A later start keeps the ports. */
+  async start(): Promise<void> {
+    const portBase = this.#local?.portBase ?? (await findPortBase(this.#shape.nodeCount));
     const local = new LocalClusterProcess("bench", portBase, join(this.#directory, "data"));
     this.#local = local;
     local.program = this.#program;
     mkdirSync(local.dataDir, { recursive: true });
-    const manifest = manifestOf(this.#shape) + fieldsOf(this.#shape) + quotaTablesOf(this.#shape);
-    check(await local.up(local.write("cluster.yaml", manifest)));
+    check(await local.up(local.write("cluster.yaml", manifestOf(local, this.#shape))));
     this.managerPid = local.pidOf("manager-0") ?? Number.NaN;
     this.nodes = local.record.nodes.map(({ name, clientPort }, index) => ({
       name,

@@ -2,11 +2,12 @@
 
 import { type ChildProcess, spawn } from "node:child_process";
 import { mkdtempSync, openSync, readFileSync, rmSync } from "node:fs";
-import { connect, createServer } from "node:net";
+import { connect } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { delay, SystemClock } from "../../../node/base/clock.ts";
+import { findPortBase } from "../../support/processes/local-cluster.ts";
 
 export const ROOT = join(import.meta.dirname, "../../..");
 
@@ -82,7 +83,7 @@ export class ServerProcess {
   }
 
   static async start(command: ServerCommand): Promise<ServerProcess> {
-    const server = new ServerProcess(command, await findFreePorts(3), mkdtempSync(join(tmpdir(), "pika-bench-")));
+    const server = new ServerProcess(command, await findPortBase(0), mkdtempSync(join(tmpdir(), "pika-bench-")));
     await server.startAgain();
     return server;
   }
@@ -157,22 +158,6 @@ const clock = new SystemClock({ keepsAlive: true });
 /** Between two looks at something that is measured. */
 export function pause(delayMs: number): Promise<void> {
   return delay(clock, delayMs);
-}
-
-/** A port with `count - 1` free ones behind it. */
-export async function findFreePorts(count: number): Promise<number> {
-  for (let port = 21_000 + 50 * Math.floor(Math.random() * 200); ; port += 50) {
-    const free = await Promise.all(Array.from({ length: count }, (_, i) => isFree(port + i)));
-    if (free.every(Boolean)) return port;
-  }
-}
-
-function isFree(port: number): Promise<boolean> {
-  return new Promise((resolve) => {
-    const probe = createServer();
-    probe.once("error", () => resolve(false));
-    probe.listen(port, "127.0.0.1", () => probe.close(() => resolve(true)));
-  });
 }
 
 function answers(port: number): Promise<boolean> {

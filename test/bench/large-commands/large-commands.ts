@@ -6,7 +6,7 @@
 import { RespClient } from "../../support/clients/resp-client.ts";
 import { BenchCluster, type ClusterNode } from "../harness/bench-cluster.ts";
 import { printJudgement } from "../harness/judgement.ts";
-import { findFreePorts, REDIS, ServerProcess } from "../harness/server-process.ts";
+import { REDIS, ServerProcess } from "../harness/server-process.ts";
 import { cpuMsOf, untilIdle } from "../harness/stall-probe.ts";
 import { formatSpread, spreadOf } from "../harness/statistics.ts";
 import { CountingClient } from "../large-values/client.ts";
@@ -41,7 +41,7 @@ export async function benchLargeCommands({ rounds, caseNames, root }: LargeComma
   const cluster = new BenchCluster({ nodeCount: 2, slotCount: 64, replicaCount: 2, leaders: "Together", root });
   const redis = await ServerProcess.start(REDIS);
   try {
-    await cluster.start(await findFreePorts(50));
+    await cluster.start();
     const servers = { redis, ...(await cluster.roles()) };
     const rows: { title: string; samples: readonly Sample[] }[] = [];
     for (const one of cases) {

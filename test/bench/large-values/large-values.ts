@@ -12,7 +12,7 @@ import { parseArgs } from "node:util";
 import { hashLayout, redisSlotOf, slotOf } from "../../../node/meta/slot.ts";
 import { RespClient } from "../../support/clients/resp-client.ts";
 import { BenchCluster } from "../harness/bench-cluster.ts";
-import { cpuSecondsOf, findFreePorts, pause, REDIS, ServerProcess } from "../harness/server-process.ts";
+import { cpuSecondsOf, pause, REDIS, ServerProcess } from "../harness/server-process.ts";
 import { formatSpread, spreadOf } from "../harness/statistics.ts";
 import { CountingClient, type Request, request } from "./client.ts";
 import type { ProbePlan, ProbeResult } from "./probe.ts";
@@ -111,14 +111,13 @@ async function onRedis(scenario: Scenario): Promise<Sample> {
 
 async function onCluster(scenario: Scenario, { root, memory }: Choice): Promise<Sample> {
   const cluster = new BenchCluster({ nodeCount: 3, slotCount: SLOT_COUNT, replicaCount: 2, root, memory });
-  const portBase = await findFreePorts(50);
   return await removingAfter(cluster, async () => {
-    await cluster.start(portBase);
+    await cluster.start();
     return await run(scenario, {
       name: "pika",
       nodes: () => cluster.nodes,
       portOf: (at) => findPort(cluster, at),
-      restart: () => cluster.stop().then(() => cluster.start(portBase)),
+      restart: () => cluster.stop().then(() => cluster.start()),
       endedLinkCount: () => cluster.endedLinkCount(),
     });
   });

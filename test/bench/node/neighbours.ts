@@ -7,7 +7,7 @@ import type { Word } from "../../support/clients/resp-client.ts";
 import { encodeText, RespClient } from "../../support/clients/resp-client.ts";
 import { BenchCluster } from "../harness/bench-cluster.ts";
 import { formatJudgement, type Judged } from "../harness/judgement.ts";
-import { findFreePorts, pause } from "../harness/server-process.ts";
+import { pause } from "../harness/server-process.ts";
 import { percentileOf } from "../harness/statistics.ts";
 
 /** The table that is measured. Its neighbour is `default`. */
@@ -183,7 +183,7 @@ export async function benchNeighbours(ioThreads: number): Promise<string> {
   const cluster = new BenchCluster({ ...shape, ioThreads, quotas });
   const clients: RespClient[] = [];
   try {
-    await cluster.start(await findFreePorts(50));
+    await cluster.start();
     const port = cluster.nodes[0]?.port ?? 0;
     const [neighbour, own] = [await RespClient.connect(port), await RespClient.connect(port)];
     clients.push(neighbour, own);

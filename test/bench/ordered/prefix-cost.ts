@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { RespClient } from "../../support/clients/resp-client.ts";
 import type { BenchCluster } from "../harness/bench-cluster.ts";
 import type { Judged } from "../harness/judgement.ts";
-import { findFreePorts, pause, REDIS, ServerProcess } from "../harness/server-process.ts";
+import { pause, REDIS, ServerProcess } from "../harness/server-process.ts";
 import { formatSpread, percentileOf, spreadOf } from "../harness/statistics.ts";
 import { createCluster, flushAndSettle, nodeOf, TABLE_NAMES, type TableKind } from "./tables.ts";
 import { churn, fill, KEYS_PER_USER, keysOf, prefixOf, userAt } from "./user-keys.ts";
@@ -124,7 +124,7 @@ async function openTable(
   if (!existsSync(mark)) {
     rmSync(directory, { recursive: true, force: true });
     mkdirSync(directory, { recursive: true });
-    await cluster.start(await findFreePorts(50));
+    await cluster.start();
     const startMs = performance.now();
     await fill(nodeOf(cluster).port, userCount);
     await flushAndSettle(nodeOf(cluster));
@@ -132,7 +132,7 @@ async function openTable(
     await cluster.stop();
     writeFileSync(mark, "");
   }
-  await cluster.start(await findFreePorts(50));
+  await cluster.start();
   await flushAndSettle(nodeOf(cluster));
   return new Target(nodeOf(cluster).port, keyCount);
 }

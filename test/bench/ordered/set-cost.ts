@@ -3,7 +3,7 @@
 import type { ClusterNode } from "../harness/bench-cluster.ts";
 import type { Judged } from "../harness/judgement.ts";
 import { runRedisBenchmark } from "../harness/redis-benchmark.ts";
-import { cpuSecondsOf, findFreePorts } from "../harness/server-process.ts";
+import { cpuSecondsOf } from "../harness/server-process.ts";
 import { spreadOf } from "../harness/statistics.ts";
 import { createCluster, flushAndSettle, nodeOf, TABLE_NAMES, type TableKind } from "./tables.ts";
 
@@ -47,7 +47,7 @@ async function runRounds({ kinds, rounds, requests }: SetOptions, pipeline: numb
   const load = { pipeline, requests: pipeline === 1 ? Math.ceil(requests / 4) : requests };
   try {
     for (const { cluster } of tables) {
-      await cluster.start(await findFreePorts(50));
+      await cluster.start();
       await sample(nodeOf(cluster), { pipeline, requests: Math.ceil(load.requests / 2) });
     }
     for (let round = 0; round < rounds; round++) {

@@ -55,6 +55,15 @@ export class LocalClusterProcess {
     return path;
   }
 
+  /** The text of a manifest with this cluster, and its tables by name. */
+  manifestOf(spec: object, tables: Readonly<Record<string, object>>): string {
+    const object = (kind: string, name: string, own: object) =>
+      JSON.stringify({ apiVersion: "pika.io/v1alpha1", kind, metadata: { name }, spec: own });
+    const clusterRef = { name: this.cluster };
+    const others = Object.entries(tables).map(([name, table]) => object("PikaTable", name, { clusterRef, ...table }));
+    return [object("PikaCluster", this.cluster, spec), ...others].join("\n---\n");
+  }
+
   /** Writes `cluster.yaml`. Unless the text has its own `detectionSeconds`, a late node does not count as failed. */
   writeManifest(text: string): string {
     const objects = parseAllDocuments(text).flatMap((document) => document.toJS() ?? []);
@@ -151,6 +160,13 @@ export class LocalClusterProcess {
     await waitFor(() => this.pidOf(name) !== undefined && this.pidOf(name) !== pid, { what: `${name} to run again` });
   }
 
+  /** Waits for a ready cluster, and kills the leader of the table's first slot as `kill` does. */
+  async killLeader(table: string): Promise<void> {
+    await this.ready(120_000);
+    const [[leader] = []] = await this.holdersOf(table);
+    await this.kill(`node-${leader}`);
+  }
+
   /**
    * Pauses processes with SIGSTOP, and returns the function that continues them. While `supervisor` is paused, a process
    * that ends stays down.
@@ -208,6 +224,11 @@ export class LocalClusterProcess {
 
   clientPort(node: number): number {
     return this.portBase + 21 + 10 * node;
+  }
+
+  /** Of a table without a password. */
+  urlOf(table: string, node = 0): string {
+    return `redis://${table}:any@127.0.0.1:${this.clientPort(node)}`;
   }
 
   httpPort(node: number): number {
