@@ -118,11 +118,7 @@ describe.runIf(hasCluster("growth and replacement without a person"))("without a
     await place.ready("demo", ["default"]);
     expect((await place.events("demo", "MoveBlocked")).join()).not.toContain("retire");
 
-    for (const report of [filled, await stopAndCheck(steady)]) {
-      const checked = await client.check(report);
-      say(`the keys of ${report.run}`, checked);
-      expect(checked).toMatchObject({ missing: [], missingCount: 0, doubledCount: 0 });
-    }
+    for (const report of [filled, await stopAndCheck(steady)]) expect(await client.faults(report)).toEqual([]);
     expect(await place.status("demo")).toMatchObject({
       observedGeneration: 1,
       nodes: { desired: 4, added: 1, ready: 4 },

@@ -150,30 +150,21 @@ describe.runIf(hasCluster("backup on a whole Kubernetes") && hasS3Server())("a b
     const own = { ...archive, url: s3.location("shop").url };
     const consistent = { slots: 4, leaders: "Spread", consistency: "Consistent", replicas: 3 };
     await shop.apply(...secrets, cluster({ nodes, backup: own }), table("counts", consistent));
-    const counters = ["counter:0", "counter:1", "counter:2", "counter:3"];
-    const read = async (namespace: string, user: string) => {
-      const login = ["--no-auth-warning", "--user", user, "--pass", PASSWORD];
-      return (await client.redis("-h", `main.${namespace}.svc.cluster.local`, ...login, "mget", ...counters))
-        .split("\n")
-        .map(Number);
-    };
+    const placeOf = (namespace: string, name: string) => ({
+      host: `main.${namespace}.svc.cluster.local`,
+      table: name,
+      password: PASSWORD,
+    });
     const stopUnderWriters = async (copy: string, stop: () => Promise<unknown>) => {
       await shop.ready("main", ["counts"]);
       await shop.until("main", { type: "BackupHealthy", status: "True" });
-      const [before = 0] = await shop.wait("the Service", async () => {
-        const values = await read("shop", "counts");
-        return values.some(Number.isNaN) ? undefined : values;
-      });
-      const login = { host: "main.shop.svc.cluster.local", username: "counts", password: PASSWORD };
-      const counting = client.transfers<number[]>("count", login);
-      counting.catch(() => undefined);
-      await shop.wait("writes", async () => ((await read("shop", "counts"))[0] ?? 0) > before + 100);
+      const load = await client.load(copy, { ...placeOf("shop", "counts"), writers: 4, firstWrites: 100 });
       await stop();
-      const acknowledged = await counting;
+      await shop.wait("the nodes to end", async () => (await shop.pods("node")).length === 0 || undefined);
+      const report = await load.stop();
       await rescue.apply(table(copy, { slots: 1, deletionPolicy: "Delete", restore: { ...own, table: "counts" } }));
       await rescue.ready("main", [copy]);
-      const restored = await read("rescue", copy);
-      for (const [writer, value] of acknowledged.entries()) expect(restored[writer]).toBeGreaterThanOrEqual(value);
+      expect(await client.faults(report, placeOf("rescue", copy))).toEqual([]);
       await rescue.kubectl(["delete", "pikatable", copy]);
     };
     await stopUnderWriters("suspended", async () => {

@@ -121,7 +121,7 @@ describe.runIf(hasAny)("data on a whole Kubernetes", () => {
       const report = await load.stop();
       expect(report.errorReplies).toEqual({});
       expect(report.reconnects).toBeGreaterThanOrEqual(4);
-      expect(await client.check(report)).toMatchObject({ missing: [], doubledCount: 0 });
+      expect(await client.faults(report)).toEqual([]);
       const after = await place.pods("node");
       expect(after).toHaveLength(3);
       const kept = new Set(before.map(({ metadata }) => metadata.uid));

@@ -111,7 +111,7 @@ describe.runIf(hasCluster())("a Kubernetes node with a node of the cluster", () 
     await waitFor(isGone, { timeoutMs: 180_000, what: `Kubernetes to forget the pods of ${node}` });
     await shop.namespace.kubectl(["delete", "pvc", "--wait=false", ...owned]);
     await healed();
-    expect(await shop.client.check(report)).toMatchObject({ missing: [], missingCount: 0 });
+    expect(await shop.client.faults(report)).toEqual([]);
     await shop.underLoad("after", healed);
   }, 480_000);
 });

@@ -71,7 +71,7 @@ describe.runIf(hasKubernetes())("a rolling update", () => {
       expect(renewedAt >= repaired.metadata.creationTimestamp, name).toBe(true);
     }
     const report = await load.stop();
-    expect(await client.check(report)).toMatchObject({ missing: [], missingCount: 0, doubledCount: 0 });
+    expect(await client.faults(report)).toEqual([]);
     expect(report.errorReplies).toEqual({});
   }, 480_000);
 });

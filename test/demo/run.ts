@@ -184,18 +184,16 @@ class Demo {
     await act();
     const load = await running.stop();
     this.#runs.push(load);
-    return { seconds: load.seconds, load, check: await client.check(load) };
+    return { seconds: load.seconds, load, check: { checked: load.operations, faults: await client.faults(load) } };
   }
 
   /** All of it once more, at the end. */
   async #readBack(): Promise<void> {
     const fromMs = performance.now();
-    const check = { checked: 0, missingCount: 0, doubledCount: 0 };
+    const check = { checked: 0, faults: [] as string[] };
     for (const run of this.#runs) {
-      const report = await (await this.#startClient()).check(run);
-      check.checked += report.checked;
-      check.missingCount += report.missingCount;
-      check.doubledCount += report.doubledCount;
+      check.checked += run.operations;
+      check.faults.push(...(await (await this.#startClient()).faults(run)));
     }
     const seconds = (performance.now() - fromMs) / 1000;
     this.#note({ name: "all that was ever acknowledged, read back", seconds, check });

@@ -2,22 +2,20 @@ import { expect, test } from "vitest";
 import { listBrokenPromises } from "./step-table.ts";
 
 const load = {
-  counts: [30, 30],
   operations: 60,
   errors: {},
   errorReplies: {},
   reconnects: 3,
-  longestPauseMs: 12.4,
   longestWaitMs: 40.6,
-  longestWait: "r:0:7 from noon on, after: no answer",
+  longestWait: "until r:0:7 at noon",
   seconds: 2,
 };
-const calm = { name: "calm", seconds: 2, load, check: { checked: 60, missingCount: 0, doubledCount: 0 } };
+const calm = { name: "calm", seconds: 2, load, check: { checked: 60, faults: [] } };
 const kill = {
   name: "kill",
   seconds: 2,
   load: { ...load, errorReplies: { "ERR outcome unknown: why": 2, "a|b": 1 } },
-  check: { checked: 60, missingCount: 2, doubledCount: 1 },
+  check: { checked: 60, faults: ["2 lost", "1 doubled"] },
 };
 
 test("a failure excuses an unknown outcome and nothing else", () => {
@@ -32,6 +30,6 @@ test("a failure excuses an unknown outcome and nothing else", () => {
 test("a pause breaks a promise only above the step's limit", () => {
   expect(listBrokenPromises({ ...calm, pauseLimitMs: 41 })).toEqual([]);
   expect(listBrokenPromises({ ...calm, pauseLimitMs: 40 })).toEqual([
-    "calm: a write waited longer than 40 ms: r:0:7 from noon on, after: no answer",
+    "calm: a write waited longer than 40 ms: until r:0:7 at noon",
   ]);
 });

@@ -1,14 +1,14 @@
 /** The table that `make demo-kube` prints, and the promises that its rows must keep. */
 
-import type { CheckReport, LoadReport } from "../kube/stage/pod-load.ts";
+import type { LoadReport } from "../kube/stage/pod-load.ts";
 
 export interface Step {
   readonly name: string;
   readonly seconds: number;
   /** What clients saw that wrote meanwhile. */
   readonly load?: LoadReport;
-  /** Acknowledged writes that were read back after it. */
-  readonly check?: Omit<CheckReport, "missing">;
+  /** How many acknowledged writes were read back after it, and what was wrong with them. */
+  readonly check?: { readonly checked: number; readonly faults: readonly string[] };
   /** Whether something failed without warning. Writes that were under way may then have an unknown outcome. */
   readonly isFailure?: boolean;
   /** The longest that one write may wait. */
@@ -16,8 +16,8 @@ export interface Step {
 }
 
 const HEAD = [
-  "| step | s | writes | error replies | reconnects | longest pause of a write, ms | lost | doubled |",
-  "|---|---|---|---|---|---|---|---|",
+  "| step | s | writes | error replies | reconnects | longest pause of a write, ms | lost, doubled or reordered |",
+  "|---|---|---|---|---|---|---|",
 ];
 
 /** A Markdown table, a row for each step. */
@@ -29,14 +29,7 @@ function cellsOf({ name, seconds, load, check }: Step): (string | number)[] {
   const seen = load
     ? [formatErrors(Object.entries(load.errorReplies)) || "none", load.reconnects, load.longestWaitMs.toFixed(0)]
     : ["", "", ""];
-  return [
-    name,
-    seconds.toFixed(1),
-    check?.checked ?? "",
-    ...seen,
-    check?.missingCount ?? "",
-    check?.doubledCount ?? "",
-  ];
+  return [name, seconds.toFixed(1), check?.checked ?? "", ...seen, check ? check.faults.join("; ") || "none" : ""];
 }
 
 function formatErrors(errors: readonly (readonly [kind: string, count: number])[]): string {
@@ -53,7 +46,5 @@ export function listBrokenPromises({ name, load, check, isFailure, pauseLimitMs 
   if (load && load.longestWaitMs > pauseLimitMs) {
     broken.push(`a write waited longer than ${pauseLimitMs} ms: ${load.longestWait}`);
   }
-  if (check?.missingCount) broken.push(`${check.missingCount} lost`);
-  if (check?.doubledCount) broken.push(`${check.doubledCount} doubled`);
-  return broken.map((text) => `${name}: ${text}`);
+  return [...broken, ...(check?.faults ?? [])].map((text) => `${name}: ${text}`);
 }

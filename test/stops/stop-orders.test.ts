@@ -39,7 +39,7 @@ test("nodes that stop long after each other, while the manager fails their slots
 });
 
 test("a table that is no longer archived has all that was acknowledged before", async () => {
-  const before = new Map(world.acknowledged.get("carts"));
+  const before = world.ledgersOf("carts");
   await world.archiveOnly(["ledger"]);
   await expect.poll(() => world.listMissing("carts", before)).toEqual([]);
 });

@@ -6,11 +6,10 @@
 import { expect, onTestFinished, test } from "vitest";
 import { delay, SystemClock } from "../../node/base/clock.ts";
 import { Prng } from "../../node/base/prng.ts";
-import { ModelWriter } from "../support/clients/model-writer.ts";
+import { ListWriter } from "../support/clients/list-writers.ts";
 import { ProcessCluster } from "../support/processes/process-cluster.ts";
 import { budget, hangLimitMs, seedOr } from "../support/random-budget.ts";
 
-const CONNECTIONS = 4;
 const KILLS = budget(6);
 /** A life is long enough for some flushes of the database at times, and short enough for many kills. */
 const LONGEST_LIFE_MS = 1200;
@@ -27,21 +26,22 @@ for (const fsync of ["always", "everysec"] as const) {
     onTestFinished(() => cluster.remove());
     const start = () =>
       cluster.startAlone({ flags: ["--fsync", fsync, "--standalone-slots", "8", "--cache-bytes", "4Mi"] });
-    const writers = Array.from({ length: CONNECTIONS }, (_, i) => new ModelWriter(`c${i}`, SEED + i));
-    const node = await start();
-    for (let kill = 0; kill < KILLS; kill++) {
-      const before = writers.reduce((sum, writer) => sum + writer.acknowledgedCount, 0);
-      for (const writer of writers) await writer.write(node.port);
-      await delay(clock, random.nextBelow(LONGEST_LIFE_MS));
-      await cluster.end("SIGKILL");
-      for (const writer of writers) writer.end();
+    const { port } = await start();
+    const writers = [0, 1, 2, 3].map((i) => new ListWriter({ name: `c${i}`, port, hasShadows: i > 0 }));
+    onTestFinished(() => writers.forEach((writer) => void writer.close()));
+    const restartAndCheck = async (signal: "SIGKILL" | "SIGTERM") => {
+      await cluster.end(signal);
+      await Promise.all(writers.map((writer) => writer.stop()));
       await start();
-      for (const writer of writers) await writer.check(node.port);
-      expect(writers.reduce((sum, writer) => sum + writer.acknowledgedCount, 0)).toBeGreaterThanOrEqual(before);
+      for (const writer of writers) expect([await writer.faults(port), [...writer.errorReplies]]).toEqual([[], []]);
+    };
+    for (let kill = 0; kill < KILLS; kill++) {
+      for (const writer of writers) writer.start();
+      await Promise.all(writers.map((writer) => writer.advanced(100)));
+      await delay(clock, random.nextBelow(LONGEST_LIFE_MS));
+      await restartAndCheck("SIGKILL");
     }
-    await cluster.end("SIGTERM");
-    await start();
-    for (const writer of writers) await writer.check(node.port);
+    await restartAndCheck("SIGTERM");
     expect(writers.reduce((sum, writer) => sum + writer.acknowledgedCount, 0)).toBeGreaterThan(1000);
   });
 }

@@ -4,18 +4,17 @@
  */
 
 import { parseArgs } from "node:util";
-import { Redis } from "ioredis";
 import { assert, present } from "../../../node/base/assert.ts";
 import { delay, SystemClock } from "../../../node/base/clock.ts";
+import { ListWriter } from "../../support/clients/list-writers.ts";
 import { LocalClusterProcess } from "../../support/processes/local-cluster.ts";
-import { waitFor } from "../../support/wait-for.ts";
 import { formatJudgement } from "../harness/judgement.ts";
 import { cpuSecondsOf } from "../harness/server-process.ts";
 
 const SLOT_COUNT = 1024;
 const WRITER_COUNT = 8;
-/** Before the kill, and again after it. */
-const WRITE_COUNT = 2000;
+/** Of each writer before the kill, and again after it. */
+const WRITE_COUNT = 250;
 /** Between two writes of a writer, so that the load leaves the nodes some of a small machine's CPU. */
 const THINK_MS = 10;
 const IDLE_MS = 15_000;
@@ -23,48 +22,11 @@ const PATIENCE_MS = 180_000;
 const clock = new SystemClock({ keepsAlive: true });
 const say = (line: string) => process.stdout.write(`${line}\n`);
 
-class Writers {
-  readonly acknowledged: string[] = [];
-  /** The longest time that a write took, with its retries. */
-  longestMs = 0;
-  #isStopped = false;
-  readonly #loops: Promise<void>[];
-
-  constructor(clients: readonly Redis[]) {
-    this.#loops = clients.map((client, number) => this.#write(client, number));
-  }
-
-  async awaitMore(): Promise<void> {
-    const wanted = this.acknowledged.length + WRITE_COUNT;
-    await waitFor(() => this.acknowledged.length >= wanted, { timeoutMs: PATIENCE_MS, what: `${wanted} writes` });
-  }
-
-  async stop(): Promise<void> {
-    this.#isStopped = true;
-    await Promise.all(this.#loops);
-  }
-
-  async #write(client: Redis, number: number): Promise<void> {
-    for (let count = 0; !this.#isStopped; count++) {
-      const key = `${number}:${count}`;
-      const startMs = clock.monotonicMs();
-      while ((await client.set(key, key).catch(() => undefined)) !== "OK") await delay(clock, THINK_MS);
-      this.longestMs = Math.max(this.longestMs, clock.monotonicMs() - startMs);
-      this.acknowledged.push(key);
-      await delay(clock, THINK_MS);
-    }
-  }
-}
-
 /** With `minInSyncReplicas: 1`, the death of one node may lose nothing. */
 function writeManifest(): string {
-  const object = (kind: string, name: string, spec: object) =>
-    JSON.stringify({ apiVersion: "pika.io/v1alpha1", kind, metadata: { name }, spec });
-  const objects = [
-    object("PikaCluster", "c", { nodes: { replicas: nodeCount, config: { cacheBytes: "16Mi" } } }),
-    object("PikaTable", "default", { clusterRef: { name: "c" }, slots: SLOT_COUNT, replicas: 3, minInSyncReplicas: 1 }),
-  ];
-  return cluster.write("cluster.yaml", objects.join("\n---\n"));
+  const nodes = { replicas: nodeCount, config: { cacheBytes: "16Mi" } };
+  const table = { slots: SLOT_COUNT, replicas: 3, minInSyncReplicas: 1 };
+  return cluster.write("cluster.yaml", cluster.manifestOf({ nodes }, { default: table }));
 }
 
 async function measureIdleCpu(): Promise<void> {
@@ -79,22 +41,30 @@ async function measureIdleCpu(): Promise<void> {
   );
 }
 
-async function killUnderLoad(clients: readonly Redis[]): Promise<readonly string[]> {
+async function killUnderLoad(): Promise<void> {
   const victim = nodeCount - 1;
   await cluster.keysLedBy(victim, 1);
-  const writers = new Writers(clients);
-  await writers.awaitMore();
-  say(`before the kill, the slowest write took ${writers.longestMs.toFixed(0)} ms`);
-  writers.longestMs = 0;
+  const writers = Array.from({ length: WRITER_COUNT }, (_, number) => {
+    const port = cluster.clientPort(number % victim);
+    return new ListWriter({ name: `${number}`, port, listCount: SLOT_COUNT, isSerial: true, pauseMs: THINK_MS });
+  });
+  const advance = () => Promise.all(writers.map((writer) => writer.advanced(WRITE_COUNT, PATIENCE_MS)));
+  const longestMs = () => Math.max(...writers.map(({ longestPauseMs }) => longestPauseMs)) - THINK_MS;
+  for (const writer of writers) writer.start();
+  await advance();
+  say(`before the kill, the slowest write took ${longestMs().toFixed(0)} ms`);
+  for (const writer of writers) writer.longestPauseMs = 0;
   await cluster.kill(`node-${victim}`);
-  await writers.awaitMore();
+  await advance();
   await cluster.ready(PATIENCE_MS);
-  await writers.stop();
-  const value = writers.longestMs / 1000;
+  await Promise.all(writers.map((writer) => writer.stop().then(() => writer.close())));
+  const value = longestMs() / 1000;
   const what = "pause of writes when a node is killed, s";
   say(formatJudgement([{ what, value, text: value.toFixed(2), floor: 2, goal: 1, isCost: true }]));
   assert(cluster.log("manager-0").includes("followers have taken over"), "the killed node's slots have failed over");
-  return writers.acknowledged;
+  const faults = (await Promise.all(writers.map((writer) => writer.faults(cluster.clientPort(0))))).flat();
+  if (faults.length > 0) throw new Error(faults.slice(0, 10).join("\n"));
+  say(`all ${writers.reduce((sum, writer) => sum + writer.acknowledgedCount, 0)} acknowledged writes are there`);
 }
 
 /** The exit also ends the writers. */
@@ -120,15 +90,7 @@ try {
     `${nodeCount} nodes with ${SLOT_COUNT} slots were ready after ${((clock.monotonicMs() - startMs) / 1000).toFixed(0)} s`,
   );
   await measureIdleCpu();
-  const connect = (number: number) =>
-    new Redis({ host: "127.0.0.1", port: cluster.clientPort(number % (nodeCount - 1)) });
-  const clients = Array.from({ length: WRITER_COUNT }, (_, number) => connect(number));
-  const keys = await killUnderLoad(clients);
-  const found = await Promise.all(keys.map((key, at) => clients[at % WRITER_COUNT]?.get(key)));
-  const lost = keys.filter((key, at) => found[at] !== key);
-  if (lost.length > 0) throw new Error(`${lost.length} acknowledged writes are lost, such as the key ${lost[0]}`);
-  say(`all ${keys.length} acknowledged writes are there`);
-  for (const client of clients) client.disconnect();
+  await killUnderLoad();
 } catch (error) {
   await fail(String((error as Error).stack));
 }

@@ -7,13 +7,16 @@
 import { execFileSync } from "node:child_process";
 import { readdirSync, readFileSync, realpathSync, statSync } from "node:fs";
 import { basename, join } from "node:path";
-import { waitFor } from "../../support/wait-for.ts";
+import type { ListPlace } from "../../support/clients/list-writers.ts";
 import { PROGRAM_LAYOUT } from "../images/layout.ts";
-import type { CheckReport, LoadOptions, LoadReport } from "./pod-load.ts";
+import type { LoadOptions, LoadReport } from "./pod-load.ts";
 
 const ROOT = join(import.meta.dirname, "../../..");
 const FOLDER = "/work";
 const CLIENT_PACKAGE = "node_modules/ioredis";
+const [LOAD, BANK] = ["test/kube/stage/pod-load.ts", "test/kube/stage/pod-transfers.ts"];
+/** The scripts, and what they import. */
+const SOURCES = [LOAD, BANK, "test/support/clients/list-writers.ts", "test/support/wait-for.ts", "node/base/clock.ts"];
 
 /** Runs kubectl in the pod's namespace; gives what it printed. */
 export type Kubectl = (args: readonly string[], input?: string) => Promise<string>;
@@ -69,12 +72,11 @@ export class ClientPod {
   }
 
   /** Resolves when the first write is there. @param run a name that was not used before. */
-  async load(run: string, options: Partial<Omit<LoadOptions, "host" | "port" | "run">> = {}): Promise<RunningLoad> {
-    const ended = this.#run<LoadReport>("load", { run, writers: 8, restMs: 0, seconds: 400, ...options });
+  async load(run: string, options: Partial<Omit<LoadOptions, "folder" | "run">> = {}): Promise<RunningLoad> {
+    const ended = this.#run<LoadReport>("load", { run, folder: FOLDER, ...options });
     // It is asked for later.
     ended.catch(() => undefined);
-    const hasBegun = async () => (await this.redis("exists", `${run}:0:0`)) === "1";
-    await waitFor(hasBegun, { timeoutMs: 60_000, what: `the first write of ${run}` });
+    await this.#run("begun", { run, folder: FOLDER });
     return {
       stop: async () => {
         await this.#stop(run);
@@ -83,19 +85,19 @@ export class ClientPod {
     };
   }
 
-  /** Reads back all that was acknowledged in a run. */
-  check({ run, counts }: { readonly run: string; readonly counts: readonly number[] }): Promise<CheckReport> {
-    return this.#run<CheckReport>("check", { run, counts, seconds: 60 });
+  /** Reads back the lists of a run, and gives the first of their faults. @param place may name a copy of the table. */
+  faults({ run }: { readonly run: string }, place: Partial<ListPlace> = {}): Promise<string[]> {
+    return this.#run<string[]>("check", { run, folder: FOLDER, ...place });
   }
 
   /** Runs a verb of pod-transfers.ts. @param options may name another host. */
-  transfers<T>(verb: "open" | "transfer" | "count" | "audit" | "receipts", options: object): Promise<T> {
-    return this.#run<T>(verb, options, "pod-transfers.ts");
+  transfers<T>(verb: "open" | "transfer" | "audit" | "receipts", options: object): Promise<T> {
+    return this.#run<T>(verb, options, BANK);
   }
 
   /** Transfers through failures. `stop` gives the ids of the acknowledged ones. @param run a name that was not used before. */
   endure(run: string, options: object): { stop(): Promise<string[]> } {
-    const ended = this.#run<string[]>("endure", { run, ...options }, "pod-transfers.ts");
+    const ended = this.#run<string[]>("endure", { run, ...options }, BANK);
     // `stop` asks for it later.
     ended.catch(() => undefined);
     return { stop: () => this.#stop(run).then(() => ended) };
@@ -105,7 +107,7 @@ export class ClientPod {
     return this.#exec([PROGRAM_LAYOUT.node, "-e", `require("node:fs").writeFileSync("${FOLDER}/stop-${run}", "")`]);
   }
 
-  async #run<T>(verb: string, options: object, script = "pod-load.ts"): Promise<T> {
+  async #run<T>(verb: string, options: object, script = LOAD): Promise<T> {
     const { host, port } = this.#options;
     const text = JSON.stringify({ host, port, ...options });
     return JSON.parse(await this.#exec([PROGRAM_LAYOUT.node, `${FOLDER}/${script}`, verb, text])) as T;
@@ -153,9 +155,7 @@ function clientFiles(): Record<string, string> {
     for (const name of Object.keys(packages[path]?.dependencies ?? {})) needed.add(`node_modules/${name}`);
   }
   const files: Record<string, string> = { [`${FOLDER}/package.json`]: encode(Buffer.from(`{"type":"module"}`)) };
-  for (const script of ["pod-load.ts", "pod-transfers.ts"]) {
-    files[`${FOLDER}/${script}`] = encode(readFileSync(join(import.meta.dirname, script)));
-  }
+  for (const path of SOURCES) files[`${FOLDER}/${path}`] = encode(readFileSync(join(ROOT, path)));
   for (const folder of needed) {
     for (const name of readdirSync(join(ROOT, folder), { recursive: true, encoding: "utf8" })) {
       const path = join(ROOT, folder, name);

@@ -3,7 +3,6 @@
  *
  *   node pod-transfers.ts open '{"host":…,"port":…,"username":…,"password":…}'   opens the accounts
  *   node pod-transfers.ts transfer '{…}'   transfers until the accounts are gone, and a little longer: TransferReport
- *   node pod-transfers.ts count '{…}'      increments counters until the cluster is gone: the last acknowledged value of each
  *   node pod-transfers.ts endure '{…,"run":"r1"}'   transfers through failures until /work/stop-r1 exists: the acknowledged ids
  *   node pod-transfers.ts receipts '{…}'   the ids of all receipts
  *   node pod-transfers.ts audit '{…}'      Audit
@@ -37,8 +36,6 @@ const WRITERS = [0, 1, 2, 3];
 /** Transfers of each writer after it has noticed a FLUSHALL. A restore must not have them. */
 const LATE_TRANSFERS = 20;
 
-/** A cluster that has failed every write for so long is gone. */
-const GONE_MS = 15_000;
 /** `endure` ends by itself after this time. */
 const ENDURE_MS = 400_000;
 /** Its writers leave the machine's CPU to the clusters. */
@@ -108,21 +105,6 @@ async function transfer(redis: Redis, writer: number): Promise<TransferReport["t
   return times;
 }
 
-/** A connection of its own for each counter, so that some go on while the nodes of others have stopped. */
-async function count(redis: Redis, writer: number): Promise<number> {
-  redis.on("error", () => undefined);
-  for (let value = 0, failedMs: number | undefined; ; ) {
-    try {
-      value = await redis.incr(`counter:${writer}`);
-      failedMs = undefined;
-    } catch {
-      failedMs ??= Date.now();
-      if (Date.now() - failedMs > GONE_MS) return value;
-      await setTimeout(100);
-    }
-  }
-}
-
 async function audit(redis: Redis): Promise<Audit> {
   const balances = (await redis.mget(ACCOUNTS)).map(Number);
   const lists = await readReceipts(redis);
@@ -139,12 +121,9 @@ async function audit(redis: Redis): Promise<Audit> {
   };
 }
 
-async function connected<T>(
-  work: (redis: Redis) => Promise<T>,
-  more: { readonly commandTimeout?: number } = {},
-): Promise<T> {
+async function connected<T>(work: (redis: Redis) => Promise<T>): Promise<T> {
   // A transfer that was sent twice would spoil the audit.
-  const redis = new Redis({ ...options, ...more, autoResendUnfulfilledCommands: false });
+  const redis = new Redis({ ...options, autoResendUnfulfilledCommands: false });
   return await work(redis).finally(() => redis.disconnect());
 }
 
@@ -153,8 +132,6 @@ const verbs: Readonly<Record<string, () => Promise<object>>> = {
   transfer: async () => ({
     times: await Promise.all(WRITERS.map((writer) => connected((redis) => transfer(redis, writer)))),
   }),
-  count: () =>
-    Promise.all(WRITERS.map((writer) => connected((redis) => count(redis, writer), { commandTimeout: 2000 }))),
   endure: async () => (await Promise.all(WRITERS.map(endure))).flat(),
   receipts: async () => (await connected(readReceipts)).flat().map((receipt) => receipt.split(" ")[0]),
   audit: () => connected(audit),

@@ -72,7 +72,7 @@ export class Shop<S extends Stage = OwnStage> {
     const load = await this.client.load(run);
     await act();
     const report = await load.stop();
-    expect(await this.client.check(report)).toMatchObject({ missing: [], missingCount: 0, doubledCount: 0 });
+    expect(await this.client.faults(report)).toEqual([]);
     expect(report.operations).toBeGreaterThan(0);
     return report;
   }

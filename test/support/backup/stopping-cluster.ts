@@ -1,13 +1,12 @@
 /** Three nodes, a manager and an archiver as processes, with writers that remember what was acknowledged. */
 
-import { Redis } from "ioredis";
 import { present } from "../../../node/base/assert.ts";
 import { delay, SystemClock } from "../../../node/base/clock.ts";
+import { findFaults, type Ledger, ListWriter } from "../clients/list-writers.ts";
 import { putClusterRequest, putTableRequest } from "../managers/managers.ts";
 import type { PikaProcess } from "../processes/pika-process.ts";
 import { ProcessCluster } from "../processes/process-cluster.ts";
 import { PIKA, run } from "../processes/program.ts";
-import { waitFor } from "../wait-for.ts";
 
 export const NODES = ["node-0", "node-1", "node-2"];
 const TABLES = {
@@ -16,17 +15,15 @@ const TABLES = {
 } as const;
 export type TableName = keyof typeof TABLES;
 const TABLE_NAMES = Object.keys(TABLES) as TableName[];
-/** Each has a connection of its own, so that a slot without a leader holds up no other. */
+/** Each has a connection and a list of its own, so that a slot without a leader holds up no other. */
 const WRITERS_PER_NODE = 6;
 const clock = new SystemClock();
 
 export class StoppingCluster {
   readonly cluster = new ProcessCluster();
-  /** The last acknowledged value of each counter, by table. */
-  readonly acknowledged = new Map(TABLE_NAMES.map((table) => [table, new Map<string, number>()]));
   readonly #target = new ProcessCluster();
   readonly #url = `file://${this.cluster.dataOf("archive")}`;
-  readonly #writers = new Set<Redis>();
+  readonly #writers = new Map<TableName, readonly ListWriter[]>();
   #archiver: PikaProcess | undefined;
   #generation = 0;
 
@@ -37,6 +34,7 @@ export class StoppingCluster {
   /** Starts what does not run, and resolves when both tables are written and archived. */
   async start(): Promise<void> {
     const { cluster } = this;
+    this.#stopWriters();
     const isNew = cluster.members.length === 0;
     const hasEnded = (name: string): boolean => isNew || cluster.member(name).process.hasEnded;
     const target = isNew && this.#target.startAlone();
@@ -76,20 +74,22 @@ export class StoppingCluster {
       ends.push(...own);
       await Promise.race([Promise.all(own), delay(clock, skewMs)]);
     }
-    return await Promise.all(ends);
+    return await Promise.all(ends).finally(() => this.#stopWriters());
   }
 
-  /** The counters whose last acknowledged value a restore of the latest moment lacks. */
-  async listMissing(table: TableName, acknowledged = this.acknowledged.get(table)): Promise<string[]> {
-    const wanted = [...present(acknowledged, "counters")];
+  /** What the table's writers were told so far. */
+  ledgersOf(table: TableName): Ledger[] {
+    return present(this.#writers.get(table), "writers").map(({ ledger }) => structuredClone(ledger));
+  }
+
+  /** What is wrong with the writers' lists in a restore of the latest moment. */
+  async listMissing(table: TableName, ledgers = this.ledgersOf(table)): Promise<string[]> {
+    const port = this.#target.portOf("alone");
     await this.#target.atAlone((redis) => redis.flushall());
-    const target = `redis://127.0.0.1:${this.#target.portOf("alone")}`;
+    const target = `redis://127.0.0.1:${port}`;
     const { code, stderr } = await run(PIKA, ["restore", "--url", this.#url, "--table", table, target]);
     if (code !== 0) return [`pika restore exits with ${code}: ${stderr}`];
-    const values = await this.#target.atAlone((redis) => redis.mget(wanted.map(([key]) => key)));
-    return wanted.flatMap(([key, value], at) =>
-      Number(values[at]) >= value ? [] : `${key} is ${values[at]}, not ${value}`,
-    );
+    return (await Promise.all(ledgers.map((ledger) => findFaults(ledger, { port })))).flat();
   }
 
   async remove(): Promise<void> {
@@ -98,34 +98,19 @@ export class StoppingCluster {
   }
 
   #stopWriters(): void {
-    for (const redis of this.#writers) redis.disconnect();
-    this.#writers.clear();
+    for (const writer of [...this.#writers.values()].flat()) writer.close();
   }
 
   async #startWriters(): Promise<void> {
-    this.#stopWriters();
-    for (const [table, counters] of this.acknowledged) {
-      counters.clear();
-      for (const node of NODES) {
-        const login = { username: table, password: "any", enableReadyCheck: false, retryStrategy: null };
-        for (let writer = 0; writer < WRITERS_PER_NODE; writer++) {
-          const redis = new Redis({ host: "127.0.0.1", port: this.cluster.portOf(node), ...login });
-          this.#writers.add(redis.on("error", () => undefined));
-          void this.#write(redis, `${node}:${writer}`, counters);
-        }
-      }
-    }
-    const count = NODES.length * WRITERS_PER_NODE;
-    await waitFor(() => this.acknowledged.values().every(({ size }) => size === count), {
-      what: "a write to each counter",
-    });
-  }
-
-  async #write(redis: Redis, key: string, counters: Map<string, number>): Promise<void> {
-    while (redis.status !== "end" && this.#writers.has(redis)) {
-      const value = await redis.incr(key).catch(() => undefined);
-      if (value !== undefined) counters.set(key, value);
-      await delay(clock, 20);
+    for (const table of TABLE_NAMES) {
+      const writers = Array.from({ length: NODES.length * WRITERS_PER_NODE }, (_, number) => {
+        const port = this.cluster.portOf(`node-${number % NODES.length}`);
+        const name = `${this.#generation}:${number}`;
+        return new ListWriter({ name, port, table, listCount: 1, isSerial: true, pauseMs: 20 });
+      });
+      this.#writers.set(table, writers);
+      for (const writer of writers) writer.start();
+      await Promise.all(writers.map((writer) => writer.advanced(1)));
     }
   }
 }
