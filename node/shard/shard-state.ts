@@ -1,3 +1,12 @@
+/**
+ * The state of one slot's replica: its role, time, watchers and applied position. slot-shard.ts executes commands on it.
+ *
+ * Invariants
+ * 1. While it serves, its data are the state after the last entry of its log, the turn's included. A standby's may lag.
+ * 2. The nowMs of its entries never goes back.
+ * 3. A standby's leader only replays. It makes no entry except the first of an empty log, which leaves its time alone.
+ */
+
 import { assert } from "../base/assert.ts";
 import type { GroupLink } from "../binlog/group-link.ts";
 import type { SlotLog } from "../binlog/log-index.ts";

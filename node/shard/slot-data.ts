@@ -1,6 +1,6 @@
 /**
  * The data of one slot as its replica works with it: one transaction at a time, and the position that the data is at.
- * The engine stands behind it (engine-slot-data.ts), in tests a map (test/support/storage/map-slot-data.ts).
+ * The engine stands behind it (engine-slot-data.ts).
  *
  * Invariants
  * 1. `begin` and then `commit` or `rollback`; never two transactions at once, but for readers beside a lasting one.

@@ -139,7 +139,10 @@ export class ListWriter {
     const { name, tags, listCount = 24, hasShadows = false } = this.#options;
     return this.#lists.getOrInsertComputed(position % listCount, (i) => ({
       key: tags ? `${name}:${i}:{${tags[i % tags.length]}}` : `${name}:${i}`,
-      ...{ acknowledged: [], refused: new Set(), abandoned: new Set(), hasShadows },
+      acknowledged: [],
+      refused: new Set(),
+      abandoned: new Set(),
+      hasShadows,
     }));
   }
 

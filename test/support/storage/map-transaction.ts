@@ -20,7 +20,7 @@ import {
   type TreeId,
   View,
 } from "../../../node/engine/transaction.ts";
-import { ALL_DATABASES, DATABASE_COUNT } from "../../../node/meta/tables/databases.ts";
+import { ALL_DATABASES } from "../../../node/meta/tables/databases.ts";
 
 const POISON = 0xaa;
 /** An edited page's buffer is longer than the page by this. */
@@ -127,14 +127,6 @@ export class MapTransaction implements Transaction {
   /** Whether a flush or a swap is among the changes. */
   get isFlushed(): boolean {
     return (this.replaced.flushed | this.replaced.swapped) !== 0;
-  }
-
-  /** Visits the user keys of the records that a commit would write or delete. */
-  forEachTouched(visit: (buf: Buffer, start: number, end: number, database: number) => void): void {
-    for (const name of this.#records.keys()) {
-      const key = Buffer.from(keyOf(name), "latin1");
-      if (databaseOf(name) < DATABASE_COUNT) visit(key, 0, key.length, databaseOf(name));
-    }
   }
 
   commit(): void {
