@@ -75,7 +75,7 @@ export class ExecCalls {
   /** As `execute`, for a caller that goes on with the reply: it is given when it is in the log. */
   async executeLogged(target: CallTarget, steps: readonly BatchStep[]): Promise<Buffer> {
     const bytes = replyOf(target, (reply) => this.execute(target, steps, reply));
-    const error = bytes instanceof Promise ? undefined : await this.#lane.world.turn.ended(this.#lane.claim);
+    const error = bytes instanceof Promise ? undefined : await this.#lane.world.turn.ended(this.#lane.dependency);
     return error === undefined ? bytes : errorReply(error);
   }
 

@@ -19,7 +19,7 @@ import { WriteThrottle } from "./core/write-throttle.ts";
 import { SendWindow } from "./forwarding/send-window.ts";
 import type { Pace } from "./local-slots.ts";
 import { type CallLane, type CallState, type CallWorld, OpenCall } from "./open-call.ts";
-import { claimOf, NO_CLAIM } from "./replies/claims.ts";
+import { dependencyOf, NO_DEPENDENCY } from "./replies/dependencies.ts";
 import { OVERTAKEN } from "./replies/refusals.ts";
 import { READ_AHEAD_KEYS } from "./scheduling/read-ahead.ts";
 import { LARGE_BYTES, needsFollowers, type SlotCall } from "./slot-call.ts";
@@ -57,8 +57,8 @@ export class Lane implements CallLane, Pace {
   readonly throttle: WriteThrottle | undefined;
   caller = PATIENT_CALLER;
   origin: CallOrigin | undefined;
-  /** The claim of the last call that was executed within `call`. A peer's lane keeps none. */
-  claim = NO_CLAIM;
+  /** The dependency of the last call that was executed within `call`. A peer's lane keeps none. */
+  dependency = NO_DEPENDENCY;
   /** In a peer's lane: the epoch by which its last call was sent. */
   askedEpoch = 0;
   /** The output limit where the caller does not know it: that of a peer's client, or of the call that this is a part of. */
@@ -130,7 +130,7 @@ export class Lane implements CallLane, Pace {
     if (needsFollowers(call)) return this.#append(new OpenCall(call, this, "due"));
     const attempt = this.world.local.attempt(call, this, reply);
     if (attempt === "done") {
-      if (this.mayForward) this.claim = claimOf(call);
+      if (this.mayForward) this.dependency = dependencyOf(call);
       if (call.isWrite) this.noteWrite(this.world.routes.epoch);
       return undefined;
     }

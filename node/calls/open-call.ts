@@ -33,7 +33,7 @@ import type { AskedCall } from "./forwarding/asked-runs.ts";
 import type { Asker } from "./forwarding/asker.ts";
 import type { SendWindow } from "./forwarding/send-window.ts";
 import type { Attempt, LocalSlots, Pace } from "./local-slots.ts";
-import { claimOf, NO_CLAIM } from "./replies/claims.ts";
+import { dependencyOf, NO_DEPENDENCY } from "./replies/dependencies.ts";
 import type { HeldReplies } from "./replies/held-replies.ts";
 import {
   errorReply,
@@ -237,8 +237,8 @@ export class OpenCall implements AskedCall {
     const call = this.call as CommandCall;
     this.#noteServed();
     this.#become("done");
-    const claim = claimOf({ table: call.table, slot: call.slot, isWrite: false });
-    world.turn.whenSafe(claim, settlerOf(this.#taker as ReplyTaker, [releaseReply(call, "timeout")], mayForward));
+    const dependency = dependencyOf({ table: call.table, slot: call.slot, isWrite: false });
+    world.turn.whenSafe(dependency, settlerOf(this.#taker as ReplyTaker, [releaseReply(call, "timeout")], mayForward));
   }
 
   /** It was not executed. After a memory shortage it is attempted again for a while. */
@@ -261,8 +261,8 @@ export class OpenCall implements AskedCall {
     if (needsFollowers(call)) {
       const ends = local.endsOf(call);
       lane.window.noteReply(sizeOfPieces(reply));
-      turn.whenSafe(NO_CLAIM, (error) => (error ? settle(error) : held.holdForFollowers(call, ends, settle)));
-    } else turn.whenSafe(claimOf(call), settle);
+      turn.whenSafe(NO_DEPENDENCY, (error) => (error ? settle(error) : held.holdForFollowers(call, ends, settle)));
+    } else turn.whenSafe(dependencyOf(call), settle);
   }
 
   /** This node has stopped serving the slot while the call was working or parked. Nothing was executed. */

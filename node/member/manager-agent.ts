@@ -24,9 +24,9 @@ import {
   type PeerReport,
   type RegisterRequest,
   type ReplicaPosition,
+  type ReportTopologyRequest,
   registerReplySchema,
   reportTopologyReplySchema,
-  type TellTopologyRequest,
   type TopologyReply,
   topologyReplySchema,
 } from "../meta/api/manager-api.ts";
@@ -341,7 +341,7 @@ export class ManagerAgent implements Service, TopologySource {
 
   /** The managers' metadata were put back from a copy that is older than what this node knows. */
   async #sendTopology(topology: Topology, refusal: unknown): Promise<void> {
-    const body: TellTopologyRequest = { topology: encodeTopology(topology) };
+    const body: ReportTopologyRequest = { topology: encodeTopology(topology) };
     try {
       const { epoch } = await this.ask("POST", "/v1/topology", { schema: reportTopologyReplySchema, body });
       this.#deps.logger.info({ told: topology.epoch, epoch }, "sent this node's newer topology to the managers");

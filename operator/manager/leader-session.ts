@@ -14,7 +14,7 @@ import type {
   PutClusterRequest,
   PutTableRequest,
   RegisterRequest,
-  TellTopologyRequest,
+  ReportTopologyRequest,
 } from "../../node/meta/api/manager-api.ts";
 import type { AcceptLossRequest } from "../../node/meta/api/node-steps-api.ts";
 import type { ClusterId, NodeId, TableId } from "../../node/meta/ids.ts";
@@ -332,7 +332,7 @@ export class LeaderSession {
   }
 
   /** A node tells a topology that is newer than the metadata. */
-  async tellTopology(request: TellTopologyRequest): Promise<ApiReply> {
+  async takeTopology(request: ReportTopologyRequest): Promise<ApiReply> {
     if (this.rebuilder.isRunning) return this.rebuilder.offer(request, this.#loaded.clusterId);
     const reply = await this.found.take(request);
     await this.plan();
@@ -340,12 +340,12 @@ export class LeaderSession {
   }
 
   async putCluster(request: PutClusterRequest): Promise<ApiReply> {
-    this.found.noteWish(undefined);
+    this.found.noteDeclaration(undefined);
     return await this.#putDesired((state) => putCluster(this.#level.raiseForCluster(state, request), request));
   }
 
   async putTable(name: string, request: PutTableRequest): Promise<ApiReply> {
-    this.found.noteWish(name);
+    this.found.noteDeclaration(name);
     const input = { name, request, nowMs: this.#deps.clock.wallMs(), hashSeed: this.#deps.randomHex(8) };
     const reply = await this.#putDesired((state) => putTable(this.#level.raiseFor(state, request), input));
     const id = reply.status === 200 ? findTable(this.#loaded, name)?.table.id : undefined;

@@ -58,7 +58,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     patches: [
       {
         file: "node/clients/connection/connection.ts",
-        edits: [["lane.claim === NO_CLAIM && !this.#command.mayUseData", "false"]],
+        edits: [["lane.dependency === NO_DEPENDENCY && !this.#command.mayUseData", "false"]],
       },
     ],
     foundBy: /undead: .*MISCONF/,

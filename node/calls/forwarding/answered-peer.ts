@@ -19,7 +19,7 @@ import type { LaneWatch, Watch as WatchMessage } from "../../wire/forwarding/wat
 import { sizeOfPieces } from "../../wire/pieces.ts";
 import { protocolError } from "../../wire/protocol-error.ts";
 import type { CallWorld, OpenCall } from "../open-call.ts";
-import { claimOf, NO_CLAIM } from "../replies/claims.ts";
+import { dependencyOf, NO_DEPENDENCY } from "../replies/dependencies.ts";
 import { joined, type Reply, render, settledForPeer } from "../replies/replies.ts";
 import { type CallTarget, isBlocking, LARGE_BYTES, LED_SLOTS, type WatchCall, watchCall } from "../slot-call.ts";
 import type { Tables, TableView } from "../tables.ts";
@@ -91,7 +91,7 @@ export class AnsweredPeer {
       const open = this.#call(key, requested, reply);
       if (open === undefined) {
         replies.add(i, start, reply.length);
-        if (typeof requested === "object") world.turn.claims.add(start, reply.length, claimOf(requested));
+        if (typeof requested === "object") world.turn.dependencies.add(start, reply.length, dependencyOf(requested));
       } else this.#await(key, open, replies.senderOf(i));
     }
     world.turn.isWriting = false;
@@ -194,8 +194,8 @@ export class AnsweredPeer {
       return;
     }
     turn.noteReplyBeside(bytes.length);
-    const claim = typeof requested === "object" && bytes.length > 0 ? claimOf(requested) : NO_CLAIM;
-    turn.whenSafe(claim, (error) => send(bytes.length > 0 ? settledForPeer([bytes], error) : []));
+    const dependency = typeof requested === "object" && bytes.length > 0 ? dependencyOf(requested) : NO_DEPENDENCY;
+    turn.whenSafe(dependency, (error) => send(bytes.length > 0 ? settledForPeer([bytes], error) : []));
   }
 
   /** As `Lane.call`. */

@@ -75,7 +75,7 @@ export class RunReplies implements TurnParticipant {
     const { link, id, epoch } = this.#address;
     for (const stretch of this.#stretches) {
       const { first, start, end, lengths } = stretch;
-      if (lapse?.claims.isHeld(start, end, lapse.gate)) this.#hold(stretch, buf, lapse);
+      if (lapse?.dependencies.isHeld(start, end, lapse.gate)) this.#hold(stretch, buf, lapse);
       else if (error !== undefined) {
         for (const [i, length] of lengths.entries()) this.#sendAlone(first + i, length > 0 ? [errorReply(error)] : []);
       } else if (end - start > LARGE_BYTES) this.#sendAlone(first, [Buffer.from(buf.subarray(start, end))]);
@@ -83,12 +83,12 @@ export class RunReplies implements TurnParticipant {
     }
   }
 
-  #hold({ first, start, lengths }: Stretch, buf: Buffer, { claims, gate }: Lapse): void {
+  #hold({ first, start, lengths }: Stretch, buf: Buffer, { dependencies, gate }: Lapse): void {
     let at = start;
     for (const [i, length] of lengths.entries()) {
-      const [one] = claims.cut(buf, at, at + length);
+      const [one] = dependencies.cut(buf, at, at + length);
       if (one === undefined) this.#sendAlone(first + i, []);
-      else gate.hold(one.claim, (error) => this.#sendAlone(first + i, settledForPeer([one.bytes], error)));
+      else gate.hold(one.dependency, (error) => this.#sendAlone(first + i, settledForPeer([one.bytes], error)));
       at += length;
     }
   }

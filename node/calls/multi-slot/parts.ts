@@ -8,7 +8,7 @@ import { outputLimitPassed, replyTooLong } from "../../resp/reply.ts";
 import type { CallOrigin } from "../call-origin.ts";
 import { Lane } from "../lane.ts";
 import type { CallWorld, OpenCall } from "../open-call.ts";
-import { claimOf } from "../replies/claims.ts";
+import { dependencyOf } from "../replies/dependencies.ts";
 import { errorReply } from "../replies/refusals.ts";
 import { render } from "../replies/replies.ts";
 import type { SlotCall } from "../slot-call.ts";
@@ -40,7 +40,7 @@ export class Parts {
   run(calls: readonly SlotCall[]): readonly Buffer[] | Promise<readonly Buffer[]> {
     this.#outputLimitBytes = this.#world.local.outputLimitBytes;
     const replies = calls.map((call) => this.#call(call));
-    // One claim cannot stand for the commits of several groups.
+    // One dependency cannot stand for the commits of several groups.
     const areDone = !calls[0]?.table.isConsistent && replies.every((reply) => reply instanceof Buffer);
     return areDone ? (replies as Buffer[]) : this.#settle(calls, replies);
   }
@@ -88,7 +88,7 @@ export class Parts {
   ): Promise<readonly Buffer[]> {
     const safe = replies.map((reply, i) => {
       if (reply instanceof Promise) return reply;
-      const ended = this.#world.turn.ended(claimOf(calls[i] as SlotCall));
+      const ended = this.#world.turn.ended(dependencyOf(calls[i] as SlotCall));
       return ended.then((error) => (error === undefined ? reply : errorReply(error)));
     });
     const all = await Promise.all(safe);

@@ -19,7 +19,7 @@ import type { Settle } from "../scheduling/turn.ts";
 import { Waiters } from "../scheduling/waiters.ts";
 import { mayLeaveSlot, type SlotCall } from "../slot-call.ts";
 import type { TableView } from "../tables.ts";
-import { type Claim, claimOf, NO_CLAIM, readClaim } from "./claims.ts";
+import { type Dependency, dependencyOf, NO_DEPENDENCY, readDependency } from "./dependencies.ts";
 import { STALE_READ, UNCONFIRMED_WRITE, UNREPLICATED_WRITE } from "./refusals.ts";
 import { type LogEnd, UnconfirmedGroups } from "./unconfirmed-groups.ts";
 
@@ -36,7 +36,7 @@ export interface Followers {
 }
 
 interface Held {
-  readonly claim: Claim;
+  readonly dependency: Dependency;
   /** It was executed by this epoch or a later one. */
   readonly epoch: number;
   /** In the time of `HeldReplies.#nowMs`. */
@@ -59,7 +59,7 @@ export class HeldReplies {
   readonly #lease: Executors["lease"];
   readonly #patience: Patience;
   readonly #waiters: Waiters;
-  readonly #forFollowers = new Map<Claim, SlotWrites>();
+  readonly #forFollowers = new Map<Dependency, SlotWrites>();
   readonly #groups = new UnconfirmedGroups();
   #forLease: Held[] = [];
   #turnCount = 0;
@@ -91,9 +91,9 @@ export class HeldReplies {
   }
 
   /** Holds a reply of the turn that is ending until the lease is regained. */
-  holdForLease(claim: Claim, settle: Settle): void {
-    if (claim === NO_CLAIM) settle(undefined);
-    else this.#forLease.push(this.#hold(claim, settle));
+  holdForLease(dependency: Dependency, settle: Settle): void {
+    if (dependency === NO_DEPENDENCY) settle(undefined);
+    else this.#forLease.push(this.#hold(dependency, settle));
   }
 
   /** Holds the reply to a write of the turn that is ending until enough followers have each slot's log up to its index. */
@@ -109,15 +109,15 @@ export class HeldReplies {
   }
 
   #holdFor(call: Pick<SlotCall, "table" | "slot" | "isWrite">, index: number, settle: Settle): void {
-    const claim = claimOf(call);
-    let waiting = this.#forFollowers.get(claim);
+    const dependency = dependencyOf(call);
+    let waiting = this.#forFollowers.get(dependency);
     if (waiting === undefined) {
       waiting = { table: call.table, slot: call.slot, writes: [] };
-      this.#forFollowers.set(claim, waiting);
+      this.#forFollowers.set(dependency, waiting);
       // A write that changed nothing has no entry, and no acknowledgement is to come.
       if (this.#hasFollowers(call, index)) queueMicrotask(this.#look);
     }
-    waiting.writes.push({ held: this.#hold(claim, settle), index, turn: this.#turnCount });
+    waiting.writes.push({ held: this.#hold(dependency, settle), index, turn: this.#turnCount });
   }
 
   /** Whether each slot that the call may write has as many followers as the table wants. */
@@ -153,9 +153,9 @@ export class HeldReplies {
     this.#look();
   }
 
-  #hold(claim: Claim, settle: Settle): Held {
+  #hold(dependency: Dependency, settle: Settle): Held {
     this.#listen();
-    return { claim, settle, epoch: this.#endedEpoch, deadlineMs: this.#nowMs() + this.#routes.waitMs };
+    return { dependency, settle, epoch: this.#endedEpoch, deadlineMs: this.#nowMs() + this.#routes.waitMs };
   }
 
   #nowMs(): number {
@@ -181,15 +181,15 @@ export class HeldReplies {
     const nowMs = this.#nowMs();
     this.#waiters.wakeAll();
     this.#groups.advance(this.#isSettled);
-    for (const [claim, waiting] of this.#forFollowers) {
+    for (const [dependency, waiting] of this.#forFollowers) {
       this.#lookAtWrites(waiting, nowMs);
-      if (waiting.writes.length === 0) this.#forFollowers.delete(claim);
+      if (waiting.writes.length === 0) this.#forFollowers.delete(dependency);
     }
     const { isHeld } = this.#lease;
     const all = this.#forLease;
     this.#forLease = [];
     for (const held of all) {
-      const { table, slot, isWrite } = readClaim(held.claim);
+      const { table, slot, isWrite } = readDependency(held.dependency);
       const isLost = this.#routes.takeoverEpoch(table, slot) > held.epoch;
       if (isHeld && !isLost) held.settle(undefined);
       else if (isLost || nowMs >= held.deadlineMs) held.settle(isWrite ? UNCONFIRMED_WRITE : STALE_READ);

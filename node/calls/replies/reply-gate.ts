@@ -9,7 +9,7 @@ import type { Leadership } from "../../shard/replica/leaderships.ts";
 import type { Settle, TurnGate } from "../scheduling/turn.ts";
 import { LED_SLOTS } from "../slot-call.ts";
 import type { Tables } from "../tables.ts";
-import { type Claim, NO_CLAIM, readClaim } from "./claims.ts";
+import { type Dependency, NO_DEPENDENCY, readDependency } from "./dependencies.ts";
 import type { HeldReplies } from "./held-replies.ts";
 import { UNCOMMITTED_READ, UNCOMMITTED_WRITE } from "./refusals.ts";
 
@@ -38,15 +38,15 @@ export class ReplyGate implements TurnGate {
     return false;
   }
 
-  holds(claim: Claim): boolean {
-    return this.#findBlocker(claim) !== undefined;
+  holds(dependency: Dependency): boolean {
+    return this.#findBlocker(dependency) !== undefined;
   }
 
-  hold(claim: Claim, settle: Settle): void {
-    const blocker = this.#findBlocker(claim);
-    const error = claim % 2 === 1 ? UNCOMMITTED_WRITE : UNCOMMITTED_READ;
+  hold(dependency: Dependency, settle: Settle): void {
+    const blocker = this.#findBlocker(dependency);
+    const error = dependency % 2 === 1 ? UNCOMMITTED_WRITE : UNCOMMITTED_READ;
     if (blocker === undefined) settle(undefined);
-    else if (blocker === "lease") this.#held.holdForLease(claim, settle);
+    else if (blocker === "lease") this.#held.holdForLease(dependency, settle);
     else if (blocker === "lost") settle(error);
     else blocker.hold((isKept) => settle(isKept ? undefined : error));
   }
@@ -64,9 +64,9 @@ export class ReplyGate implements TurnGate {
     }
   }
 
-  #findBlocker(claim: Claim): Blocker {
-    if (claim === NO_CLAIM) return undefined;
-    const { table, slot } = readClaim(claim);
+  #findBlocker(dependency: Dependency): Blocker {
+    if (dependency === NO_DEPENDENCY) return undefined;
+    const { table, slot } = readDependency(dependency);
     const executor = this.#executors.find(table, slot);
     const isConsistent = executor === undefined ? this.#tables.get(table)?.isConsistent : executor.isConsistent;
     if (!isConsistent) return this.#isLeased ? undefined : "lease";

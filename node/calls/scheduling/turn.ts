@@ -8,7 +8,7 @@
 
 import type { TableId } from "../../meta/ids.ts";
 import { ReplyWriter } from "../../resp/reply.ts";
-import { type Claim, NO_CLAIM, TurnClaims } from "../replies/claims.ts";
+import { type Dependency, NO_DEPENDENCY, TurnDependencies } from "../replies/dependencies.ts";
 
 /** Learns once that a reply may leave (`error` undefined), or which error takes its place. */
 export type Settle = (error: string | undefined) => void;
@@ -17,16 +17,16 @@ export type Settle = (error: string | undefined) => void;
 export interface TurnGate {
   /** Whether all replies of the turn may leave at once. */
   endTurn(): boolean;
-  holds(claim: Claim): boolean;
-  /** Settles at once where the claim is not held. */
-  hold(claim: Claim, settle: Settle): void;
+  holds(dependency: Dependency): boolean;
+  /** Settles at once where the dependency is not held. */
+  hold(dependency: Dependency, settle: Settle): void;
   /** Settles when all that was executed in the table is committed. At once in an asynchronous table. */
   holdForTable(table: TableId, settle: Settle): void;
 }
 
 /** Some replies of a turn may have to be held. The gate says which. */
 export interface Lapse {
-  readonly claims: TurnClaims;
+  readonly dependencies: TurnDependencies;
   readonly gate: TurnGate;
 }
 
@@ -48,7 +48,7 @@ const SHORT_TURNS = 256;
 export class Turn {
   /** The replies of the turn, of all participants one behind the other. */
   reply = new ReplyWriter();
-  claims = new TurnClaims();
+  dependencies = new TurnDependencies();
   /** Counts the turns that have ended. */
   number = 0;
   /** Counts the turns that had replies. */
@@ -56,7 +56,7 @@ export class Turn {
   /** Whether logs or snapshots wait for room on a link. */
   isLinkBehind: () => boolean = () => false;
   #spare = new ReplyWriter();
-  #spareClaims = new TurnClaims();
+  #spareClaims = new TurnDependencies();
   readonly #gate: TurnGate | undefined;
   /** Run after the participants, when the turn is in the log. */
   #after: (() => void)[] = [];
@@ -155,8 +155,8 @@ export class Turn {
   }
 
   /** Settles a reply of this turn that lies in memory of its own. */
-  whenSafe(claim: Claim, settle: Settle): void {
-    this.join({ onTurnEnd: (_, error, lapse) => (lapse ? lapse.gate.hold(claim, settle) : settle(error)) });
+  whenSafe(dependency: Dependency, settle: Settle): void {
+    this.join({ onTurnEnd: (_, error, lapse) => (lapse ? lapse.gate.hold(dependency, settle) : settle(error)) });
   }
 
   /** Settles what reports changes in a table: once this turn is in the log and, in a consistent table, committed. */
@@ -164,9 +164,9 @@ export class Turn {
     this.join({ onTurnEnd: (_, error, lapse) => (lapse ? lapse.gate.holdForTable(table, settle) : settle(error)) });
   }
 
-  /** Resolves once what was executed so far is in the log and the claim holds, or with the error that its replies must be. */
-  ended(claim = NO_CLAIM): Promise<string | undefined> {
-    return new Promise((resolve) => this.whenSafe(claim, resolve));
+  /** Resolves once what was executed so far is in the log and the dependency holds, or with the error that its replies must be. */
+  ended(dependency = NO_DEPENDENCY): Promise<string | undefined> {
+    return new Promise((resolve) => this.whenSafe(dependency, resolve));
   }
 
   /**
@@ -188,11 +188,11 @@ export class Turn {
   readonly #end = (): void => {
     this.#isScheduled = false;
     this.number++;
-    const { reply, claims } = this;
+    const { reply, dependencies } = this;
     const participants = this.#participants;
     const gate = this.#gate;
     if (participants.length > 0) this.answeredCount++;
-    this.claims = this.#spareClaims;
+    this.dependencies = this.#spareClaims;
     this.reply = this.#spare;
     this.#besideBytes = 0;
     if (this.#writeBytes >= SHORT_WRITE_BYTES && this.isLinkBehind()) this.#shortUntil = this.number + SHORT_TURNS;
@@ -201,7 +201,7 @@ export class Turn {
     this.#isEnding = true;
     try {
       const error = this.#append();
-      const lapse = gate?.endTurn() === false && error === undefined ? { claims, gate } : undefined;
+      const lapse = gate?.endTurn() === false && error === undefined ? { dependencies, gate } : undefined;
       for (let i = 0; i < participants.length; i++) participants[i]?.onTurnEnd(reply, error, lapse);
       for (let i = 0; i < this.#after.length; i++) this.#after[i]?.();
       this.#after = [];
@@ -211,7 +211,7 @@ export class Turn {
     this.#isEnding = false;
     reply.clear();
     this.#spare = reply;
-    claims.clear();
-    this.#spareClaims = claims;
+    dependencies.clear();
+    this.#spareClaims = dependencies;
   };
 }

@@ -16,7 +16,7 @@ import { socketAddress } from "../../base/network/host-port.ts";
 import { noteChunk } from "../../base/network/large-reads.ts";
 import type { Caller } from "../../calls/lane.ts";
 import type { OpenCall } from "../../calls/open-call.ts";
-import { NO_CLAIM } from "../../calls/replies/claims.ts";
+import { NO_DEPENDENCY } from "../../calls/replies/dependencies.ts";
 import { errorReply } from "../../calls/replies/refusals.ts";
 import { type Backlog, SLICE_MS } from "../../calls/scheduling/backlog.ts";
 import type { Lapse, Turn, TurnParticipant } from "../../calls/scheduling/turn.ts";
@@ -431,7 +431,7 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser, 
       const mark = reply.begin();
       const isSkipped = this.session.replyMode === "skip";
       reply.protocol = this.session.protocol;
-      lane.claim = NO_CLAIM;
+      lane.dependency = NO_DEPENDENCY;
       const verdict = got === "command" ? this.#command.dispatch(decoder.argv, mark) : this.#refuse();
       reply.end();
       isTimed = verdict === "done";
@@ -439,17 +439,20 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser, 
         this.#count(mark);
         if (access.table !== time.table) time.switchTable(this.lastActiveMs);
         if (this.session.replyMode !== "on") this.#mute(mark, isSkipped);
-        else if (lane.claim === NO_CLAIM && !this.#command.mayUseData) {
+        else if (lane.dependency === NO_DEPENDENCY && !this.#command.mayUseData) {
           this.#output.addRange(start, mark, count);
           this.#addFinalReply(mark);
           start = reply.length;
           count = 0;
         } else if (this.queue.isEmpty) {
-          turn.claims.add(mark, reply.length, lane.claim);
+          turn.dependencies.add(mark, reply.length, lane.dependency);
           count++;
         } else {
           this.#output.addRange(start, mark, count);
-          this.queue.addUnlogged({ bytes: Buffer.from(reply.buf.subarray(mark, reply.length)), claim: lane.claim });
+          this.queue.addUnlogged({
+            bytes: Buffer.from(reply.buf.subarray(mark, reply.length)),
+            dependency: lane.dependency,
+          });
           reply.rewind(mark);
           start = reply.length;
           count = 0;

@@ -4,7 +4,7 @@
  */
 
 import type { Clock, Timer } from "../../base/clock.ts";
-import { type ClaimedBytes, NO_CLAIM } from "../../calls/replies/claims.ts";
+import { type DependentBytes, NO_DEPENDENCY } from "../../calls/replies/dependencies.ts";
 import { errorReply } from "../../calls/replies/refusals.ts";
 import type { Reply } from "../../calls/replies/replies.ts";
 import type { Lapse } from "../../calls/scheduling/turn.ts";
@@ -145,15 +145,15 @@ export class Output {
   }
 
   /** Takes back all that was added in this turn, if any of it must be held. */
-  takeHeld({ buf }: ReplyWriter, lapse: Lapse): ClaimedBytes[] {
+  takeHeld({ buf }: ReplyWriter, lapse: Lapse): DependentBytes[] {
     if (!this.#hasHeld(lapse)) return [];
     const long = [...this.#long];
-    const ranges: ClaimedBytes[][] = [];
+    const ranges: DependentBytes[][] = [];
     for (let i = 0; i < this.#usedCount; i += 3) {
       const [start = 0, end = 0, count] = this.#ranges.slice(i, i + 3);
       if (count === LONG || count === PUSHES)
-        ranges.push((long.shift() ?? []).map((bytes) => ({ bytes, claim: NO_CLAIM })));
-      else ranges.push(lapse.claims.cut(buf, start, end));
+        ranges.push((long.shift() ?? []).map((bytes) => ({ bytes, dependency: NO_DEPENDENCY })));
+      else ranges.push(lapse.dependencies.cut(buf, start, end));
     }
     this.#usedCount = 0;
     this.#long.length = 0;
@@ -162,11 +162,11 @@ export class Output {
     return ranges.flat();
   }
 
-  #hasHeld({ claims, gate }: Lapse): boolean {
+  #hasHeld({ dependencies, gate }: Lapse): boolean {
     const ranges = this.#ranges;
     for (let i = 0; i < this.#usedCount; i += 3) {
       const isInTurn = ranges[i + 2] !== LONG && ranges[i + 2] !== PUSHES;
-      if (isInTurn && claims.isHeld(ranges[i] as number, ranges[i + 1] as number, gate)) return true;
+      if (isInTurn && dependencies.isHeld(ranges[i] as number, ranges[i + 1] as number, gate)) return true;
     }
     return false;
   }

@@ -4,7 +4,7 @@
  */
 
 import { BoundedQueue } from "../../base/bounded-queue.ts";
-import { NO_CLAIM } from "../../calls/replies/claims.ts";
+import { NO_DEPENDENCY } from "../../calls/replies/dependencies.ts";
 import type { Backlog } from "../../calls/scheduling/backlog.ts";
 import type { Turn } from "../../calls/scheduling/turn.ts";
 import type { KeyEvent } from "../../commands/events/key-events.ts";
@@ -65,7 +65,7 @@ export class Outbox {
     const batch: Batch = { turn: turn.reply, items: [item] };
     this.#batches.push(batch);
     // The turn after the next has the same buffer.
-    turn.whenSafe(NO_CLAIM, () => {
+    turn.whenSafe(NO_DEPENDENCY, () => {
       batch.turn = undefined;
     });
     turn.whenCommitted(table, (error) => {

@@ -7,7 +7,7 @@
 
 import { SharedLimit } from "../../base/shared-limit.ts";
 import type { Bus, Topic } from "../../calls/bus.ts";
-import { NO_CLAIM } from "../../calls/replies/claims.ts";
+import { NO_DEPENDENCY } from "../../calls/replies/dependencies.ts";
 import type { Turn } from "../../calls/scheduling/turn.ts";
 import type { NodeId, TableId } from "../../meta/ids.ts";
 import type { Publication } from "../../shard/changes/announcer.ts";
@@ -99,7 +99,7 @@ export class RemoteDelivery {
     if (frame === undefined) {
       frame = { publications: [], sizeBytes: 0, last: undefined };
       this.#frames.set(node, frame);
-      if (!this.#isDue) this.#turn.whenSafe(NO_CLAIM, this.flush);
+      if (!this.#isDue) this.#turn.whenSafe(NO_DEPENDENCY, this.flush);
       this.#isDue = true;
     }
     return frame;

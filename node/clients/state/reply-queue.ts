@@ -4,7 +4,7 @@
  * go straight to the turn's buffer.
  */
 
-import type { ClaimedBytes } from "../../calls/replies/claims.ts";
+import type { DependentBytes } from "../../calls/replies/dependencies.ts";
 import { errorReply } from "../../calls/replies/refusals.ts";
 import type { Reply, ReplyTaker } from "../../calls/replies/replies.ts";
 import type { Lapse } from "../../calls/scheduling/turn.ts";
@@ -91,7 +91,7 @@ export class ReplyQueue {
   #first = 0;
   #heldBytes = 0;
   /** Replies that were made in this turn behind one that is not known yet. */
-  #unlogged: (ClaimedBytes & { readonly place: PendingReply })[] = [];
+  #unlogged: (DependentBytes & { readonly place: PendingReply })[] = [];
 
   constructor(owner: ReplyQueueOwner) {
     this.#owner = owner;
@@ -132,13 +132,13 @@ export class ReplyQueue {
   }
 
   /** Takes the next place for a reply that is known, and is safe once this turn is in the log. */
-  addUnlogged({ bytes, claim }: ClaimedBytes): void {
-    this.#unlogged.push({ place: this.add(), bytes, claim });
+  addUnlogged({ bytes, dependency }: DependentBytes): void {
+    this.#unlogged.push({ place: this.add(), bytes, dependency });
     this.#heldBytes += bytes.length;
   }
 
   /** As `addUnlogged`, for replies that were about to leave and so come before all others. */
-  putBack(replies: readonly ClaimedBytes[]): void {
+  putBack(replies: readonly DependentBytes[]): void {
     const unlogged = replies.map((one) => ({ ...one, place: new PendingReply(this) }));
     for (const { bytes } of replies) this.#heldBytes += bytes.length;
     this.#unlogged = [...unlogged, ...this.#unlogged];
@@ -151,9 +151,9 @@ export class ReplyQueue {
   settle(error: string | undefined, lapse?: Lapse): void {
     const unlogged = this.#unlogged;
     this.#unlogged = [];
-    for (const { place, bytes, claim } of unlogged) {
+    for (const { place, bytes, dependency } of unlogged) {
       if (lapse === undefined) this.#settleOne(place, bytes, error);
-      else lapse.gate.hold(claim, (later) => this.#settleOne(place, bytes, later));
+      else lapse.gate.hold(dependency, (later) => this.#settleOne(place, bytes, later));
     }
   }
 

@@ -249,7 +249,7 @@ export type HeartbeatReply = z.infer<typeof heartbeatReplySchema>;
 
 /** A topology that a node was sent once and that the metadata do not know: an older copy of them was put back. */
 export const reportTopologyRequestSchema = z.object({ topology: topologyDocumentSchema });
-export type TellTopologyRequest = z.infer<typeof reportTopologyRequestSchema>;
+export type ReportTopologyRequest = z.infer<typeof reportTopologyRequestSchema>;
 
 /** What is in it and is newer is part of the topology of this epoch and later ones. */
 export const reportTopologyReplySchema = z.object({ epoch: countSchema });

@@ -8,7 +8,7 @@
 import type { Clock } from "../../../node/base/clock.ts";
 import type { Logger } from "../../../node/base/log.ts";
 import type { Finding } from "../../../node/meta/api/findings-api.ts";
-import type { RegisterRequest, TellTopologyRequest } from "../../../node/meta/api/manager-api.ts";
+import type { RegisterRequest, ReportTopologyRequest } from "../../../node/meta/api/manager-api.ts";
 import type { NodeId } from "../../../node/meta/ids.ts";
 import { MAX_NODES, MAX_TABLES } from "../../../node/meta/schemas.ts";
 import { decodeTopology } from "../../../node/meta/topology/codec.ts";
@@ -43,7 +43,7 @@ export class FoundTopologies {
   }
 
   /** Somebody states what a table, or the cluster, should be. */
-  noteWish(table: string | undefined): void {
+  noteDeclaration(table: string | undefined): void {
     this.#declared.add(table);
   }
 
@@ -118,7 +118,7 @@ export class FoundTopologies {
   }
 
   /** Takes over what a node's topology has more. */
-  async take(request: TellTopologyRequest): Promise<ApiReply> {
+  async take(request: ReportTopologyRequest): Promise<ApiReply> {
     const { clock, executor, heartbeats, logger, isSettling } = this.#deps;
     const decoded = decodeTopology(request.topology);
     if (!decoded.ok) return fault("BadRequest", `topology, ${decoded.path}: ${decoded.message}`, "topology");

@@ -6,7 +6,7 @@
 
 import type { Clock } from "../../../node/base/clock.ts";
 import type { Logger } from "../../../node/base/log.ts";
-import type { RegisterRequest, TellTopologyRequest } from "../../../node/meta/api/manager-api.ts";
+import type { RegisterRequest, ReportTopologyRequest } from "../../../node/meta/api/manager-api.ts";
 import type { ClusterId } from "../../../node/meta/ids.ts";
 import { decodeTopology } from "../../../node/meta/topology/codec.ts";
 import type { Topology } from "../../../node/meta/topology/topology.ts";
@@ -76,7 +76,7 @@ export class Rebuilder {
   }
 
   /** Keeps a node's topology if it is the newest. */
-  offer({ topology }: TellTopologyRequest, clusterId: ClusterId): ApiReply {
+  offer({ topology }: ReportTopologyRequest, clusterId: ClusterId): ApiReply {
     const decoded = decodeTopology(topology);
     if (!decoded.ok) return fault("BadRequest", `topology, ${decoded.path}: ${decoded.message}`, "topology");
     const found = decoded.value;

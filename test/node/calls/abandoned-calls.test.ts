@@ -92,7 +92,9 @@ test("a write that is executed but not yet answered is not taken over through it
   const { other, send, goOn, expectScore } = await start(0);
   const [first, second] = [await send(ADD, GIVE_UP_MS), await send(ADD, GIVE_UP_MS)];
   const settles: Settle[] = [];
-  const delay = vi.spyOn(Turn.prototype, "whenSafe").mockImplementation((_claim, settle) => void settles.push(settle));
+  const delay = vi
+    .spyOn(Turn.prototype, "whenSafe")
+    .mockImplementation((_dependency, settle) => void settles.push(settle));
   goOn();
   await waitFor(() => settles.length > 0);
   delay.mockRestore();

@@ -175,7 +175,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
   },
   "not-hold-read": {
     file: "node/calls/replies/reply-gate.ts",
-    edits: [["if (claim === NO_CLAIM) return undefined;", "if (claim % 2 === 0) return undefined;"]],
+    edits: [["if (dependency === NO_DEPENDENCY) return undefined;", "if (dependency % 2 === 0) return undefined;"]],
     foundBy: /^(vanished read|stale read|lost write)/,
     story: "consistent/cut",
   },

@@ -199,7 +199,7 @@ export class ScriptedNodes {
           registerRequest(number, { maxFeatureLevel: this.#level, knownEpoch: later.epoch, replicas }),
         );
       }
-      await this.session.tellTopology({ topology: encodeTopology(toTopology(later, [])) });
+      await this.session.takeTopology({ topology: encodeTopology(toTopology(later, [])) });
     };
   }
 

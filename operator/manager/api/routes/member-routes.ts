@@ -55,7 +55,7 @@ export const MEMBER_ROUTES: readonly Route[] = [
     body: reportTopologyRequestSchema,
     reply: reportTopologyReplySchema,
     readOnly: "refused",
-    run: ({ session }, _query, body) => session.tellTopology(body),
+    run: ({ session }, _query, body) => session.takeTopology(body),
   }),
   route({
     method: "GET",

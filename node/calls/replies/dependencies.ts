@@ -1,0 +1,93 @@
+/**
+ * What a reply rests on: that this node led a slot when it read or wrote there. Each command that runs here has a dependency, and
+ * it is looked at only after a lapse of the lease or on a node with consistent tables, so it is a number and no object.
+ */
+
+import type { TableId } from "../../meta/ids.ts";
+import type { SlotCall } from "../slot-call.ts";
+
+export type Dependency = number;
+/** The dependency of a reply that reveals nothing about this node's data. */
+export const NO_DEPENDENCY: Dependency = 0;
+/** Room for each slot and for LED_SLOTS. */
+const SLOT_CODES = 32_768;
+
+export function dependencyOf(call: Pick<SlotCall, "table" | "slot" | "isWrite">): Dependency {
+  return 2 * (call.table.id * SLOT_CODES + call.slot + 1) + (call.isWrite ? 1 : 0);
+}
+
+export function readDependency(dependency: Dependency): { table: TableId; slot: number; isWrite: boolean } {
+  const code = Math.floor(dependency / 2);
+  return {
+    table: Math.floor(code / SLOT_CODES) as TableId,
+    slot: (code % SLOT_CODES) - 1,
+    isWrite: dependency % 2 === 1,
+  };
+}
+
+/** Bytes of replies in memory of their own. With a dependency they are one reply. */
+export interface DependentBytes {
+  readonly bytes: Buffer;
+  readonly dependency: Dependency;
+}
+
+/** The dependencies of the replies in one turn's buffer, in the order of their bytes. */
+export class TurnDependencies {
+  /** Start, end and dependency of each. */
+  #numbers = new Float64Array(3 * 1024);
+  #usedCount = 0;
+
+  add(start: number, end: number, dependency: Dependency): void {
+    const at = this.#usedCount;
+    if (at === this.#numbers.length) {
+      const grown = new Float64Array(2 * at);
+      grown.set(this.#numbers);
+      this.#numbers = grown;
+    }
+    const numbers = this.#numbers;
+    numbers[at] = start;
+    numbers[at + 1] = end;
+    numbers[at + 2] = dependency;
+    this.#usedCount = at + 3;
+  }
+
+  clear(): void {
+    this.#usedCount = 0;
+  }
+
+  /** Whether a reply within [start, end) has a dependency that the gate holds. */
+  isHeld(start: number, end: number, gate: { holds(dependency: Dependency): boolean }): boolean {
+    const numbers = this.#numbers;
+    for (let at = this.#firstFrom(start); at < this.#usedCount && (numbers[at] as number) < end; at += 3) {
+      if (gate.holds(numbers[at + 2] as Dependency)) return true;
+    }
+    return false;
+  }
+
+  /** Copies `buf[start, end)`, cut around each reply that has a dependency. */
+  cut(buf: Buffer, start: number, end: number): DependentBytes[] {
+    const numbers = this.#numbers;
+    const pieces: DependentBytes[] = [];
+    let from = start;
+    const take = (to: number, dependency: Dependency) => {
+      if (to > from) pieces.push({ bytes: Buffer.from(buf.subarray(from, to)), dependency });
+      from = to;
+    };
+    for (let at = this.#firstFrom(start); at < this.#usedCount && (numbers[at] as number) < end; at += 3) {
+      take(numbers[at] as number, NO_DEPENDENCY);
+      take(numbers[at + 1] as number, numbers[at + 2] as Dependency);
+    }
+    take(end, NO_DEPENDENCY);
+    return pieces;
+  }
+
+  #firstFrom(start: number): number {
+    let low = 0;
+    for (let high = this.#usedCount / 3; low < high; ) {
+      const middle = (low + high) >>> 1;
+      if ((this.#numbers[3 * middle] as number) < start) low = middle + 1;
+      else high = middle;
+    }
+    return 3 * low;
+  }
+}
