@@ -1,6 +1,6 @@
 /**
  * What the leading manager does, from its election to its end: hears nodes, plans, commits, answers.
- * A new session starts with the metadata alone; nodes tell the rest. Every change goes through the executor, so after
+ * A new session starts with the metadata alone; nodes report the rest. Every change goes through the executor, so after
  * its end (`close`) a session can change nothing, whoever still holds it.
  */
 
@@ -331,7 +331,7 @@ export class LeaderSession {
     return this.#reports.heartbeat(request);
   }
 
-  /** A node tells a topology that is newer than the metadata. */
+  /** A node reports a topology that is newer than the metadata. */
   async takeTopology(request: ReportTopologyRequest): Promise<ApiReply> {
     if (this.rebuilder.isRunning) return this.rebuilder.offer(request, this.#loaded.clusterId);
     const reply = await this.found.take(request);

@@ -323,7 +323,7 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser, 
     }
     this.#joinTurn();
     if (!this.queue.isEmpty || this.#state !== "untilEmpty") return;
-    // Replies of peers fill the output as well as its own do: the end of the turn tells whether the client reads.
+    // Replies of peers fill the output as well as its own do: the end of the turn shows whether the client reads.
     if (this.hasRoomFor("next")) this.#resume();
     else this.#state = "untilTurnEnd";
   }

@@ -152,7 +152,7 @@ export class OverlayTransaction implements Transaction {
     if (database !== this.#databases.database) this.#databases.select(database);
   }
 
-  /** For work in the background. `database` then tells whose key space it is, and is NO_DATABASE for an abandoned one. */
+  /** For work in the background. `database` then says whose key space it is, and is NO_DATABASE for an abandoned one. */
   enterKeyspace(keyspace: Keyspace): void {
     this.#databases.enter(keyspace);
   }
