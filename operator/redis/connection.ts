@@ -9,7 +9,7 @@ import { ByteWriter } from "../../node/base/bytes/byte-writer.ts";
 import { type Clock, every, type Timer } from "../../node/base/clock.ts";
 import { codeOf, messageOf, OperatingError } from "../../node/base/errors.ts";
 import type { Address, HostAndPort } from "./address.ts";
-import { type Reply, ReplyParser } from "./reply-parser.ts";
+import { PLAIN_REPLIES, type Reply, ReplyParser } from "./reply-parser.ts";
 
 /** Strings are UTF-8. */
 export type Command = readonly (string | number | Buffer)[];
@@ -92,7 +92,7 @@ export class Connection {
   constructor(address: Address, node: HostAndPort, clock: Clock) {
     this.#name = `the ${address.side} at ${node.host}:${node.port}`;
     this.#socket = dial(address, node);
-    const parser = new ReplyParser({
+    const parser = new ReplyParser(PLAIN_REPLIES, {
       maxBytes: () => this.subscriber?.maxMessageBytes ?? this.#waiting[this.#answeredCount]?.maxBytes ?? 0,
       take: (reply) => this.#take(reply),
     });

@@ -1,8 +1,8 @@
 /**
- * Reads RESP2 replies from a server that we know nothing about, in whatever pieces they arrive. A reply that outgrows its
+ * Reads replies from a server that we know nothing about, in whatever pieces they arrive. A reply that outgrows its
  * limit is read to its end without being kept, so memory is bounded and the connection stays usable. No client library
  * can do that, and the size of a value is not known before it is asked for.
- * Of RESP3 it reads what a connection with tracking gets: null, and maps, sets and pushes as arrays.
+ * A `ReplyFormat` says which types of RESP2 and RESP3 are accepted, and what is built from them.
  */
 
 import { OperatingError } from "../../node/base/errors.ts";
@@ -18,17 +18,48 @@ export class ErrorReply {
 /** A simple string is a string, and a bulk string a Buffer. */
 export type Reply = string | Buffer | number | null | ErrorReply | readonly Reply[];
 
-export interface ReplyReceiver {
+/** What a parser accepts, and how it builds the parts of a reply. A `type` is the first character of a part. */
+export interface ReplyFormat<Part> {
+  readonly types: string;
+  readonly maxLineBytes: number;
+  readonly maxDepth: number;
+  /** What each part of a reply is counted as beside its bytes: it is an object in memory. */
+  readonly partBytes: number;
+  /** The message of `NotRedis`. */
+  readonly refusal: string;
+  readonly nil: Part;
+  /** @param text has a character for each byte. */
+  line(type: string, text: string): Part;
+  /** @param exact is a text where a number might lose digits. */
+  integer(exact: number | string): Part;
+  bulk(type: string, bytes: Buffer): Part;
+  /** A map's items alternate names and values. */
+  aggregate(type: string, items: Part[]): Part;
+}
+
+/** RESP2, and of RESP3 what a connection with tracking gets: null, and maps, sets and pushes as arrays. */
+export const PLAIN_REPLIES: ReplyFormat<Reply> = {
+  types: "+-:$*_%~>",
+  maxLineBytes: 64 * 1024,
+  maxDepth: 16,
+  partBytes: 96,
+  refusal: "its reply is not in the Redis protocol",
+  nil: null,
+  line: (type, text) => (type === "+" ? text : new ErrorReply(text)),
+  integer: Number,
+  bulk: (_type, bytes) => bytes,
+  aggregate: (_type, items) => items,
+};
+
+export interface ReplyReceiver<Part> {
   /** The limit of the reply that is arriving. */
   maxBytes(): number;
   /** @param reply undefined where it was too large. */
-  take(reply: Reply | undefined): void;
+  take(reply: Part | undefined): void;
 }
 
-/** What each part of a reply is counted as beside its bytes: it is an object in memory. */
-const PART_BYTES = 96;
-const MAX_LINE_BYTES = 64 * 1024;
-const MAX_DEPTH = 16;
+const LINE_TYPES = "+-,(#";
+const BULK_TYPES = "$=!";
 /** A number of this many digits is below 2^53. */
 const EXACT_DIGITS = 15;
 const LF = 10;
@@ -38,18 +69,26 @@ const MINUS = 0x2d;
 const ZERO = 0x30;
 const COLON = 0x3a;
 
-export class ReplyParser {
-  readonly #receiver: ReplyReceiver;
-  readonly #arrays: { readonly items: Reply[]; left: number }[] = [];
+export class ReplyParser<Part = Reply> {
+  readonly #format: ReplyFormat<Part>;
+  readonly #receiver: ReplyReceiver<Part>;
+  readonly #arrays: { readonly type: string; readonly items: Part[]; left: number }[] = [];
   #line = "";
   /** The pieces of the bulk string that is arriving, and the bytes still to come with its CR LF. */
   #pieces: Buffer[] = [];
   #bulkLeft = 0;
+  #bulkType = "$";
   #sizeBytes = 0;
   #isTooLarge = false;
 
-  constructor(receiver: ReplyReceiver) {
+  constructor(format: ReplyFormat<Part>, receiver: ReplyReceiver<Part>) {
+    this.#format = format;
     this.#receiver = receiver;
+  }
+
+  /** Whether the reply that is arriving has outgrown its limit. */
+  get isTooLarge(): boolean {
+    return this.#isTooLarge;
   }
 
   /** Replies may be views of `chunk`. @throws OperatingError `NotRedis` */
@@ -60,8 +99,9 @@ export class ReplyParser {
 
   /** Reads an integer or a bulk string that lies whole in the chunk, without making a text of its line. 0 for anything else. */
   #readCommon(chunk: Buffer, start: number): number {
+    const format = this.#format;
     const type = chunk[start];
-    if ((type !== COLON && type !== DOLLAR) || this.#line !== "" || this.#arrays.length > MAX_DEPTH) return 0;
+    if ((type !== COLON && type !== DOLLAR) || this.#line !== "" || this.#arrays.length > format.maxDepth) return 0;
     const isNegative = type === COLON && chunk[start + 1] === MINUS;
     const first = start + (isNegative ? 2 : 1);
     const last = Math.min(first + EXACT_DIGITS, chunk.length - 2);
@@ -76,12 +116,13 @@ export class ReplyParser {
     const end = at + 2 + (type === DOLLAR ? number + 2 : 0);
     if (end > chunk.length) return 0;
     this.#count(type === DOLLAR ? number : 0);
-    this.#add(type === DOLLAR ? chunk.subarray(at + 2, end - 2) : isNegative ? -number : number);
+    if (type === DOLLAR) this.#add(format.bulk("$", chunk.subarray(at + 2, end - 2)));
+    else this.#add(format.integer(isNegative ? -number : number));
     return end;
   }
 
-  #count(partBytes: number): void {
-    this.#sizeBytes += PART_BYTES + partBytes;
+  #count(contentBytes: number): void {
+    this.#sizeBytes += this.#format.partBytes + contentBytes;
     this.#isTooLarge ||= this.#sizeBytes > this.#receiver.maxBytes();
   }
 
@@ -93,7 +134,7 @@ export class ReplyParser {
     if (this.#bulkLeft === 0) {
       const pieces = this.#pieces;
       this.#pieces = [];
-      this.#add(pieces.length === 1 ? (pieces[0] as Buffer) : Buffer.concat(pieces));
+      this.#add(this.#format.bulk(this.#bulkType, pieces.length === 1 ? (pieces[0] as Buffer) : Buffer.concat(pieces)));
     }
     return at + size;
   }
@@ -103,7 +144,8 @@ export class ReplyParser {
     const end = found < 0 ? chunk.length : found + 1;
     this.#line += chunk.toString("latin1", at, end);
     const line = this.#line;
-    if (line.length > MAX_LINE_BYTES || !"+-:$*_%~>".includes(line[0] as string)) throw notRedis();
+    if (line.length > this.#format.maxLineBytes || !this.#format.types.includes(line[0] as string))
+      throw this.#notRedis();
     if (found >= 0) {
       this.#line = "";
       this.#takeLine(line[0] as string, line.slice(1, -2));
@@ -112,33 +154,39 @@ export class ReplyParser {
   }
 
   #takeLine(type: string, text: string): void {
-    const isText = type === "+" || type === "-";
+    const format = this.#format;
+    const isText = LINE_TYPES.includes(type);
+    const isBulk = BULK_TYPES.includes(type);
     const number = isText ? text.length : Number(text);
-    if (!Number.isInteger(number) || this.#arrays.length > MAX_DEPTH) throw notRedis();
-    this.#count(isText || type === "$" ? Math.max(0, number) : 0);
-    if (isText) this.#add(type === "+" ? text : new ErrorReply(text));
-    else if (type === ":") this.#add(number);
-    else if (number < 0 || type === "_") this.#add(null);
-    else if (type === "$") this.#bulkLeft = number + 2;
-    else if (number === 0) this.#add([]);
-    else this.#arrays.push({ items: [], left: type === "%" ? 2 * number : number });
+    if (!Number.isInteger(number) || this.#arrays.length > format.maxDepth) throw this.#notRedis();
+    this.#count(isText || isBulk ? Math.max(0, number) : 0);
+    if (isText) this.#add(format.line(type, text));
+    else if (type === ":") this.#add(format.integer(text));
+    else if (number < 0 || type === "_") this.#add(format.nil);
+    else if (isBulk) {
+      this.#bulkType = type;
+      this.#bulkLeft = number + 2;
+    } else if (number > 0) this.#arrays.push({ type, items: [], left: "%|".includes(type) ? 2 * number : number });
+    else if (type !== "|") this.#add(format.aggregate(type, []));
   }
 
-  #add(part: Reply): void {
+  #add(part: Part): void {
     let whole = part;
     for (let array = this.#arrays.at(-1); array !== undefined; array = this.#arrays.at(-1)) {
       if (!this.#isTooLarge) array.items.push(whole);
       if (--array.left > 0) return;
-      whole = array.items;
       this.#arrays.pop();
+      // An attribute describes the next part, and is no part itself.
+      if (array.type === "|") return;
+      whole = this.#format.aggregate(array.type, array.items);
     }
     const reply = this.#isTooLarge ? undefined : whole;
     this.#sizeBytes = 0;
     this.#isTooLarge = false;
     this.#receiver.take(reply);
   }
-}
 
-function notRedis(): OperatingError {
-  return new OperatingError("NotRedis", "its reply is not in the Redis protocol");
+  #notRedis(): OperatingError {
+    return new OperatingError("NotRedis", this.#format.refusal);
+  }
 }

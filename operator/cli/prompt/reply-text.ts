@@ -14,8 +14,8 @@ const NAMED: Readonly<Record<string, string>> = {
   "\x07": "\\a",
   "\b": "\\b",
 };
-const EMPTY = { array: "array", set: "set", map: "hash", push: "push", attribute: "hash" } as const;
-const MARKS = { array: ")", set: "~", map: "#", push: ")", attribute: "|" } as const;
+const EMPTY = { array: "array", set: "set", map: "hash", push: "push" } as const;
+const MARKS = { array: ")", set: "~", map: "#", push: ")" } as const;
 
 /** Commands whose string is a report for people, and is printed without quotes. */
 const REPORTS =

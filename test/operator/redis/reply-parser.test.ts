@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { codeOf } from "../../../node/base/errors.ts";
-import { ErrorReply, type Reply, ReplyParser } from "../../../operator/redis/reply-parser.ts";
+import { ErrorReply, PLAIN_REPLIES, type Reply, ReplyParser } from "../../../operator/redis/reply-parser.ts";
 
 function encode(reply: Reply): string {
   if (reply === null) return "$-1\r\n";
@@ -13,7 +13,7 @@ function encode(reply: Reply): string {
 
 function parse(text: string, chunkBytes: number, maxBytes = Number.POSITIVE_INFINITY): (Reply | undefined)[] {
   const replies: (Reply | undefined)[] = [];
-  const parser = new ReplyParser({ maxBytes: () => maxBytes, take: (reply) => replies.push(reply) });
+  const parser = new ReplyParser(PLAIN_REPLIES, { maxBytes: () => maxBytes, take: (reply) => replies.push(reply) });
   for (let at = 0; at < text.length; at += chunkBytes)
     parser.push(Buffer.from(text.slice(at, at + chunkBytes), "latin1"));
   return replies;

@@ -12,7 +12,7 @@ import { runImport } from "../../../migrate/import/run-import.ts";
 import { SystemClock } from "../../../node/base/clock.ts";
 import type { ImportOptions } from "../../../operator/cli/import-verb.ts";
 import { Output } from "../../../operator/cli/output.ts";
-import { ReplyParser } from "../../../operator/redis/reply-parser.ts";
+import { PLAIN_REPLIES, ReplyParser } from "../../../operator/redis/reply-parser.ts";
 import { type Decoded, decodeReplies } from "../clients/reply-decoder.ts";
 import { RespClient } from "../clients/resp-client.ts";
 import { type Ask, readValue } from "../commands/random-values.ts";
@@ -72,7 +72,7 @@ export type Rewrite = (command: readonly string[]) => readonly string[] | "cut";
 export async function startProxy(to: TestEnd, rewrite: Rewrite): Promise<string> {
   const server = createServer((client) => {
     const upstream = connect(to.port, "127.0.0.1");
-    const parser = new ReplyParser({
+    const parser = new ReplyParser(PLAIN_REPLIES, {
       maxBytes: () => Number.POSITIVE_INFINITY,
       take(reply) {
         if (client.destroyed) return;
