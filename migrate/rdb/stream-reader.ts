@@ -1,5 +1,6 @@
 /** Reads a stream from an RDB file (docs/formats/dump.md) in bounded memory. Damage is thrown as RefusedPayload or DamagedFile. */
 
+import { findFirst } from "../../node/base/find-first.ts";
 import { refuseUnless } from "../../node/datatypes/dump/rdb-reader.ts";
 import { RAW_ID_BYTES, readStreamNode } from "../../node/datatypes/dump/rdb-stream-reader.ts";
 import { makeId, type StreamId } from "../../node/datatypes/stream/id.ts";
@@ -130,13 +131,7 @@ class PendingIndex {
   }
 
   #countMarksUpTo(id: bigint): number {
-    let low = 0;
-    for (let high = this.#marks.length; low < high; ) {
-      const middle = (low + high) >>> 1;
-      if ((this.#marks[middle]?.id as bigint) <= id) low = middle + 1;
-      else high = middle;
-    }
-    return low;
+    return findFirst(0, this.#marks.length, (at) => (this.#marks[at]?.id as bigint) > id);
   }
 }
 

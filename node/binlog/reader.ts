@@ -7,6 +7,7 @@
 import { assert } from "../base/assert.ts";
 import { crc32InView } from "../base/bytes/crc32.ts";
 import { OperatingError } from "../base/errors.ts";
+import { findFirst } from "../base/find-first.ts";
 import { ENTRY_HEADER_BYTES, KIND_RAFT_STATE, LARGE_ENTRY_BYTES, type Output, readU64, viewOf } from "./entry.ts";
 import type { FileSystem, LogFile } from "./file-system.ts";
 import type { LargeBodies, LargeRecord } from "./large-bodies.ts";
@@ -255,14 +256,7 @@ export class LogReader {
 
 /** The last mark at or before an entry. */
 function markBefore(range: SlotRange, index: number): number {
-  let low = 0;
-  let high = range.markIndexes.length - 1;
-  while (low < high) {
-    const middle = (low + high + 1) >>> 1;
-    if ((range.markIndexes[middle] as number) <= index) low = middle;
-    else high = middle - 1;
-  }
-  return low;
+  return findFirst(1, range.markIndexes.length, (at) => (range.markIndexes[at] as number) > index) - 1;
 }
 
 /** Whether the body is an entry of the slot's chain. */

@@ -3,6 +3,7 @@
  * newest first. Moments that need the same entry of a slot walk together, so memory does not grow with the log.
  */
 
+import { findFirst } from "../../../node/base/find-first.ts";
 import type { LogHeader, LogRun } from "../objects.ts";
 import { isSamePosition, type LogPosition, liesBefore, runContains, type StoredBase } from "./chain.ts";
 import type { SlotEnd } from "./named-place.ts";
@@ -35,13 +36,8 @@ function hasEntry(run: LogRun, crcs: RunCrcs, { index, crc }: LogPosition): bool
 }
 
 function* basesUpTo(sorted: readonly CheckedBase[], index: number): Generator<CheckedBase> {
-  let low = 0;
-  for (let high = sorted.length; low < high; ) {
-    const middle = (low + high) >>> 1;
-    if ((sorted[middle] as CheckedBase).copy.position.index > index) low = middle + 1;
-    else high = middle;
-  }
-  for (let at = low; at < sorted.length; at++) yield sorted[at] as CheckedBase;
+  const first = findFirst(0, sorted.length, (at) => (sorted[at] as CheckedBase).copy.position.index <= index);
+  for (let at = first; at < sorted.length; at++) yield sorted[at] as CheckedBase;
 }
 
 export class CoverageWalk {

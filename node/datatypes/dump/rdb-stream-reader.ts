@@ -4,6 +4,7 @@
  */
 
 import { RDB_TYPE } from "../../base/bytes/rdb-payload.ts";
+import { findFirst } from "../../base/find-first.ts";
 import { isPauseDue, type Steps } from "../../base/steps.ts";
 import { ByteRange } from "../collections/collection.ts";
 import type { ConsumerContents, EntryContents, GroupContents, StreamContents } from "../stream/contents.ts";
@@ -142,13 +143,8 @@ function areDistinct(named: readonly { readonly name: Buffer }[]): boolean {
 }
 
 function findById<Item extends { readonly id: bigint }>(sorted: readonly Item[], id: bigint): Item | undefined {
-  let low = 0;
-  for (let high = sorted.length; low < high; ) {
-    const middle = (low + high) >>> 1;
-    if ((sorted[middle] as Item).id < id) low = middle + 1;
-    else high = middle;
-  }
-  return sorted[low]?.id === id ? sorted[low] : undefined;
+  const item = sorted[findFirst(0, sorted.length, (at) => (sorted[at] as Item).id >= id)];
+  return item?.id === id ? item : undefined;
 }
 
 function viewOf({ buf, start, end }: ByteRange): Buffer {

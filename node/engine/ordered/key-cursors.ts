@@ -1,6 +1,7 @@
 /** Cursors over the sorted sources of an ordered scan. Each visits the keys of one key space within a span, in the span's direction. */
 
 import { compareRanges, readU64 } from "../../base/bytes/bytes.ts";
+import { findFirst } from "../../base/find-first.ts";
 import type { Keyspace } from "../../meta/tables/databases.ts";
 import { INDEX_KEY_OFFSET } from "../format/key-codec.ts";
 import type { KeySpan } from "../format/key-span.ts";
@@ -119,7 +120,7 @@ export function wholeBlockCursors(block: KeyBlock): KeyCursor[] {
 export function sliceCursor(slice: RangeSlice, { gte, lt, isReverse }: KeySpan): KeyCursor {
   const { buf, bounds, count } = slice;
   const firstPast = (bound: Buffer) =>
-    firstWhere(0, count, (position) => {
+    findFirst(0, count, (position) => {
       const start = (bounds[2 * position] as number) + INDEX_KEY_OFFSET;
       return compareRanges(buf, start, bounds[2 * position + 1] as number, bound, 0, bound.length) >= 0 !== isReverse;
     });
@@ -148,20 +149,9 @@ export function addRunCursors(cursors: KeyCursor[], block: KeyBlock, { keyspace,
   const [reachesStart, reachesEnd] = [reaches(span.gte), reaches(span.lt)];
   for (let runStart = 0; runStart < block.count; runStart = block.runEnd(runStart)) {
     const runEnd = block.runEnd(runStart);
-    const from = firstWhere(runStart, runEnd, reachesStart);
+    const from = findFirst(runStart, runEnd, reachesStart);
     if (from === runEnd || reachesEnd(from)) continue;
-    const end = firstWhere(from, runEnd, reachesEnd);
+    const end = findFirst(from, runEnd, reachesEnd);
     cursors.push(new BlockCursor(block, { from, end, isDownward: span.isReverse }, overlay));
   }
-}
-
-/** The first position from which `holds` is true, or `end`. */
-function firstWhere(from: number, end: number, holds: (position: number) => boolean): number {
-  let low = from;
-  for (let high = end; low < high; ) {
-    const middle = (low + high) >>> 1;
-    if (holds(middle)) high = middle;
-    else low = middle + 1;
-  }
-  return low;
 }

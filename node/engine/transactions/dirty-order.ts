@@ -4,6 +4,7 @@
  */
 
 import { hash32 } from "../../base/bytes/hash.ts";
+import { findFirst } from "../../base/find-first.ts";
 import { FLAG_PAGE } from "../cache/cache-entry.ts";
 import { type DirtyList, PAGE_SORT_BASE } from "../cache/dirty-list.ts";
 import type { RecordCache } from "../cache/record-cache.ts";
@@ -112,11 +113,5 @@ function sortBlocks(list: DirtyList, salt: number): readonly Block[] {
 }
 
 function firstFrom(sorted: Float64Array, least: number): number {
-  let low = 0;
-  for (let high = sorted.length; low < high; ) {
-    const middle = (low + high) >>> 1;
-    if ((sorted[middle] as number) < least) low = middle + 1;
-    else high = middle;
-  }
-  return low;
+  return findFirst(0, sorted.length, (at) => (sorted[at] as number) >= least);
 }

@@ -7,6 +7,7 @@
  * 3. A group of keys, such as `user:42:*`, is not cut if it fills at most half a range, unless too few ranges would be left.
  */
 
+import { findFirst } from "../../../../node/base/find-first.ts";
 import type { Measure } from "../../../../node/meta/api/ranges-api.ts";
 import { findKeyBetween } from "./key-between.ts";
 
@@ -135,14 +136,4 @@ function listGroupsCut(atoms: readonly Atom[], at: number): [first: number, end:
     const isInside = (place: number): boolean => (atoms[place] as Atom).key.startsWith(prefix);
     return [findFirst(0, at, isInside), findFirst(at, atoms.length, (place) => !isInside(place))];
   });
-}
-
-/** The first index from `low` on for which `holds`, which then holds for all later ones. `high` if there is none before it. */
-function findFirst(low: number, high: number, holds: (index: number) => boolean): number {
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if (holds(middle)) high = middle;
-    else low = middle + 1;
-  }
-  return low;
 }

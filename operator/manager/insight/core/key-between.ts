@@ -4,6 +4,7 @@
  * All strings here have one character a byte, so `<` compares them as keys are compared.
  */
 
+import { findFirst } from "../../../../node/base/find-first.ts";
 import { MAX_SPLIT_KEY_BYTES } from "../../../../node/meta/tables/split-keys.ts";
 
 /** One well-formed character of more than one byte. */
@@ -44,13 +45,8 @@ function characterAt(key: string, at: number): string | undefined {
 
 /** The smallest one. UTF-8 keeps the order of code points, so it can be searched for. */
 function findCharacterAbove(bytes: string): string | undefined {
-  let [low, high] = [0, CHARACTER_COUNT];
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if (encode(middle) > bytes) high = middle;
-    else low = middle + 1;
-  }
-  return low < CHARACTER_COUNT ? encode(low) : undefined;
+  const first = findFirst(0, CHARACTER_COUNT, (index) => encode(index) > bytes);
+  return first < CHARACTER_COUNT ? encode(first) : undefined;
 }
 
 /** @param rank among the code points that are no surrogates. */
