@@ -1,10 +1,11 @@
 /** Reads what a call of the managers' API needs from files: the cluster's secret, and certificates where it has them. */
 
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { readSecrets } from "../node/base/auth/cluster-secret.ts";
 import type { Clock } from "../node/base/clock.ts";
-import { codeOf, messageOf, OperatingError } from "../node/base/errors.ts";
+import { codeOf, messageOf } from "../node/base/errors.ts";
+import { readRequiredFile } from "../node/base/files/read-file.ts";
 import { decodeText } from "../node/base/text/encoding.ts";
 import type { TlsMaterial } from "../node/base/tls/credentials.ts";
 import type { ManagerAccess } from "./cli/cluster-flags.ts";
@@ -34,13 +35,7 @@ function readCredential({ secretFile, readOnlyTokenFile }: ManagerAccess): Crede
 }
 
 function readTls({ innerTlsDir, caFile }: ManagerAccess): TlsMaterial | undefined {
-  const read = (file: string): string => {
-    try {
-      return decodeText(readFileSync(file));
-    } catch (error) {
-      throw new OperatingError("CannotRead", `cannot read a certificate: ${messageOf(error)}`, { cause: error });
-    }
-  };
+  const read = (file: string) => decodeText(readRequiredFile(file, "a certificate"));
   if (innerTlsDir === undefined) return caFile === undefined ? undefined : { ca: read(caFile) };
   const path = (name: string) => join(innerTlsDir, name);
   return { ca: read(caFile ?? path("ca.crt")), cert: read(path("tls.crt")), key: read(path("tls.key")) };

@@ -43,7 +43,9 @@ import { join } from "node:path";
 import { assert } from "../base/assert.ts";
 import { codeOf, messageOf, OperatingError } from "../base/errors.ts";
 import { makeDirectory } from "../base/files/directories.ts";
+import { readTextIfPresent } from "../base/files/read-file.ts";
 import { replaceFile, syncDirectory } from "../base/files/whole-file.ts";
+import { isFields, parseJson } from "../base/plain-data.ts";
 import { isRunning, markOf } from "../base/process/process-mark.ts";
 import { type ClusterId, type NodeId, parseClusterId, parseNodeId } from "../meta/ids.ts";
 import { STORAGE_ENGINES, type StorageEngine } from "../meta/storage-engine.ts";
@@ -284,14 +286,10 @@ function makeWritable(path: string): void {
 
 function readIdentity(path: string): DataIdentity | undefined {
   const file = join(path, IDENTITY);
-  let text: string;
-  try {
-    text = readFileSync(file, "utf8");
-  } catch (cause) {
-    if (codeOf(cause) === "ENOENT") return undefined;
-    throw cause;
-  }
-  const fields = parseFields(text);
+  const text = readTextIfPresent(file);
+  if (text === undefined) return undefined;
+  const parsed = parseJson(text);
+  const fields = isFields(parsed) ? parsed : undefined;
   const version = fields?.formatVersion;
   if (typeof version === "number" && version > FORMAT_VERSION) {
     throw new OperatingError(
@@ -316,15 +314,6 @@ function readIdentity(path: string): DataIdentity | undefined {
     );
   }
   return { cluster, node, hasData, engine, ...(fields?.isSwitching === true && { isSwitching: true }) };
-}
-
-function parseFields(text: string): Record<string, unknown> | undefined {
-  try {
-    const value: unknown = JSON.parse(text);
-    return typeof value === "object" && value !== null ? (value as Record<string, unknown>) : undefined;
-  } catch {
-    return undefined;
-  }
 }
 
 function checkIdentity(path: string, known: DataIdentity, options: DataDirectoryOptions): void {
@@ -425,12 +414,7 @@ function removeDeadLock(path: string, owner: string): void {
 
 /** Empty where there is none: then nobody holds it. */
 function readLock(file: string): string {
-  try {
-    return readFileSync(file, "utf8");
-  } catch (error) {
-    if (codeOf(error) === "ENOENT") return "";
-    throw error;
-  }
+  return readTextIfPresent(file) ?? "";
 }
 
 /** Whether the process that a lock names still runs. */

@@ -11,9 +11,10 @@
  * other node takes over; it goes when all was read, and with a stop in order. An older program leaves it alone.
  */
 
-import { readFileSync, rmSync, writeFileSync } from "node:fs";
+import { rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { type Clock, delay } from "../base/clock.ts";
+import { readTextIfReadable } from "../base/files/read-file.ts";
 import type { DamagedFile } from "../base/level-files/checksum.ts";
 import { findShortTable, type LevelTable, listLevelTables } from "../base/level-files/level-tables.ts";
 import { readTable } from "../base/level-files/table-blocks.ts";
@@ -119,10 +120,6 @@ export class CrashCheck {
 }
 
 function readNumbers(path: string): readonly number[] {
-  try {
-    const numbers = readFileSync(path, "latin1").trim().split(" ").map(Number);
-    return numbers.every((number) => Number.isSafeInteger(number) && number >= 0) ? numbers : [];
-  } catch {
-    return [];
-  }
+  const numbers = readTextIfReadable(path)?.trim().split(" ").map(Number) ?? [];
+  return numbers.every((number) => Number.isSafeInteger(number) && number >= 0) ? numbers : [];
 }

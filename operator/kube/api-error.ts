@@ -4,6 +4,7 @@
  */
 
 import { OperatingError } from "../../node/base/errors.ts";
+import { isFields, parseJson } from "../../node/base/plain-data.ts";
 
 export interface ApiErrorFields {
   /** The HTTP status, or the code of a Status in a watch's stream. */
@@ -69,7 +70,8 @@ export function readApiError(options: {
   readonly body: string;
   readonly retryAfter?: string | undefined;
 }): ApiError {
-  const body = parseStatus(options.body);
+  const parsed = parseJson(options.body);
+  const body: StatusBody | undefined = isFields(parsed) ? parsed : undefined;
   const status = statusIn(options.status, body);
   const seconds = Number(options.retryAfter ?? body?.details?.retryAfterSeconds ?? Number.NaN);
   const text = body?.message ?? options.body.slice(0, MAX_SHOWN_CHARS).trim();
@@ -88,13 +90,4 @@ const BAD_PATCH = /^failed to create typed patch object/;
 function statusIn(answered: number, body: StatusBody | undefined): number {
   const status = answered === 0 ? (body?.code ?? 500) : answered;
   return status === 500 && BAD_PATCH.test(body?.message ?? "") ? 422 : status;
-}
-
-function parseStatus(text: string): StatusBody | undefined {
-  try {
-    const value: unknown = JSON.parse(text);
-    return typeof value === "object" && value !== null ? value : undefined;
-  } catch {
-    return undefined;
-  }
 }

@@ -1,5 +1,6 @@
 /** Which Kubernetes nodes the pods of a role go to. What a user's template says in a wrong shape is the API server's to refuse. Pure. */
 
+import { isFields } from "../../node/base/plain-data.ts";
 import { type Component, selectorOf } from "./child-names.ts";
 
 type Fields = Readonly<Record<string, unknown>>;
@@ -47,8 +48,4 @@ function inZone(zone: string, chosen: unknown): unknown {
     return { ...term, matchExpressions: Array.isArray(others) ? [...others, expression] : others };
   });
   return { ...preferred, requiredDuringSchedulingIgnoredDuringExecution: { nodeSelectorTerms } };
-}
-
-function isFields(value: unknown): value is Fields {
-  return typeof value === "object" && value !== null && !Array.isArray(value);
 }

@@ -4,10 +4,10 @@
  * rotation (docs/operations/security.md) restarts nothing; a file that is wrong later is reported once and left until it is right.
  */
 
-import { readFileSync } from "node:fs";
 import type { Clock } from "../clock.ts";
-import { messageOf, OperatingError } from "../errors.ts";
+import { OperatingError } from "../errors.ts";
 import { FollowedFile } from "../files/followed-file.ts";
+import { readRequiredFile } from "../files/read-file.ts";
 import type { Logger } from "../log.ts";
 import { decodeText } from "../text/encoding.ts";
 import { hmacSha256 } from "./mac.ts";
@@ -25,13 +25,7 @@ export function readSecrets(file: string): readonly string[] {
   if (file === "") {
     throw new OperatingError("InvalidOption", "--secret-file is missing: the file with the cluster's secret");
   }
-  let text: string;
-  try {
-    text = decodeText(readFileSync(file));
-  } catch (cause) {
-    throw new OperatingError("CannotRead", `cannot read the secret: ${messageOf(cause)}`, { cause });
-  }
-  const secrets = splitSecrets(text);
+  const secrets = splitSecrets(decodeText(readRequiredFile(file, "the secret")));
   if (secrets.length >= 1 && secrets.length <= MAX_SECRETS) return secrets;
   const problem = `${file} has ${secrets.length} secrets; expected one, or two during a rotation`;
   throw new OperatingError("InvalidOption", problem);

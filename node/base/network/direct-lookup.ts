@@ -5,10 +5,10 @@
 
 import type { LookupAddress } from "node:dns";
 import { Resolver } from "node:dns/promises";
-import { readFileSync } from "node:fs";
 import { isIP } from "node:net";
 import { hostname, networkInterfaces } from "node:os";
 import { codeOf } from "../errors.ts";
+import { readTextIfReadable } from "../files/read-file.ts";
 
 /** c-ares doubles the timeout with each try. */
 const QUERY_OPTIONS = { timeout: 1000, tries: 3 };
@@ -85,9 +85,5 @@ function splitLines(text: string): string[][] {
 }
 
 function readOptional(path: string): string {
-  try {
-    return readFileSync(path, "utf8");
-  } catch {
-    return "";
-  }
+  return readTextIfReadable(path) ?? "";
 }

@@ -7,8 +7,8 @@
  * which group is its root: in a container that is often its own.
  */
 
-import { readFileSync } from "node:fs";
 import { availableParallelism, totalmem } from "node:os";
+import { readTextIfReadable } from "../files/read-file.ts";
 
 export interface Place {
   /** The most files and sockets that may be open; Infinity where there is no limit. */
@@ -26,7 +26,7 @@ type Read = (path: string) => string | undefined;
 const MACHINE_SHARE = 3 / 4;
 
 export function measurePlace(
-  read: Read = readText,
+  read: Read = readTextIfReadable,
   machineBytes = totalmem(),
   machineCores = availableParallelism(),
 ): Place {
@@ -92,12 +92,4 @@ function groupFolders(read: Read, controller: "memory" | "cpu"): readonly string
     const names = below.split("/").filter((name) => name !== "" && name !== "..");
     return Array.from({ length: names.length + 1 }, (_, depth) => [point, ...names.slice(0, depth)].join("/"));
   });
-}
-
-function readText(path: string): string | undefined {
-  try {
-    return readFileSync(path, "utf8");
-  } catch {
-    return undefined;
-  }
 }

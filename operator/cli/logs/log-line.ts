@@ -1,5 +1,6 @@
 /** Reads one line of a log, and writes it for people. It knows our JSON and etcd's. Any other line stays as it is. Pure. */
 
+import { parseJson } from "../../../node/base/plain-data.ts";
 import { escapeControls } from "../../../node/base/text/escape-controls.ts";
 import type { LogLevel, RawLine } from "./log-source.ts";
 
@@ -22,11 +23,7 @@ const LEVELS: ReadonlyMap<unknown, LogLevel> = new Map([
 
 /** The object that a line holds; undefined if it is not one. */
 export function parseObject(text: string): Record<string, unknown> | undefined {
-  try {
-    return text.startsWith("{") ? JSON.parse(text) : undefined;
-  } catch {
-    return undefined;
-  }
+  return text.startsWith("{") ? (parseJson(text) as Record<string, unknown> | undefined) : undefined;
 }
 
 /** @param previousMs the time of the line before, which a line without a time takes. */

@@ -3,6 +3,7 @@
  * into variables, arguments and annotations, and the keys and values of tables. Secrets never get here. Pure.
  */
 
+import { isFields } from "../../../node/base/plain-data.ts";
 import { parseObject } from "../logs/log-line.ts";
 
 export const REDACTED = "[redacted]";
@@ -89,8 +90,4 @@ function framesOf(error: unknown): Fields {
   const { type, code, stack } = isFields(error) ? error : ({} as Fields);
   const frames = String(stack).match(/^ {4}at .*:\d+:\d+\)?$/gm) ?? [];
   return { type, code, message: REDACTED, stack: frames.join("\n") };
-}
-
-function isFields(value: unknown): value is Fields {
-  return typeof value === "object" && value !== null && !Array.isArray(value);
 }

@@ -5,6 +5,7 @@
  * An object that inherits nothing has no such annotation. Pure.
  */
 
+import { isFields, parseJson } from "../../../node/base/plain-data.ts";
 import type { ObjectMeta } from "./api-object.ts";
 
 const INHERITED_KEYS = "pika.io/inherited-keys";
@@ -53,12 +54,9 @@ export function planInheritedPatch(live: ObjectMeta, own: Metadata, inherited: M
 
 /** An annotation that somebody has damaged lists nothing, and is then written again. */
 function listedKeys({ annotations }: ObjectMeta, field: Field): string[] {
-  try {
-    const keys = (JSON.parse(annotations?.[INHERITED_KEYS] ?? "{}") as Partial<Record<Field, unknown>>)[field];
-    return Array.isArray(keys) ? keys.filter((key) => typeof key === "string") : [];
-  } catch {
-    return [];
-  }
+  const listed = parseJson(annotations?.[INHERITED_KEYS] ?? "{}");
+  const keys = isFields(listed) ? listed[field] : undefined;
+  return Array.isArray(keys) ? keys.filter((key) => typeof key === "string") : [];
 }
 
 function has(entries: Entries | undefined, key: string): boolean {

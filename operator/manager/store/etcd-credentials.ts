@@ -5,10 +5,10 @@
  * (half renewed) are left alone until they are right.
  */
 
-import { readFileSync } from "node:fs";
 import { aborted, type Clock } from "../../../node/base/clock.ts";
-import { messageOf, OperatingError } from "../../../node/base/errors.ts";
+import { OperatingError } from "../../../node/base/errors.ts";
 import { FollowedFile } from "../../../node/base/files/followed-file.ts";
+import { readRequiredFile } from "../../../node/base/files/read-file.ts";
 import type { Logger } from "../../../node/base/log.ts";
 import { decodeText, hasUtf8Mark } from "../../../node/base/text/encoding.ts";
 
@@ -110,11 +110,7 @@ function needBoth(...pair: readonly [readonly [string, string], readonly [string
 }
 
 function read(file: string): Buffer {
-  try {
-    return readFileSync(file);
-  } catch (error) {
-    throw new OperatingError("CannotRead", `cannot read a credential for etcd: ${messageOf(error)}`, { cause: error });
-  }
+  return readRequiredFile(file, "a credential for etcd");
 }
 
 /** A UTF-8 byte-order mark stays part of the password, because the etcd user may have been created from the same file. */

@@ -3,6 +3,7 @@
  */
 
 import { z } from "zod";
+import { parseJson } from "../../../../node/base/plain-data.ts";
 import { clusterSpec, type PikaCluster } from "../pika-cluster.ts";
 import { ANNOUNCE_FIELD, announceSpec } from "./announce.ts";
 
@@ -31,11 +32,7 @@ export function findStoredAnnounceFault(spec: unknown): string | undefined {
 
 /** `status.acceptedSpec`, without defaults. Undefined if there is none, or if it is no JSON. */
 export function readAcceptedSpec({ status }: StoredCluster): unknown {
-  try {
-    return JSON.parse(status?.acceptedSpec ?? "");
-  } catch {
-    return undefined;
-  }
+  return parseJson(status?.acceptedSpec ?? "");
 }
 
 /**

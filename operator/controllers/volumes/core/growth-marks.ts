@@ -1,6 +1,7 @@
 /** The annotations in which a claim records its automatic growth, so that the operator remembers nothing. Pure. */
 
 import { z } from "zod";
+import { parseJson } from "../../../../node/base/plain-data.ts";
 import type { Claim } from "../../core/cluster-observation.ts";
 
 /** The last step, as JSON. It is written in the same patch as the new size. */
@@ -27,12 +28,7 @@ const REFUSAL_RENEWAL_MS = 5 * 60_000;
 /** Undefined if the annotation is absent or malformed. */
 function readMark<T>({ metadata }: Claim, name: string, schema: z.ZodType<T>): T | undefined {
   const text = metadata.annotations?.[name];
-  if (text === undefined) return undefined;
-  try {
-    return schema.safeParse(JSON.parse(text)).data;
-  } catch {
-    return undefined;
-  }
+  return text === undefined ? undefined : schema.safeParse(parseJson(text)).data;
 }
 
 export function lastGrowthOf(claim: Claim): LastGrowth | undefined {

@@ -1,0 +1,32 @@
+/** Reads small files whole. */
+
+import { readFileSync } from "node:fs";
+import { codeOf, messageOf, OperatingError } from "../errors.ts";
+
+/** @param what names the file in the message. @throws OperatingError `CannotRead` */
+export function readRequiredFile(file: string | number, what: string): Buffer {
+  try {
+    return readFileSync(file);
+  } catch (cause) {
+    throw new OperatingError("CannotRead", `cannot read ${what}: ${messageOf(cause)}`, { cause });
+  }
+}
+
+/** Undefined if there is no such file. Any other failure is passed on. */
+export function readTextIfPresent(path: string): string | undefined {
+  try {
+    return readFileSync(path, "utf8");
+  } catch (error) {
+    if (codeOf(error) === "ENOENT") return undefined;
+    throw error;
+  }
+}
+
+/** Undefined if the file cannot be read, for whatever reason. */
+export function readTextIfReadable(path: string): string | undefined {
+  try {
+    return readFileSync(path, "utf8");
+  } catch {
+    return undefined;
+  }
+}
