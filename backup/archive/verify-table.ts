@@ -138,9 +138,8 @@ class TableCheck {
     }
     for (const base of sortForWalk(complete)) {
       const checked = await this.#checkBase(base);
-      const ofSlot = this.#bases.get(base.copy.slot) ?? [];
+      const ofSlot = this.#bases.getOrInsert(base.copy.slot, []);
       if (checked !== undefined) ofSlot.push(checked);
-      this.#bases.set(base.copy.slot, ofSlot);
     }
   }
 

@@ -102,13 +102,12 @@ async function exportPending(
   const timeBefore = (idleMs: unknown) => Math.max(0, Math.floor(clock.wallMs()) - Math.max(0, Number(idleMs)));
   const consumerOf = (name: Buffer, idleMs: unknown): Consumer => {
     const text = name.toString("latin1");
-    const consumer = consumers.get(text) ?? {
+    const consumer = consumers.getOrInsertComputed(text, () => ({
       index: consumers.size,
       name: Buffer.from(name),
       seenMs: timeBefore(idleMs),
       pendingCount: 0,
-    };
-    consumers.set(text, consumer);
+    }));
     return consumer;
   };
   for (const row of await readConsumers(stream, group)) {

@@ -152,10 +152,9 @@ export class NodeReporter implements NodeReport {
     if (data !== undefined) {
       for (const { table, role, shard } of data.replicas.all()) {
         if (role !== "leader") continue;
-        const known = tables.get(table) ?? { keys: 0, bytes: 0 };
+        const known = tables.getOrInsert(table, { keys: 0, bytes: 0 });
         known.keys += shard.recordCount;
         known.bytes += shard.data.usedBytes ?? Math.max(0, shard.data.sizeBytes);
-        tables.set(table, known);
       }
     }
     const quotas = this.#sources.quotas?.()?.tables.map(({ status }) => status) ?? [];

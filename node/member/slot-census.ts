@@ -58,8 +58,7 @@ export class Census {
   consensus: ConsensusStatistics | undefined;
 
   ledOf(table: TableId): LedSlots {
-    const led = this.tables.get(table) ?? new LedSlots();
-    this.tables.set(table, led);
+    const led = this.tables.getOrInsertComputed(table, () => new LedSlots());
     return led;
   }
 }
@@ -125,8 +124,7 @@ export class SlotCensus {
       if (isLearnerIn(this.#deps.topology(), { table, slot, replica })) continue;
       if (!track.isInSync) led.outOfSyncFollowers++;
       if (lagEntries === 0) continue;
-      const marks = this.#marks.get(track) ?? new LagMarks();
-      this.#marks.set(track, marks);
+      const marks = this.#marks.getOrInsertComputed(track, () => new LagMarks());
       led.lagMs = Math.max(led.lagMs, marks.measure(lastIndex, track.appendedIndex, nowMs));
       mostEntries = Math.max(mostEntries, lagEntries);
     }

@@ -93,8 +93,7 @@ export class ScriptCache {
   }
 
   #obtain(table: number): TableScripts {
-    const scripts = this.#tables.get(table) ?? new TableScripts();
-    this.#tables.set(table, scripts);
+    const scripts = this.#tables.getOrInsertComputed(table, () => new TableScripts());
     return scripts;
   }
 

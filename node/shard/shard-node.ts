@@ -174,8 +174,7 @@ export class ShardNode {
 
   /** The same object for as long as the node runs, also after the table's replicas have moved away. */
   keyspaceOf(table: TableId): KeyspaceCounts {
-    const counts = this.#tableKeyspaces.get(table) ?? new KeyspaceCounts();
-    this.#tableKeyspaces.set(table, counts);
+    const counts = this.#tableKeyspaces.getOrInsertComputed(table, () => new KeyspaceCounts());
     return counts;
   }
 

@@ -120,11 +120,7 @@ export class Shards implements Executors {
   }
 
   add(shard: SlotShard): void {
-    let slots = this.#tables.get(shard.table);
-    if (slots === undefined) {
-      slots = [];
-      this.#tables.set(shard.table, slots);
-    }
+    const slots = this.#tables.getOrInsert(shard.table, []);
     while (slots.length <= shard.slot) slots.push(undefined);
     slots[shard.slot] = shard;
     shard.quota = this.#node.quotas.get(shard.table);

@@ -110,8 +110,7 @@ export class Interests {
   }
 
   #obtain(table: TableId, kind: SubscriptionKind, name: string): Audience {
-    const channels = this.#tables.get(table) ?? new TableChannels(table);
-    this.#tables.set(table, channels);
+    const channels = this.#tables.getOrInsertComputed(table, () => new TableChannels(table));
     return channels.obtain(kind, name);
   }
 

@@ -99,8 +99,7 @@ export class TrackingPeers {
   }
 
   #interestOf(peer: NodeId, table: TableId): Interest {
-    const interests = this.#tables.get(table) ?? new Map<NodeId, Interest>();
-    this.#tables.set(table, interests);
+    const interests = this.#tables.getOrInsertComputed(table, () => new Map<NodeId, Interest>());
     const interest = interests.get(peer) ?? { peer, table, keys: new Set(), prefixes: new PrefixIndex(), sizeBytes: 0 };
     interests.set(peer, interest);
     return interest;

@@ -205,9 +205,7 @@ export class CleanStop {
       const log = this.#deps.host.find(table, slot);
       if (log?.replica !== replica) continue;
       for (const { node } of others) {
-        const positions = byNode.get(node) ?? [];
-        positions.push({ table, slot, term: log.term, last: log.last });
-        byNode.set(node, positions);
+        byNode.getOrInsert(node, []).push({ table, slot, term: log.term, last: log.last });
       }
     }
     return byNode;
@@ -229,8 +227,7 @@ export class CleanStop {
   }
 
   #peerOn(channel: Channel): StoppingPeer {
-    const peer = this.#stopping.get(channel) ?? { stage: "announced", positions: [] };
-    this.#stopping.set(channel, peer);
+    const peer = this.#stopping.getOrInsertComputed(channel, () => ({ stage: "announced", positions: [] }));
     return peer;
   }
 

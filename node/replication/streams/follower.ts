@@ -314,11 +314,7 @@ export class ReplicationFollower {
   }
 
   #peer(node: NodeId): Peer {
-    let peer = this.#peers.get(node);
-    if (peer === undefined) {
-      peer = { node, channel: undefined, followed: new Map() };
-      this.#peers.set(node, peer);
-    }
+    const peer = this.#peers.getOrInsertComputed(node, () => ({ node, channel: undefined, followed: new Map() }));
     return peer;
   }
 

@@ -92,11 +92,7 @@ export class KeyWatchers {
   /** Calls `changed` once, after the next change of the key. */
   onTouched(key: DatabaseKey, changed: () => void): () => void {
     const name = nameOf(key);
-    let hooks = this.#hooks.get(name);
-    if (hooks === undefined) {
-      hooks = new Set();
-      this.#hooks.set(name, hooks);
-    }
+    const hooks = this.#hooks.getOrInsertComputed(name, () => new Set());
     // A hook of its own for each call, so that forgetting one leaves another of the same function.
     const hook = () => changed();
     hooks.add(hook);

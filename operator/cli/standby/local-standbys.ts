@@ -102,8 +102,7 @@ export class LocalStandbys {
     const stalls = new Map<string, StandbyStall>();
     const findWait = (): Wait | undefined => {
       const waits = this.#listUnfinished().map(({ name, standby }) => {
-        const stall = stalls.get(name) ?? new StandbyStall(clock);
-        stalls.set(name, stall);
+        const stall = stalls.getOrInsertComputed(name, () => new StandbyStall(clock));
         const stuck = stall.observe(standby);
         const text = [`standby ${name}`, describeStandbyProgress(standby), standby.problem?.message ?? []].flat();
         return { text: text.join(": "), obstacle: stuck && `standby ${name}: ${stuck}` };

@@ -24,8 +24,7 @@ export class ClientCertificateReader {
   }
 
   read(secret: Secret, place: ClusterPlace): ClientCertificate {
-    const parsed = this.#parsed.get(secret) ?? parse(secret);
-    this.#parsed.set(secret, parsed);
+    const parsed = this.#parsed.getOrInsertComputed(secret, () => parse(secret));
     if (typeof parsed === "string") return { kind: "Bad", fault: parsed };
     const { leaf, validity, texts } = parsed;
     // Clients go by the alternative names alone.

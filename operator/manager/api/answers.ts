@@ -128,10 +128,9 @@ function countHoldings(state: ClusterState): Map<NodeId, Holdings> {
   for (const slots of state.assignments.values()) {
     for (const slot of slots) {
       for (const [i, { node }] of slot.replicas.entries()) {
-        const held = holdings.get(node) ?? { leads: 0, replicas: 0 };
+        const held = holdings.getOrInsert(node, { leads: 0, replicas: 0 });
         held.replicas++;
         if (i === slot.leader) held.leads++;
-        holdings.set(node, held);
       }
     }
   }

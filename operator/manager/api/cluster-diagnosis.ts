@@ -26,8 +26,7 @@ export function diagnoseSession(moment: Moment, replies: Pick<ClusterFacts, "sta
   const { session, state } = moment;
   const holders = new Map<TableId, Map<string, number>>();
   const holdersOf = ({ id }: TableFacts) => {
-    const known = holders.get(id) ?? countLeads(state, id);
-    holders.set(id, known);
+    const known = holders.getOrInsertComputed(id, () => countLeads(state, id));
     return known;
   };
   return diagnose({

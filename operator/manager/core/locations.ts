@@ -79,8 +79,7 @@ export class Domains {
     const domains = new Map<string, number>();
     this.ofNode = Int32Array.from(nodes, (node) => {
       const [zone, machine] = [zones.indexOf(node.zone), machines.get(node.machine) ?? -1];
-      const domain = domains.get(`${zone}/${machine}`) ?? domains.size;
-      domains.set(`${zone}/${machine}`, domain);
+      const domain = domains.getOrInsert(`${zone}/${machine}`, domains.size);
       this.#zones[domain] = zone;
       this.#machines[domain] = machine;
       return domain;

@@ -80,8 +80,7 @@ export class NodeWatch {
       return false;
     }
     const hasStalled = nowMs - this.#watchedMs >= STALL_MS;
-    const untilMs = this.#excusedUntilMs.get(node) ?? (hasStalled ? nowMs + CATCH_UP_MS : nowMs);
-    this.#excusedUntilMs.set(node, untilMs);
+    const untilMs = this.#excusedUntilMs.getOrInsertComputed(node, () => (hasStalled ? nowMs + CATCH_UP_MS : nowMs));
     return nowMs >= untilMs;
   }
 

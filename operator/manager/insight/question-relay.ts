@@ -178,8 +178,7 @@ export class QuestionRelay {
   #open(topic: Topic, node: NodeId): OpenQuestion | undefined {
     const nowMs = this.#clock.monotonicMs();
     const { freshMs, waitMs } = TIMES[topic.question.kind];
-    const exchange = topic.exchanges.get(node) ?? {};
-    topic.exchanges.set(node, exchange);
+    const exchange = topic.exchanges.getOrInsert(node, {});
     const ageMs = nowMs - (exchange.answer?.atMs ?? Number.NEGATIVE_INFINITY);
     if (ageMs < freshMs) return undefined;
     if (exchange.open !== undefined && nowMs - exchange.open.askedMs < STALE_MS) return exchange.open;

@@ -65,11 +65,10 @@ export class RangeWatch {
     const changes: Change[] = [];
     for (const [id, record] of state.tables) {
       if (record.table.firstKeys === undefined) continue;
-      const known = this.#tables.get(id) ?? {
+      const known = this.#tables.getOrInsertComputed(id, () => ({
         RangeTooLarge: recall(inherited, record, "RangeTooLarge"),
         RangeTooHot: recall(inherited, record, "RangeTooHot"),
-      };
-      this.#tables.set(id, known);
+      }));
       const loads = this.#loadsOf(id);
       // Until the first figures come, each plan looks for them.
       if (loads !== undefined) this.#watchedMs = view.nowMs;

@@ -78,8 +78,7 @@ export class VerifyRelay {
   }
 
   #mailboxOf(node: NodeId): Mailbox {
-    const mailbox = this.#mailboxes.get(node) ?? { steps: new Map() };
-    this.#mailboxes.set(node, mailbox);
+    const mailbox = this.#mailboxes.getOrInsertComputed(node, () => ({ steps: new Map() }));
     return mailbox;
   }
 

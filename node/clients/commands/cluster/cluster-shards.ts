@@ -138,11 +138,10 @@ function membersOf({ nodes }: Topology, { replicas, leader }: SlotAssignment): S
 }
 
 function addRange(ranges: Map<TopologyNode, SlotRange[]>, leader: TopologyNode, range: SlotRange): void {
-  const own = ranges.get(leader) ?? [];
+  const own = ranges.getOrInsert(leader, []);
   const before = own.at(-1);
   if (before?.last === range.first - 1) before.last = range.last;
   else own.push({ ...range });
-  ranges.set(leader, own);
 }
 
 function mostOf(counts: ReadonlyMap<TopologyNode, number>): TopologyNode | undefined {

@@ -163,9 +163,8 @@ function countChanges(
   const changes = new Map<NodeId, Partial<Record<SlotFigure, number>>>();
   const count = (node: NodeId | undefined, figure: SlotFigure): void => {
     if (node === undefined) return;
-    const counts = changes.get(node) ?? {};
+    const counts = changes.getOrInsert(node, {});
     counts[figure] = (counts[figure] ?? 0) + 1;
-    changes.set(node, counts);
   };
   for (let index = 0; index < after.length; index++) {
     const [old, slot] = [before[index], after[index] as SlotAssignment];
