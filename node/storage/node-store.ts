@@ -11,13 +11,13 @@
 import type { FileUse } from "../engine/rocksdb/blob-files.ts";
 import { RocksStore } from "../engine/rocksdb/rocksdb-store.ts";
 import { type CheckStep, type DiskStore, storeError } from "../engine/store/disk-store.ts";
-import { MemoryStore } from "../engine/store/memory-store.ts";
 import { PackedBatch, unpack } from "../engine/store/packed-batch.ts";
 import { NO_STATISTICS, type StoreStatistics } from "../engine/store/statistics.ts";
 import {
   isStoreDamage,
   type RangeRead,
   type RangeSlice,
+  type Store,
   type StoreBatch,
   type StoreIterator,
   type StorePin,
@@ -27,6 +27,7 @@ import {
 } from "../engine/store/store.ts";
 import { BatchMarks } from "./batch-marks.ts";
 import { ALL_KEYS } from "./conversion.ts";
+import { EmptyStore } from "./empty-store.ts";
 
 export interface NodeStoreDeps {
   readonly location: string;
@@ -48,8 +49,8 @@ export class NodeStore implements DiskStore {
   /** Read at the first opening, and kept over later ones. */
   #marks: BatchMarks | undefined;
   /** Answers reads until the engine is chosen. */
-  #empty: MemoryStore | undefined;
-  readonly #emptySnapshots = new WeakMap<StoreSnapshot, MemoryStore>();
+  #empty: EmptyStore | undefined;
+  readonly #emptySnapshots = new WeakMap<StoreSnapshot, EmptyStore>();
   #choosing: Promise<void> | undefined;
   #isChosen: boolean;
 
@@ -80,8 +81,7 @@ export class NodeStore implements DiskStore {
     if (this.#isChosen) return;
     await this.#disk.close();
     this.#disk = undefined;
-    this.#empty = new MemoryStore();
-    await this.#empty.open();
+    this.#empty = new EmptyStore({ isOpen: true });
   }
 
   async close(): Promise<void> {
@@ -177,11 +177,11 @@ export class NodeStore implements DiskStore {
     return isMarked && this.#marks !== undefined ? this.#marks.write(batch, write) : write();
   }
 
-  get #current(): DiskStore | MemoryStore {
+  get #current(): Store {
     return this.#empty ?? this.#disk ?? CLOSED;
   }
 
-  #ownerOf(snapshot: StoreSnapshot | undefined): DiskStore | MemoryStore {
+  #ownerOf(snapshot: StoreSnapshot | undefined): Store {
     return (snapshot && this.#emptySnapshots.get(snapshot)) ?? this.#current;
   }
 
@@ -205,7 +205,7 @@ export class NodeStore implements DiskStore {
 }
 
 /** Refuses every call, as a closed store does. */
-const CLOSED = new MemoryStore();
+const CLOSED = new EmptyStore({ isOpen: false });
 
 async function hasKeys(store: DiskStore): Promise<boolean> {
   const iterator = store.iterate(ALL_KEYS);

@@ -1,6 +1,6 @@
 /**
  * The database as a port: an ordered map of byte strings with atomic batches and snapshots.
- * Implementations: RocksStore (RocksDB), LevelStore (LevelDB) and MemoryStore (tests, simulation).
+ * Implementations: RocksStore (RocksDB), LevelStore (LevelDB) and EmptyStore. Tests and the simulation have one in memory.
  * Keys and their meaning are in docs/formats/keys.md; nothing here knows them.
  */
 

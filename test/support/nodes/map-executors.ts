@@ -11,7 +11,6 @@ import { CommandRegistry, loggedCommands } from "../../../node/commands/registry
 import type { DataCommand } from "../../../node/commands/table/command.ts";
 import { Engine } from "../../../node/engine/engine.ts";
 import { engineOptions } from "../../../node/engine/engine-options.ts";
-import { MemoryStore } from "../../../node/engine/store/memory-store.ts";
 import type { TableId } from "../../../node/meta/ids.ts";
 import { MAX_FEATURE_LEVEL } from "../../../node/meta/protocol-version.ts";
 import type { ReplyWriter } from "../../../node/resp/reply.ts";
@@ -22,6 +21,7 @@ import { Shards } from "../../../node/shard/shards.ts";
 import { SlotShard } from "../../../node/shard/slot-shard.ts";
 import { TurnLogGate } from "../../../node/shard/turn-log-gate.ts";
 import { settle } from "../clocks/virtual-clock.ts";
+import { MemoryStore } from "../storage/memory-store.ts";
 import { REPLICA, TestLog } from "../storage/test-log.ts";
 
 const registry = new CommandRegistry<never>(loggedCommands);

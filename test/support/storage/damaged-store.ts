@@ -1,9 +1,9 @@
 /** Damage in chosen entries of a MemoryStore. As with RocksDB, a read fails if it touches one of them. */
 
 import { OperatingError } from "../../../node/base/errors.ts";
-import type { MemoryStore } from "../../../node/engine/store/memory-store.ts";
 import { sliceKey } from "../../../node/engine/store/range-slice.ts";
 import type { StoreRange } from "../../../node/engine/store/store.ts";
+import type { MemoryStore } from "./memory-store.ts";
 
 export const DAMAGE_TEXT = "the database is damaged";
 

@@ -3,11 +3,11 @@
 import { Engine, type EngineDeps } from "../../../node/engine/engine.ts";
 import { type EngineOptions, engineOptions } from "../../../node/engine/engine-options.ts";
 import type { SlotSpace } from "../../../node/engine/slot-space.ts";
-import { MemoryStore } from "../../../node/engine/store/memory-store.ts";
 import { MISS, type Transaction, View } from "../../../node/engine/transaction.ts";
 import { MAX_MISSES } from "../../../node/shard/slot-data.ts";
 import type { TransactionHarness } from "../../contract/transaction.contract.ts";
 import { VirtualClock } from "../clocks/virtual-clock.ts";
+import { MemoryStore } from "./memory-store.ts";
 
 export const SLOT = { table: 1, slot: 0, hashKey: { k0: 1, k1: 2 } };
 /** Room for a few dozen small records. */

@@ -6,7 +6,6 @@ import { Prng } from "../../../node/base/prng.ts";
 import { CommandRegistry, loggedCommands } from "../../../node/commands/registry.ts";
 import type { DataCommand } from "../../../node/commands/table/command.ts";
 import { DataPlane, type DataPlaneDeps, type DataPlaneOptions } from "../../../node/data-plane.ts";
-import { MemoryStore } from "../../../node/engine/store/memory-store.ts";
 import type { ReplicaId } from "../../../node/meta/ids.ts";
 import { ReplyWriter } from "../../../node/resp/reply.ts";
 import type { Outcome } from "../../../node/shard/executor.ts";
@@ -14,6 +13,7 @@ import type { SlotReplica } from "../../../node/shard/replica/slot-replica.ts";
 import type { SlotShard } from "../../../node/shard/slot-shard.ts";
 import { VirtualClock } from "../clocks/virtual-clock.ts";
 import { MemoryFileSystem } from "./memory-file-system.ts";
+import { MemoryStore } from "./memory-store.ts";
 import { LOG_IDENTITY, ONE_SLOT, TABLE } from "./test-log.ts";
 import { TestRun } from "./test-run.ts";
 

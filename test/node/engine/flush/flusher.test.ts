@@ -1,9 +1,9 @@
 import { afterEach, expect, test } from "vitest";
 import { OperatingError } from "../../../../node/base/errors.ts";
 import type { SlotSpace } from "../../../../node/engine/slot-space.ts";
-import { MemoryStore } from "../../../../node/engine/store/memory-store.ts";
 import { readText, writeText } from "../../../contract/transaction.contract.ts";
 import { EngineHarness, type EngineHarnessOptions, SLOT } from "../../../support/storage/engine-harness.ts";
+import { MemoryStore } from "../../../support/storage/memory-store.ts";
 
 const TICK_MS = 100;
 const AGE_TICKS = 5;

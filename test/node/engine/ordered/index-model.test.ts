@@ -8,12 +8,12 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { nextTurn } from "../../../../node/base/clock.ts";
 import { OperatingError } from "../../../../node/base/errors.ts";
 import { BLOCK } from "../../../../node/engine/ordered/run-format.ts";
-import { MemoryStore } from "../../../../node/engine/store/memory-store.ts";
 import type { RangeRead } from "../../../../node/engine/store/store.ts";
 import { operation } from "../../../contract/transaction.contract.ts";
 import { budget } from "../../../support/random-budget.ts";
 import { EngineHarness, SLOT, TINY_CACHE_BYTES } from "../../../support/storage/engine-harness.ts";
 import { type Event, event, expectFullOrClosed, Scenario } from "../../../support/storage/engine-scenario.ts";
+import { MemoryStore } from "../../../support/storage/memory-store.ts";
 import { checkStoredIndex } from "../../../support/storage/stored-index.ts";
 
 const OPTIONS = { engine: { cacheBytes: TINY_CACHE_BYTES } };

@@ -5,12 +5,12 @@ import { nextTurn } from "../../../../node/base/clock.ts";
 import { Pace } from "../../../../node/base/time/pace.ts";
 import { TimeAccount } from "../../../../node/base/time/time-account.ts";
 import { generationRange, pageKey } from "../../../../node/engine/format/key-codec.ts";
-import { MemoryStore } from "../../../../node/engine/store/memory-store.ts";
 import { cutIntoRanges, describeRange } from "../../../../node/shard/copies/copy-ranges.ts";
 import { IncomingCopy } from "../../../../node/shard/copies/incoming-copy.ts";
 import type { SnapshotEntry } from "../../../../node/wire/replication/snapshot.ts";
 import { VirtualClock } from "../../../support/clocks/virtual-clock.ts";
 import { budget } from "../../../support/random-budget.ts";
+import { MemoryStore } from "../../../support/storage/memory-store.ts";
 
 const GENERATION = 5;
 

@@ -4,9 +4,9 @@
  * The data outlives `close`, as on a disk. Refuses reads and writes while it is closed.
  */
 
-import { assert } from "../../base/assert.ts";
-import { OperatingError } from "../../base/errors.ts";
-import { sliceOf } from "./range-slice.ts";
+import { assert } from "../../../node/base/assert.ts";
+import { OperatingError } from "../../../node/base/errors.ts";
+import { sliceOf } from "../../../node/engine/store/range-slice.ts";
 import type {
   RangeRead,
   RangeSlice,
@@ -17,7 +17,7 @@ import type {
   StorePin,
   StoreRange,
   StoreSnapshot,
-} from "./store.ts";
+} from "../../../node/engine/store/store.ts";
 
 /** What a test may make go wrong; all may be changed at any time. */
 export interface MemoryStoreFaults {

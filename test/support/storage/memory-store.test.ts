@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { MemoryStore } from "../../../../node/engine/store/memory-store.ts";
-import { describeStore } from "../../../contract/store.contract.ts";
+import { describeStore } from "../../contract/store.contract.ts";
+import { MemoryStore } from "./memory-store.ts";
 
 describeStore("MemoryStore", async () => new MemoryStore());
 
