@@ -201,6 +201,6 @@ function refusal(error: unknown): string {
   throw error;
 }
 
-function unfit(message: string): OperatingError {
+export function unfit(message: string): OperatingError {
   return new OperatingError("Unfit", message);
 }

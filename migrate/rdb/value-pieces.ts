@@ -4,6 +4,7 @@
  */
 
 import { present } from "../../node/base/assert.ts";
+import { viewOf } from "../../node/base/bytes/bytes.ts";
 import { RdbWriter } from "../../node/base/bytes/rdb-payload.ts";
 import { ByteRange } from "../../node/datatypes/collections/collection.ts";
 import { COLLECTION_ENCODINGS, RdbElement } from "../../node/datatypes/dump/rdb-elements.ts";
@@ -137,10 +138,6 @@ function* readPack(bytes: Buffer): Generator<Buffer, undefined> {
   const range = new ByteRange();
   range.set(bytes, 0, bytes.length);
   for (const pack = new Listpack(range); pack.next(range); ) yield viewOf(range);
-}
-
-function viewOf({ buf, start, end }: ByteRange): Buffer {
-  return buf.subarray(start, end);
 }
 
 function spellScore(score: number): Buffer {

@@ -6,7 +6,7 @@
  * Example: entry 7 of term 2 with the CRC 0x8d2b38d4 → the id, then 00 00 00 00 00 00 00 02  00 00 00 00 00 00 00 07  8d 2b 38 d4.
  */
 
-import { writeU64 } from "../base/bytes/bytes.ts";
+import { type BufferRange, writeU64 } from "../base/bytes/bytes.ts";
 import type { SourcePosition } from "../meta/tables/standby.ts";
 
 export const CLUSTER_ID_BYTES = 16;
@@ -20,11 +20,7 @@ export function writeSourcePosition(buf: Buffer, at: number, { term, index, crc 
 }
 
 /** A view of the trailer of the well-formed entry `buf[start, end)`, or undefined if it has none. */
-export function findSourceTrailer(entry: {
-  readonly buf: Buffer;
-  readonly start: number;
-  readonly end: number;
-}): Buffer | undefined {
+export function findSourceTrailer(entry: BufferRange): Buffer | undefined {
   const { buf, end } = entry;
   return buf[entry.start + 1] === FLAG_SOURCED ? buf.subarray(end - SOURCE_TRAILER_BYTES, end) : undefined;
 }

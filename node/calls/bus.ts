@@ -12,7 +12,7 @@ import { ByteWriter } from "../base/bytes/byte-writer.ts";
 import type { NodeId } from "../meta/ids.ts";
 import { type BusMessage, TOPICS, type TopicName } from "../wire/bus/bus.ts";
 import type { MessageCodec } from "../wire/message-codec.ts";
-import { readerOf } from "../wire/pieces.ts";
+import { readWhole } from "../wire/pieces.ts";
 import { APPLICATIONS_VERSION } from "../wire/protocol-version.ts";
 import { type BusLink, OutboundPeer } from "./outbound-peer.ts";
 
@@ -98,8 +98,8 @@ export class Bus {
   open<M>(name: TopicName, codec: MessageCodec<M>, handler: TopicHandler<M>): Topic<M> {
     const topic = TOPICS[name];
     this.#topics.set(topic, {
-      take: (from, payload) => handler.take(from, decode(codec, payload)),
-      takeBack: (from, payload) => handler.takeBack?.(from, decode(codec, payload)),
+      take: (from, payload) => handler.take(from, readWhole(codec, payload)),
+      takeBack: (from, payload) => handler.takeBack?.(from, readWhole(codec, payload)),
       part: (peer) => handler.part?.(peer),
       greet: (peer) => handler.greet?.(peer),
       forget: (peer) => handler.forget?.(peer),
@@ -230,11 +230,4 @@ function encode<M>(codec: MessageCodec<M>, message: M): Buffer {
   const out = new ByteWriter(Buffer.allocUnsafe(256));
   codec.write(out, message);
   return out.written();
-}
-
-function decode<M>(codec: MessageCodec<M>, payload: Buffer): M {
-  const input = readerOf(payload);
-  const message = codec.read(input);
-  input.finish();
-  return message;
 }

@@ -12,7 +12,7 @@
  */
 
 import { assert } from "../base/assert.ts";
-import { readU64, writeU64 } from "../base/bytes/bytes.ts";
+import { type BufferRange, readU64, writeU64 } from "../base/bytes/bytes.ts";
 import type { Clock } from "../base/clock.ts";
 import { codeOf } from "../base/errors.ts";
 import { Pace } from "../base/time/pace.ts";
@@ -35,7 +35,6 @@ import {
   droppedGenerationKey,
   type Generation,
   incomingGenerationKey,
-  type KeyBytes,
   parseSlotKey,
   slotKey,
   slotKeyRange,
@@ -368,7 +367,7 @@ export class Engine {
   }
 
   /** Begins to read a record into the cache on the thread pool. False if it is cached, absent for sure, or quick to read. */
-  readAhead(space: SlotSpace, database: number, key: KeyBytes): boolean {
+  readAhead(space: SlotSpace, database: number, key: BufferRange): boolean {
     return this.#reads.readAhead(space, space.databases?.keyspaces[database] ?? database, key);
   }
 

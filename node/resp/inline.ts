@@ -5,6 +5,7 @@
  */
 
 import type { Argv } from "../base/argv.ts";
+import { isSpace } from "../base/bytes/bytes.ts";
 
 const BACKSLASH = 92;
 const DOUBLE_QUOTE = 34;
@@ -27,10 +28,10 @@ export function splitInline(line: Buffer, into: Argv): boolean {
   let written = 0;
   let at = 0;
   for (;;) {
-    while (at < end && isBlank(line[at] as number)) at++;
+    while (at < end && isSpace(line[at] as number)) at++;
     if (at === end) return true;
     const start = written;
-    while (at < end && !isBlank(line[at] as number)) {
+    while (at < end && !isSpace(line[at] as number)) {
       const byte = line[at] as number;
       if (byte !== DOUBLE_QUOTE && byte !== SINGLE_QUOTE) {
         out[written++] = byte;
@@ -39,7 +40,7 @@ export function splitInline(line: Buffer, into: Argv): boolean {
       }
       const read = byte === DOUBLE_QUOTE ? readDouble : readSingle;
       const next = read({ line, at: at + 1, end }, out, written);
-      if (next === undefined || (next.at < end && !isBlank(line[next.at] as number))) return false;
+      if (next === undefined || (next.at < end && !isSpace(line[next.at] as number))) return false;
       at = next.at;
       written = next.written;
       break;
@@ -92,8 +93,4 @@ function readSingle(from: Cursor, out: Buffer, start: number): { at: number; wri
     }
   }
   return undefined;
-}
-
-function isBlank(byte: number): boolean {
-  return byte === 32 || (byte >= 9 && byte <= 13);
 }

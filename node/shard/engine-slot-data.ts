@@ -1,9 +1,9 @@
 /** SlotData over the engine: one slot's space, and the engine's one transaction while it is open on that space. */
 
+import type { BufferRange } from "../base/bytes/bytes.ts";
 import { nextTurn } from "../base/clock.ts";
 import { DeadBytes } from "../engine/cleanup/dead-bytes.ts";
 import type { Engine } from "../engine/engine.ts";
-import type { KeyBytes } from "../engine/format/key-codec.ts";
 import type { SlotSpace } from "../engine/slot-space.ts";
 import type { OverlayTransaction } from "../engine/transactions/overlay-transaction.ts";
 import type { ValueDraft } from "../engine/transactions/value-draft.ts";
@@ -85,7 +85,7 @@ export class EngineSlotData implements SlotData {
     return { resume, endCommand: () => tx.endCommand(), loadMissed: () => tx.loadMissed() };
   }
 
-  readAhead(database: number, key: KeyBytes): boolean {
+  readAhead(database: number, key: BufferRange): boolean {
     return this.#engine.readAhead(this.space, database, key);
   }
 
@@ -93,7 +93,7 @@ export class EngineSlotData implements SlotData {
     return this.tx.wouldMiss(buf, start, end);
   }
 
-  peekBytes(database: number, key: KeyBytes): number {
+  peekBytes(database: number, key: BufferRange): number {
     return this.#engine.sampler.peekBytes(this.space, database, key);
   }
 

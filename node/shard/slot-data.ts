@@ -7,8 +7,8 @@
  * 2. After `commit` the data is the state behind the entry of that position, and no other.
  */
 
+import type { BufferRange } from "../base/bytes/bytes.ts";
 import { MAX_BODY_BYTES } from "../binlog/segment.ts";
-import type { KeyBytes } from "../engine/format/key-codec.ts";
 import type { AppliedPosition, SlotRecord } from "../engine/format/slot-record.ts";
 import { MISS, type Transaction, View } from "../engine/transaction.ts";
 import type { ValueDraft } from "../engine/transactions/value-draft.ts";
@@ -71,11 +71,11 @@ export interface SlotData {
   /** As `begin`. The transaction can be rolled back whatever has happened to the slot since. */
   beginLasting(stamp: TransactionStamp): LastingTransaction;
   /** See Engine.readAhead. Absent where all data are in memory. */
-  readAhead?(database: number, key: KeyBytes): boolean;
+  readAhead?(database: number, key: BufferRange): boolean;
   /** See OverlayTransaction.wouldMiss. Absent where all data are in memory. */
   wouldMiss?(buf: Buffer, start: number, end: number): boolean;
   /** See RecordSampler.peekBytes. */
-  peekBytes?(database: number, key: KeyBytes): number;
+  peekBytes?(database: number, key: BufferRange): number;
   /** Whether the transaction would change anything. */
   hasChanges(): boolean;
   /**

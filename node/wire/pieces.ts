@@ -28,7 +28,12 @@ export function sizeOfPieces(pieces: readonly Buffer[]): number {
 
 /** For the rare message that was cut although it is no long reply. */
 export function readJoined<T>(codec: MessageCodec<T>, pieces: readonly Buffer[]): T {
-  const input = readerOf(Buffer.concat(pieces));
+  return readWhole(codec, Buffer.concat(pieces));
+}
+
+/** @throws PeerProtocolError also if bytes are left over. */
+export function readWhole<T>(codec: MessageCodec<T>, payload: Buffer): T {
+  const input = readerOf(payload);
   const message = codec.read(input);
   input.finish();
   return message;

@@ -12,6 +12,7 @@ import type { Command, Connection } from "../../../operator/redis/connection.ts"
 import { type ClusterNode, interrupted, openLink, toError } from "../../../operator/redis/link.ts";
 import { ErrorReply, type Reply } from "../../../operator/redis/reply-parser.ts";
 import { errorReplyOf, fieldsOf, itemsOf, unlessRefused } from "../../../operator/redis/server.ts";
+import { unfit } from "../preflight.ts";
 import { EventCoverage } from "./event-coverage.ts";
 import { countCallsIn, countKeysIn, findSilentWrite, type Info, type MasterState, parseInfo } from "./master-state.ts";
 import { parseSlotMap, type SlotMap } from "./slot-map.ts";
@@ -322,8 +323,4 @@ export class MasterWatch {
     const remedy = `allow CLIENT ID, CLIENT TRACKING and SUBSCRIBE ${TRACKING_CHANNEL}${otherRemedy}`;
     return unfit(`${this.name} refuses tracking (${this.#trackingRefusal}) and ${finding}: ${remedy}`);
   }
-}
-
-function unfit(message: string): OperatingError {
-  return new OperatingError("Unfit", message);
 }

@@ -11,6 +11,7 @@ import { findMasters } from "../../../operator/redis/survey.ts";
 import { formatKeys } from "../../../operator/redis/writer/progress.ts";
 import { START_OF_PASS } from "../journal.ts";
 import type { ScanPosition } from "../key-pages.ts";
+import { unfit } from "../preflight.ts";
 import { hasMarker } from "../settle/target-markers.ts";
 import type { FollowState } from "./follow-state.ts";
 import type { ServerKeyspace } from "./server-keyspace.ts";
@@ -169,8 +170,4 @@ async function readFirstKeys(keyspace: ServerKeyspace, side: Side): Promise<read
     if (page === undefined || page.keys.length > 0) return page?.keys.slice(0, SAMPLE_KEYS) ?? [];
     position = page.next;
   }
-}
-
-function unfit(message: string): OperatingError {
-  return new OperatingError("Unfit", message);
 }

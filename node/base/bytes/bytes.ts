@@ -112,3 +112,20 @@ export function copyUnpooled(bytes: Uint8Array): Buffer {
   copy.set(bytes);
   return copy;
 }
+
+/** The bytes `buf[start, end)`, where they lie. */
+export interface BufferRange {
+  readonly buf: Buffer;
+  readonly start: number;
+  readonly end: number;
+}
+
+/** Shares the memory of the range. */
+export function viewOf({ buf, start, end }: BufferRange): Buffer {
+  return buf.subarray(start, end);
+}
+
+/** As C's `isspace`. */
+export function isSpace(byte: number): boolean {
+  return byte === 32 || (byte >= 9 && byte <= 13);
+}

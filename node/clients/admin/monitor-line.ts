@@ -1,20 +1,12 @@
 /** A command as MONITOR shows it: each argument quoted as Redis does, and no password. */
 
 import type { Argv } from "../../base/argv.ts";
+import { quoteBytes } from "../../base/text/quote-bytes.ts";
 import type { MonitorLine } from "../../wire/bus/monitor.ts";
 import { REDACTED, secretsOf } from "../auth/secret-arguments.ts";
 
 /** The limit for the arguments of one command. Each is counted with its quotes and a space. */
 export const MAX_SHOWN_BYTES = 256 * 1024;
-const ESCAPES: Readonly<Record<string, string>> = {
-  "\\": "\\\\",
-  '"': '\\"',
-  "\n": "\\n",
-  "\r": "\\r",
-  "\t": "\\t",
-  "\x07": "\\a",
-  "\b": "\\b",
-};
 
 export function quoteCommand(argv: Argv): string {
   const isSecret = secretsOf(argv);
@@ -23,7 +15,9 @@ export function quoteCommand(argv: Argv): string {
   for (let i = 0; i < argv.count && roomBytes > 0; i++) {
     const cutBytes = Math.max(0, argv.lengthOf(i) - roomBytes);
     const text = argv.buf.toString("latin1", argv.start(i), argv.end(i) - cutBytes);
-    words.push(isSecret(i) ? quote(REDACTED) : quote(cutBytes === 0 ? text : `${text}... (${cutBytes} more bytes)`));
+    words.push(
+      isSecret(i) ? quoteBytes(REDACTED) : quoteBytes(cutBytes === 0 ? text : `${text}... (${cutBytes} more bytes)`),
+    );
     roomBytes -= text.length + 3;
   }
   if (words.length < argv.count) words.push(`"... (${argv.count - words.length} more arguments)"`);
@@ -34,9 +28,4 @@ export function quoteCommand(argv: Argv): string {
 export function formatLine({ micros, database, source, command }: MonitorLine, tableName: string | undefined): string {
   const time = `${Math.floor(micros / 1e6)}.${String(micros % 1e6).padStart(6, "0")}`;
   return `+${time} [${database} ${tableName === undefined ? "" : `${tableName}:`}${source}] ${command}\r\n`;
-}
-
-function quote(text: string): string {
-  const escaped = (one: string) => ESCAPES[one] ?? `\\x${one.charCodeAt(0).toString(16).padStart(2, "0")}`;
-  return `"${text.replace(/[^ -~]|["\\]/g, escaped)}"`;
 }

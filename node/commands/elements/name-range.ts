@@ -7,9 +7,9 @@
  */
 
 import type { Argv } from "../../base/argv.ts";
-import { compareRanges } from "../../base/bytes/bytes.ts";
+import { type BufferRange, compareRanges } from "../../base/bytes/bytes.ts";
 import { matchesAll, matchesGlob } from "../../datatypes/glob.ts";
-import { type Bytes, NO_BYTES, Shortlist } from "../../datatypes/zset/shortlist.ts";
+import { NO_BYTES, Shortlist } from "../../datatypes/zset/shortlist.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
 import type { ReplyWriter } from "../../resp/reply.ts";
 import { isWord, optionWord, readClampedInteger } from "../argument-reader.ts";
@@ -25,10 +25,10 @@ export type RangeSyntax = "scanx" | "hscanx" | "forward" | "reverse" | "hashReve
 export interface NameRange {
   readonly isReverse: boolean;
   /** The first and the last name that may come, in the direction of the scan. Empty for no bound. */
-  readonly start: Bytes;
-  readonly end: Bytes;
+  readonly start: BufferRange;
+  readonly end: BufferRange;
   /** Undefined where everything matches. */
-  readonly pattern: Bytes | undefined;
+  readonly pattern: BufferRange | undefined;
   readonly limit: number;
 }
 
@@ -37,7 +37,7 @@ export function readNameRange(argv: Argv, syntax: RangeSyntax): NameRange | stri
   const bytesAt = (index: number) => ({ buf: argv.buf, start: argv.start(index), end: argv.end(index) });
   const isReverse = syntax === "reverse" || syntax === "hashReverse";
   const hasEnd = syntax === "forward" || isReverse;
-  let pattern: Bytes | undefined;
+  let pattern: BufferRange | undefined;
   let limit = DEFAULT_LIMIT;
   for (let at = hasEnd ? 4 : 3; at < argv.count; at += 2) {
     if (at + 1 === argv.count) return ERRORS.syntax;
@@ -62,7 +62,7 @@ export function createPage({ limit, isReverse }: NameRange, checkRoom: (sizeByte
 }
 
 /** Whether the name lies within the bounds and matches the pattern. */
-export function isInRange(range: NameRange, name: Bytes): boolean {
+export function isInRange(range: NameRange, name: BufferRange): boolean {
   const { start, end, pattern } = range;
   if (!isEmpty(start) && compareInOrder(range, name, start) < 0) return false;
   if (!isEmpty(end) && compareInOrder(range, name, end) > 0) return false;
@@ -91,11 +91,11 @@ export function replyPage(
   }
 }
 
-function compareInOrder({ isReverse }: NameRange, one: Bytes, other: Bytes): number {
+function compareInOrder({ isReverse }: NameRange, one: BufferRange, other: BufferRange): number {
   const order = compareRanges(one.buf, one.start, one.end, other.buf, other.start, other.end);
   return isReverse ? -order : order;
 }
 
-function isEmpty({ start, end }: Bytes): boolean {
+function isEmpty({ start, end }: BufferRange): boolean {
   return start === end;
 }

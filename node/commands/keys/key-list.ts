@@ -1,7 +1,8 @@
 /** KeyList: the keys of a reply, collected in steps. It keeps them as RESP bytes, which take a third of the room of strings. */
 
+import type { BufferRange } from "../../base/bytes/bytes.ts";
 import { isPauseDue, type Steps } from "../../base/steps.ts";
-import { type Bytes, NO_BYTES, Shortlist } from "../../datatypes/zset/shortlist.ts";
+import { NO_BYTES, Shortlist } from "../../datatypes/zset/shortlist.ts";
 import { checkReplyRoom, type ReplyWriter } from "../../resp/reply.ts";
 import { headerNumber, lineEnd } from "../../resp/reply-scan.ts";
 import { bytesOf, textOf } from "./key-search.ts";
@@ -73,7 +74,7 @@ export class KeySorter {
     this.#list = new Shortlist({ limit, isDescending: isReverse, checkRoom: checkReplyRoom });
   }
 
-  *add(names: Iterable<Bytes>): Steps {
+  *add(names: Iterable<BufferRange>): Steps {
     for (const name of names) {
       if (this.#list.add({ score: 0, name, payload: NO_BYTES, note: 0 })) yield* this.#list.cut();
       if (isPauseDue(name.end - name.start)) yield;
@@ -116,7 +117,7 @@ export function readBulks(buf: Buffer, from: number): string[] {
   return bulks;
 }
 
-function* findBulks(buf: Buffer, from: number): Iterable<Bytes> {
+function* findBulks(buf: Buffer, from: number): Iterable<BufferRange> {
   for (let at = from; at < buf.length; ) {
     const start = lineEnd(buf, at);
     const end = start + headerNumber(buf, at);

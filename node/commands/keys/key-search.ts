@@ -4,8 +4,8 @@
  */
 
 import type { Argv } from "../../base/argv.ts";
+import type { BufferRange } from "../../base/bytes/bytes.ts";
 import { type ByteRange, readLiteralPrefix } from "../../datatypes/glob.ts";
-import type { Bytes } from "../../datatypes/zset/shortlist.ts";
 import { MAX_USER_KEY_BYTES } from "../../engine/format/key-codec.ts";
 import { type SlotLayout, slotOf, slotOfPrefix, slotsBetween } from "../../meta/slot.ts";
 import { endOfPrefix } from "../../meta/tables/key-ranges.ts";
@@ -75,7 +75,7 @@ export function bytesOf(key: string): Buffer {
   return Buffer.from(key, "latin1");
 }
 
-export function textOf({ buf, start, end }: Bytes): string {
+export function textOf({ buf, start, end }: BufferRange): string {
   return buf.toString("latin1", start, end);
 }
 
@@ -119,7 +119,7 @@ function searchOfPattern(pattern: ByteRange | undefined): KeySearch {
 }
 
 /** No key reaches beyond the bytes that this keeps, so each compares with the result as with the whole argument. */
-function boundOf({ buf, start, end }: Bytes): string {
+function boundOf({ buf, start, end }: BufferRange): string {
   return buf.toString("latin1", start, Math.min(end, start + MAX_USER_KEY_BYTES + 1));
 }
 

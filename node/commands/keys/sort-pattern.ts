@@ -7,12 +7,11 @@
  */
 
 import { Argv } from "../../base/argv.ts";
-import { copyRange } from "../../base/bytes/bytes.ts";
+import { type BufferRange, copyRange } from "../../base/bytes/bytes.ts";
 import { Hash } from "../../datatypes/collections/hash.ts";
 import { LiveRecord } from "../../datatypes/record.ts";
 import { Scratch } from "../../datatypes/scratch.ts";
 import { stringSize, visitString } from "../../datatypes/string/string.ts";
-import type { Bytes } from "../../datatypes/zset/shortlist.ts";
 import { MAX_USER_KEY_BYTES } from "../../engine/format/key-codec.ts";
 import { RECORD_STRING } from "../../engine/format/record-format.ts";
 import type { DataContext } from "../table/command.ts";
@@ -51,7 +50,7 @@ export function readPattern(bytes: Buffer): SortPattern {
 }
 
 /** What the pattern gives for an element. It is valid until the next call. */
-export function lookUp(context: DataContext, pattern: SortPattern, element: Bytes): Bytes | undefined {
+export function lookUp(context: DataContext, pattern: SortPattern, element: BufferRange): BufferRange | undefined {
   if (pattern.kind !== "key") return pattern.kind === "element" ? element : undefined;
   const { prefix, suffix, field } = pattern;
   const sizeBytes = prefix.length + element.end - element.start + suffix.length;
@@ -65,7 +64,7 @@ export function lookUp(context: DataContext, pattern: SortPattern, element: Byte
   return hash.open(context.tx, key, 0) && hash.find(field, 0, field.length) ? hash.value : undefined;
 }
 
-function readString({ tx, reply }: DataContext): Bytes | undefined {
+function readString({ tx, reply }: DataContext): BufferRange | undefined {
   if (!record.findArgument(tx, key, 0) || record.type !== RECORD_STRING) return undefined;
   if (!record.isTree) return { buf: record.buf, start: record.payloadStart, end: record.payloadEnd };
   const sizeBytes = stringSize(record);

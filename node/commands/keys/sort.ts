@@ -7,12 +7,13 @@
  * With LIMIT, only `offset + count` elements are kept in memory.
  */
 
+import { type BufferRange, isSpace } from "../../base/bytes/bytes.ts";
 import { isPauseDue, type Steps } from "../../base/steps.ts";
 import { List } from "../../datatypes/collections/list.ts";
 import { RedisSet } from "../../datatypes/collections/set.ts";
 import { LiveRecord } from "../../datatypes/record.ts";
 import type { PositionRange } from "../../datatypes/zset/bounds.ts";
-import { type Bytes, NO_BYTES, Shortlist, type ShortlistRow } from "../../datatypes/zset/shortlist.ts";
+import { NO_BYTES, Shortlist, type ShortlistRow } from "../../datatypes/zset/shortlist.ts";
 import { Zset } from "../../datatypes/zset/zset.ts";
 import { RECORD_SET, RECORD_ZSET } from "../../engine/format/record-format.ts";
 import { NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
@@ -47,7 +48,7 @@ type Source = List | RedisSet | Zset;
 interface Selection {
   readonly count: number;
   /** The next of them, valid until the next call. */
-  readonly next: () => Bytes;
+  readonly next: () => BufferRange;
 }
 
 function* executeSort(context: DataContext, tools: ReturnType<typeof makeTools>, mayStore: boolean): Steps {
@@ -114,14 +115,18 @@ function isByText({ isAlpha, by }: SortOptions): boolean {
 }
 
 /** A missing weight is 0 among numbers, and comes before all texts. */
-function makeRow(options: SortOptions, element: Bytes, weight: Bytes | undefined): ShortlistRow | undefined {
+function makeRow(
+  options: SortOptions,
+  element: BufferRange,
+  weight: BufferRange | undefined,
+): ShortlistRow | undefined {
   if (isByText(options)) return { score: weight ? 1 : 0, name: weight ?? NO_BYTES, payload: element, note: 0 };
   const score = options.isAlpha || weight === undefined ? 0 : parseWeight(weight);
   return score === undefined ? undefined : { score, name: element, payload: NO_BYTES, note: 0 };
 }
 
 /** More lenient than a score: spaces may come first, a zero byte ends the number, and the empty text is 0. */
-function parseWeight({ buf, start, end }: Bytes): number | undefined {
+function parseWeight({ buf, start, end }: BufferRange): number | undefined {
   let last = start;
   while (last < end && buf[last] !== 0) last++;
   if (last === start) return 0;
@@ -131,15 +136,11 @@ function parseWeight({ buf, start, end }: Bytes): number | undefined {
   return value && Math.abs(value) < MIN_NORMAL ? undefined : value;
 }
 
-function isSpace(byte: number): boolean {
-  return byte === 32 || (byte >= 9 && byte <= 13);
-}
-
 /** Returns a function that gives one element after the other, as long as there is one. A set is walked forward only. */
 function walk(
   source: Source,
   { skippedCount, isBackward }: { skippedCount: number; isBackward: boolean },
-): () => Bytes {
+): () => BufferRange {
   let isFirst = true;
   return () => {
     if (source instanceof List) {

@@ -1,7 +1,8 @@
 /** LPOS: where elements of a list are that are equal to a value. */
 
+import type { BufferRange } from "../../base/bytes/bytes.ts";
 import { isPauseDue, type Steps } from "../../base/steps.ts";
-import { List, type Wanted } from "../../datatypes/collections/list.ts";
+import { List } from "../../datatypes/collections/list.ts";
 import { ERRORS, outsideRangeText } from "../../resp/error-texts.ts";
 import { isWord, optionWord, readInteger } from "../argument-reader.ts";
 import { openCollection } from "../elements/open-collection.ts";
@@ -67,7 +68,7 @@ function* executePosition(context: DataContext, list: List): Steps {
   else reply.integer(found[0]);
 }
 
-function* findPositions(list: List, request: PositionRequest, wanted: Wanted): Steps<number[]> {
+function* findPositions(list: List, request: PositionRequest, wanted: BufferRange): Steps<number[]> {
   const { rank, count = 1, maxLength } = request;
   const found: number[] = [];
   let skipped = Math.abs(rank) - 1;

@@ -4,7 +4,8 @@
  */
 
 import type { Argv } from "../../base/argv.ts";
-import { type Bytes, NO_BYTES, type Shortlist } from "../../datatypes/zset/shortlist.ts";
+import { type BufferRange, viewOf } from "../../base/bytes/bytes.ts";
+import { NO_BYTES, type Shortlist } from "../../datatypes/zset/shortlist.ts";
 import { checkReplyRoom, type ReplyWriter } from "../../resp/reply.ts";
 import { headerNumber, lineEnd } from "../../resp/reply-scan.ts";
 import { createPage, isInRange, replyPage } from "../elements/name-range.ts";
@@ -25,13 +26,13 @@ export class KeyPage {
   /** The SCAN that goes on in a slot, in the database of the client's command. */
   question(asked: Argv, cursor: string): Argv {
     const { type, pattern } = this.#range;
-    const match = pattern === undefined ? [] : ["MATCH", bufferOf(pattern)];
+    const match = pattern === undefined ? [] : ["MATCH", viewOf(pattern)];
     return asked.derive("SCAN", cursor, "TYPE", type, ...match, "COUNT", STEP_RECORDS);
   }
 
   /** Takes the reply of a SCAN, and answers its cursor. */
   addScan(reply: Buffer): string {
-    return bufferOf(this.#addKeys(reply)).toString("latin1");
+    return viewOf(this.#addKeys(reply)).toString("latin1");
   }
 
   /** Takes what `write` has written for other slots. The key that would start their next page competes, too. */
@@ -45,7 +46,7 @@ export class KeyPage {
     const page = this.#page;
     return Array.from(page.order(), (index) => {
       page.stand(index);
-      return bufferOf(page.name);
+      return viewOf(page.name);
     });
   }
 
@@ -55,7 +56,7 @@ export class KeyPage {
   }
 
   /** Both kinds of reply are `[head, [key…]]`. Answers the head. */
-  #addKeys(reply: Buffer): Bytes {
+  #addKeys(reply: Buffer): BufferRange {
     const head = bulkAt(reply, lineEnd(reply, 0));
     for (let at = lineEnd(reply, head.end + 2); at < reply.length; ) {
       const key = bulkAt(reply, at);
@@ -65,16 +66,12 @@ export class KeyPage {
     return head;
   }
 
-  #offer(name: Bytes): void {
+  #offer(name: BufferRange): void {
     if (isInRange(this.#range, name)) this.#page.offer({ score: 0, name, payload: NO_BYTES, note: 0 });
   }
 }
 
-function bulkAt(buf: Buffer, at: number): Bytes {
+function bulkAt(buf: Buffer, at: number): BufferRange {
   const start = lineEnd(buf, at);
   return { buf, start, end: start + headerNumber(buf, at) };
-}
-
-function bufferOf({ buf, start, end }: Bytes): Buffer {
-  return buf.subarray(start, end);
 }

@@ -4,7 +4,7 @@
  */
 
 import { present } from "../../base/assert.ts";
-import { compareRanges } from "../../base/bytes/bytes.ts";
+import { type BufferRange, compareRanges } from "../../base/bytes/bytes.ts";
 import type { Steps } from "../../base/steps.ts";
 import { RECORD_LIST } from "../../engine/format/record-format.ts";
 import { View } from "../../engine/transaction.ts";
@@ -13,13 +13,6 @@ import { type ListSearch, ListTree } from "../../engine/trees/list-tree.ts";
 import { TreeAppender } from "../../engine/trees/tree-appender.ts";
 import { Collection } from "./collection.ts";
 import { InlineList } from "./list-inline.ts";
-
-/** The bytes `buf[start, end)` that elements are compared with. */
-export interface Wanted {
-  readonly buf: Buffer;
-  readonly start: number;
-  readonly end: number;
-}
 
 export class List extends Collection {
   readonly element: View = new View();
@@ -110,7 +103,7 @@ export class List extends Collection {
   }
 
   /** Whether the element stood on has the wanted bytes. */
-  #isEqual(wanted: Wanted): boolean {
+  #isEqual(wanted: BufferRange): boolean {
     const { buf, start, end } = this.element;
     return (
       end - start === wanted.end - wanted.start &&
@@ -166,7 +159,7 @@ export class List extends Collection {
   }
 
   /** Removes up to `limit` elements that have the wanted bytes, the first or the last ones. Returns how many. */
-  *removeEqual(wanted: Wanted, limit: number, isFromEnd: boolean): Steps<number> {
+  *removeEqual(wanted: BufferRange, limit: number, isFromEnd: boolean): Steps<number> {
     const removed = this.isTree
       ? yield* this.#tree.removeMatching({ ...wanted, limit, isFromEnd })
       : this.#removeInline(wanted, limit, isFromEnd);
@@ -182,7 +175,7 @@ export class List extends Collection {
     this.#tree.writeDescriptor(buf, start);
   }
 
-  #removeInline(wanted: Wanted, limit: number, isFromEnd: boolean): number {
+  #removeInline(wanted: BufferRange, limit: number, isFromEnd: boolean): number {
     const found: number[] = [];
     const collect = (position: number): boolean => {
       if (this.#isEqual(wanted)) found.push(position);

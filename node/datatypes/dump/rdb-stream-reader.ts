@@ -3,6 +3,7 @@
  * whole here, and more closely than Redis does: ids ascend, and the counts are those of the entries.
  */
 
+import { viewOf } from "../../base/bytes/bytes.ts";
 import { RDB_TYPE } from "../../base/bytes/rdb-payload.ts";
 import { findFirst } from "../../base/find-first.ts";
 import { isPauseDue, type Steps } from "../../base/steps.ts";
@@ -145,10 +146,6 @@ function areDistinct(named: readonly { readonly name: Buffer }[]): boolean {
 function findById<Item extends { readonly id: bigint }>(sorted: readonly Item[], id: bigint): Item | undefined {
   const item = sorted[findFirst(0, sorted.length, (at) => (sorted[at] as Item).id >= id)];
   return item?.id === id ? item : undefined;
-}
-
-function viewOf({ buf, start, end }: ByteRange): Buffer {
-  return buf.subarray(start, end);
 }
 
 function* readEntries(reader: RdbReader): Generator<EntryContents> {

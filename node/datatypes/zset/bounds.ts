@@ -3,6 +3,7 @@
  * turned into positions of a sorted set: [from, to), empty where from ≥ to.
  */
 
+import { isSpace } from "../../base/bytes/bytes.ts";
 import type { Zset } from "./zset.ts";
 
 const OPEN = 40;
@@ -24,10 +25,6 @@ export interface NameBound {
 
 /** Reads a double from a byte range; undefined where it is none. */
 export type DoubleParser = (buf: Buffer, start: number, end: number) => number | undefined;
-
-function isSpace(byte: number): boolean {
-  return byte === 32 || (byte >= 9 && byte <= 13);
-}
 
 /** Undefined where it is no bound. As in Redis, spaces may come first and nothing at all is 0. */
 export function parseScoreBound(buf: Buffer, start: number, end: number, parse: DoubleParser): ScoreBound | undefined {

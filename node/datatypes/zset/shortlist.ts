@@ -3,26 +3,19 @@
  * an object for each. It holds at most twice the limit, so the best ten of a million rows take the memory of a few dozen.
  */
 
-import { compareRanges, copyRange } from "../../base/bytes/bytes.ts";
+import { type BufferRange, compareRanges, copyRange } from "../../base/bytes/bytes.ts";
 import { radixSortIndexes } from "../../base/radix-sort.ts";
 import { finishSteps, isPauseDue, type Steps } from "../../base/steps.ts";
 import { ByteRange } from "../collections/collection.ts";
 import { scoredWordAt } from "./score.ts";
 
-/** Bytes `buf[start, end)`. */
-export interface Bytes {
-  readonly buf: Buffer;
-  readonly start: number;
-  readonly end: number;
-}
-
-export const NO_BYTES: Bytes = { buf: Buffer.alloc(0), start: 0, end: 0 };
+export const NO_BYTES: BufferRange = { buf: Buffer.alloc(0), start: 0, end: 0 };
 
 export interface ShortlistRow {
   readonly score: number;
-  readonly name: Bytes;
+  readonly name: BufferRange;
   /** The caller's, as is the note. */
-  readonly payload: Bytes;
+  readonly payload: BufferRange;
   readonly note: number;
 }
 

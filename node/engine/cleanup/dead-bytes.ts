@@ -4,7 +4,7 @@
  * `quota.maxBytes` and standbys keep this estimate. It is not stored: after a restart the collectors go on at once.
  */
 
-import { readU48 } from "../../base/bytes/bytes.ts";
+import { type BufferRange, readU48 } from "../../base/bytes/bytes.ts";
 import { PAGE_KEY_BYTES } from "../cache/cache-entry.ts";
 import { descriptorsOffset, isRecordTree, recordPayloadStart, recordType } from "../format/record-format.ts";
 import type { TreeId } from "../transaction.ts";
@@ -24,13 +24,6 @@ const MAX_FLUSHED_SHARE = 7 / 8;
 /** In a tree's descriptor. */
 const KIND_OFFSET = 7;
 
-/** A record's value, where it lies. */
-interface StoredValue {
-  readonly buf: Buffer;
-  readonly start: number;
-  readonly end: number;
-}
-
 /** What the estimate needs of a SlotSpace. */
 interface Counts {
   readonly sizeBytes: number;
@@ -41,7 +34,7 @@ interface Counts {
 }
 
 /** Visits the trees of a record, each with about the bytes that its pages take. */
-export function visitTrees({ buf, start, end }: StoredValue, visit: (tree: TreeId, sizeBytes: number) => void): void {
+export function visitTrees({ buf, start, end }: BufferRange, visit: (tree: TreeId, sizeBytes: number) => void): void {
   if (!isRecordTree(buf, start)) return;
   const first = recordPayloadStart(buf, start) + descriptorsOffset(recordType(buf, start));
   for (let at = first; at + DESCRIPTOR_BYTES <= end; at += DESCRIPTOR_BYTES) {

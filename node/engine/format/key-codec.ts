@@ -7,7 +7,7 @@
  */
 
 import { assert } from "../../base/assert.ts";
-import { copyRange, readU32, readU64, writeU32, writeU64 } from "../../base/bytes/bytes.ts";
+import { type BufferRange, copyRange, readU32, readU64, writeU32, writeU64 } from "../../base/bytes/bytes.ts";
 import type { Keyspace } from "../../meta/tables/databases.ts";
 import type { StoreRange } from "../store/store.ts";
 import type { PageNumber, TreeId } from "../transaction.ts";
@@ -140,13 +140,6 @@ export function batchMarkRange(): StoreRange {
   return kindRange(0, NODE_BATCH_MARK);
 }
 
-/** A user's key, where it lies. */
-export interface KeyBytes {
-  readonly buf: Buffer;
-  readonly start: number;
-  readonly end: number;
-}
-
 /** Where the records of one database are stored. */
 export interface RecordPlace {
   readonly generation: Generation;
@@ -162,7 +155,7 @@ function newRecordKey({ generation, keyspace }: RecordPlace, restBytes: number):
 }
 
 /** The key of the record of user key `buf[start, end)` with that hash, which is not salted. */
-export function recordKey(place: RecordPlace, hash: number, userKey: KeyBytes): Buffer {
+export function recordKey(place: RecordPlace, hash: number, userKey: BufferRange): Buffer {
   const key = newRecordKey(place, 4 + userKey.end - userKey.start);
   const offset = recordKeyOffset(key);
   writeU32(key, offset - 4, hash);
@@ -232,7 +225,7 @@ export function treeRange(generation: Generation, tree: TreeId, limit?: number):
 export function expiryKey(
   generation: Generation,
   due: { readonly expireAtMs: number; readonly hash: number },
-  userKey: KeyBytes,
+  userKey: BufferRange,
 ): Buffer {
   const key = newKey(generation, KIND_EXPIRY, 12 + userKey.end - userKey.start);
   writeU64(key, PREFIX_BYTES, due.expireAtMs);
@@ -288,7 +281,7 @@ export interface RunPlace {
 }
 
 /** The key of the block that ends with this index key. */
-export function indexBlockKey({ generation, run }: RunPlace, { buf, start, end }: KeyBytes): Buffer {
+export function indexBlockKey({ generation, run }: RunPlace, { buf, start, end }: BufferRange): Buffer {
   const key = newKey(generation, KIND_INDEX_BLOCK, BLOCK_KEY_OFFSET - PREFIX_BYTES + end - start);
   copyRange(buf, start, end, key, writeU64(key, PREFIX_BYTES, run));
   return key;

@@ -8,12 +8,13 @@
  */
 
 import { crc32 } from "node:zlib";
+import type { BufferRange } from "../../base/bytes/bytes.ts";
 import { hash32 } from "../../base/bytes/hash.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { TimeAccount } from "../../base/time/time-account.ts";
 import type { Keyspace } from "../../meta/tables/databases.ts";
 import type { RecordCache } from "../cache/record-cache.ts";
-import { generationOf, type KeyBytes, recordKey, recordKeyOffset, recordRange } from "../format/key-codec.ts";
+import { generationOf, recordKey, recordKeyOffset, recordRange } from "../format/key-codec.ts";
 import { saltOf } from "../format/keyspace-salt.ts";
 import { PieceLoader } from "../ordered/piece-loader.ts";
 import type { SlotSpace } from "../slot-space.ts";
@@ -186,7 +187,7 @@ export class ReadPath {
   }
 
   /** See Engine.readAhead. */
-  readAhead(space: SlotSpace, keyspace: Keyspace, key: KeyBytes): boolean {
+  readAhead(space: SlotSpace, keyspace: Keyspace, key: BufferRange): boolean {
     if (space.isComplete || !shouldOverlap(this.mode) || this.#loads.count >= MAX_READS_AHEAD) return false;
     const { buf, start, end } = key;
     const { generation } = space;

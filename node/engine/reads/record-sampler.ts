@@ -8,6 +8,7 @@
  * 2. It never gives a record of the internal database or of an abandoned key space, nor one that has expired by the slot's time.
  */
 
+import type { BufferRange } from "../../base/bytes/bytes.ts";
 import { hash32 } from "../../base/bytes/hash.ts";
 import { DATABASE_COUNT, type Keyspace } from "../../meta/tables/databases.ts";
 import { keyBehind } from "../background-rounds.ts";
@@ -16,7 +17,7 @@ import type { DirtyList } from "../cache/dirty-list.ts";
 import type { RecordCache } from "../cache/record-cache.ts";
 import { visitTrees } from "../cleanup/dead-bytes.ts";
 import { NO_DATABASE } from "../format/database-map.ts";
-import { type KeyBytes, recordKeyHash, recordKeyOffset, recordKeyspace, recordRange } from "../format/key-codec.ts";
+import { recordKeyHash, recordKeyOffset, recordKeyspace, recordRange } from "../format/key-codec.ts";
 import { keyspaceOf, saltOf } from "../format/keyspace-salt.ts";
 import { hasRecordExpiry, isRecordExpired, recordDueMs, recordExpireAtMs } from "../format/record-format.ts";
 import type { SlotSpace } from "../slot-space.ts";
@@ -78,8 +79,8 @@ interface Draw extends SampleRequest {
 interface FoundRecord {
   readonly keyspace: Keyspace;
   readonly hash: number;
-  readonly key: KeyBytes;
-  readonly value: KeyBytes;
+  readonly key: BufferRange;
+  readonly value: BufferRange;
 }
 
 /** The records of the databases that clients see: all of them, or those with an expiry. */
@@ -125,7 +126,7 @@ export class RecordSampler {
   }
 
   /** The size of a record that is in the cache, with its trees; else 0. */
-  peekBytes(space: SlotSpace, database: number, { buf, start, end }: KeyBytes): number {
+  peekBytes(space: SlotSpace, database: number, { buf, start, end }: BufferRange): number {
     const keyspace = space.databases?.keyspaces[database] ?? database;
     const salted = (hash32(space.hashKey, buf, start, end) ^ saltOf(keyspace)) >>> 0;
     const ref = this.#cache.index.find(space.generation, salted, buf, start, end);
@@ -233,7 +234,7 @@ export class RecordSampler {
 }
 
 /** About what a record takes with its key and its trees, uncompressed. */
-export function measureRecord(keyBytes: number, value: KeyBytes): number {
+export function measureRecord(keyBytes: number, value: BufferRange): number {
   let sizeBytes = keyBytes + value.end - value.start;
   visitTrees(value, (_, treeBytes) => {
     sizeBytes += treeBytes;

@@ -10,14 +10,13 @@
  */
 
 import { assert } from "../../base/assert.ts";
-import { ByteReader } from "../../base/bytes/byte-reader.ts";
 import { ByteWriter } from "../../base/bytes/byte-writer.ts";
 import { messageOf } from "../../base/errors.ts";
 import { type ClusterId, type NodeId, parseNodeId } from "../../meta/ids.ts";
 import { HANDSHAKE_MAGIC, type HandshakeRefusalCode, type Hello, PROOF_BYTES } from "../../wire/handshake-messages.ts";
 import type { MessageCodec } from "../../wire/message-codec.ts";
 import { HANDSHAKE_MESSAGES, type LinkRole } from "../../wire/messages.ts";
-import { protocolError } from "../../wire/protocol-error.ts";
+import { readWhole } from "../../wire/pieces.ts";
 import { chooseVersion, NEWEST_PROTOCOL_VERSION, OLDEST_PROTOCOL_VERSION } from "../../wire/protocol-version.ts";
 
 /** Why a link was closed before it was open: what the acceptor refused, or what this side found. */
@@ -86,7 +85,7 @@ export class DialerHandshake implements Handshake {
   }
 
   #challenged(payload: Buffer): readonly HandshakeStep[] {
-    const challenge = decode(HANDSHAKE_MESSAGES.challenge.codec, payload);
+    const challenge = readWhole(HANDSHAKE_MESSAGES.challenge.codec, payload);
     if (challenge.node !== this.#options.meant) {
       return this.#close("otherNode", `the address belongs to node ${challenge.node}, not ${this.#options.meant}`);
     }
@@ -110,7 +109,7 @@ export class DialerHandshake implements Handshake {
   }
 
   #welcomed(payload: Buffer): readonly HandshakeStep[] {
-    const { hmac } = decode(HANDSHAKE_MESSAGES.welcome.codec, payload);
+    const { hmac } = readWhole(HANDSHAKE_MESSAGES.welcome.codec, payload);
     if (!isEqualInConstantTime(hmac, prove(this.#options.hmac, "acceptor", this.#transcript))) {
       return this.#close("badProof", "the peer does not know this cluster's secret");
     }
@@ -119,7 +118,7 @@ export class DialerHandshake implements Handshake {
   }
 
   #refused(payload: Buffer): readonly HandshakeStep[] {
-    const { code, text } = decode(HANDSHAKE_MESSAGES.refused.codec, payload);
+    const { code, text } = readWhole(HANDSHAKE_MESSAGES.refused.codec, payload);
     return this.#close(code, `the peer refused the link: ${text}`);
   }
 
@@ -167,7 +166,7 @@ export class AcceptorHandshake implements Handshake {
   }
 
   #greeted(payload: Buffer): readonly HandshakeStep[] {
-    const hello = decode(HANDSHAKE_MESSAGES.hello.codec, payload);
+    const hello = readWhole(HANDSHAKE_MESSAGES.hello.codec, payload);
     if (hello.magic !== HANDSHAKE_MAGIC) return this.#close("malformed", "the peer does not speak this protocol");
     const { badCertificate } = this.#options;
     if (badCertificate !== undefined) return this.#refuse("badCertificate", badCertificate);
@@ -198,7 +197,7 @@ export class AcceptorHandshake implements Handshake {
   }
 
   #proved(payload: Buffer): readonly HandshakeStep[] {
-    const { hmac } = decode(HANDSHAKE_MESSAGES.proof.codec, payload);
+    const { hmac } = readWhole(HANDSHAKE_MESSAGES.proof.codec, payload);
     const { otherHmacs = [] } = this.#options;
     const used = [this.#options.hmac, ...otherHmacs].find((candidate) =>
       isEqualInConstantTime(hmac, prove(candidate, "dialer", this.#transcript)),
@@ -234,14 +233,6 @@ function encode<T>(codec: MessageCodec<T>, message: T): Buffer {
   const out = new ByteWriter(256);
   codec.write(out, message);
   return Buffer.from(out.written());
-}
-
-function decode<T>(codec: MessageCodec<T>, payload: Buffer): T {
-  const input = new ByteReader(protocolError);
-  input.reset(payload, 0, payload.length);
-  const message = codec.read(input);
-  input.finish();
-  return message;
 }
 
 /** Compares without revealing by its duration how many bytes agree. */

@@ -1,19 +1,11 @@
 /** Writes replies as redis-cli does. The form for terminals holds no control character except the ends of lines. Pure. */
 
 import { escapeControls } from "../../../node/base/text/escape-controls.ts";
+import { quoteBytes } from "../../../node/base/text/quote-bytes.ts";
 import type { ShownReply } from "./reply-reader.ts";
 
 type Aggregate = Extract<ShownReply, { items: unknown }>;
 
-const NAMED: Readonly<Record<string, string>> = {
-  "\\": "\\\\",
-  '"': '\\"',
-  "\n": "\\n",
-  "\r": "\\r",
-  "\t": "\\t",
-  "\x07": "\\a",
-  "\b": "\\b",
-};
 const EMPTY = { array: "array", set: "set", map: "hash", push: "push" } as const;
 const MARKS = { array: ")", set: "~", map: "#", push: ")" } as const;
 
@@ -43,7 +35,7 @@ function formatPart(reply: ShownReply, indent: string): string {
     case "double":
       return `(${reply.kind}) ${escapeControls(reply.text)}`;
     case "string":
-      return quoteBytes(reply.bytes);
+      return quoteBytes(reply.bytes.toString("latin1"));
     case "verbatim":
       return reply.bytes.toString("utf8").trimEnd().split(/\r?\n/).map(escapeControls).join("\n");
     default:
@@ -62,11 +54,6 @@ function formatAggregate({ kind, items }: Aggregate, indent: string): string {
     lines.push(`${String(at / step + 1).padStart(width)}${MARKS[kind]} ${parts.join(" => ")}`);
   }
   return lines.join(`\n${indent}`);
-}
-
-function quoteBytes(bytes: Buffer): string {
-  const toEscape = (char: string) => NAMED[char] ?? `\\x${char.charCodeAt(0).toString(16).padStart(2, "0")}`;
-  return `"${bytes.toString("latin1").replaceAll(/[^ -~]|["\\]/g, toEscape)}"`;
 }
 
 /** For programs: strings as they are, and each element on a line. The last end of line is included. */

@@ -1,10 +1,11 @@
 import { expect, test } from "vitest";
-import { type Bytes, NO_BYTES, Shortlist } from "../../../../node/datatypes/zset/shortlist.ts";
+import type { BufferRange } from "../../../../node/base/bytes/bytes.ts";
+import { NO_BYTES, Shortlist } from "../../../../node/datatypes/zset/shortlist.ts";
 import { seeds } from "../../../support/random-budget.ts";
 import { RandomSource } from "../../../support/random-commands/family.ts";
 
-const bytesOf = (text: string): Bytes => ({ buf: Buffer.from(`<${text}>`), start: 1, end: 1 + text.length });
-const textOf = ({ buf, start, end }: Bytes) => buf.toString("latin1", start, end);
+const bytesOf = (text: string): BufferRange => ({ buf: Buffer.from(`<${text}>`), start: 1, end: 1 + text.length });
+const textOf = ({ buf, start, end }: BufferRange) => buf.toString("latin1", start, end);
 const compare = <T>(one: T, other: T) => (one < other ? -1 : one > other ? 1 : 0);
 
 test.each(seeds({ first: 1, count: 40 }))("keeps what a stable sort puts first (seed %i)", (seed) => {
