@@ -42,14 +42,16 @@ const MAX_QUEUED = 1000;
 /** The API's own limit. */
 const MAX_NOTE_CHARS = 1024;
 
+interface EventRecorderDeps {
+  readonly client: KubeClient;
+  readonly clock: Clock;
+  readonly random: () => number;
+  readonly logger: Logger;
+}
+
 export class EventRecorder implements EventSink {
   readonly #options: { readonly controller: string; readonly instance: string };
-  readonly #deps: {
-    readonly client: KubeClient;
-    readonly clock: Clock;
-    readonly random: () => number;
-    readonly logger: Logger;
-  };
+  readonly #deps: EventRecorderDeps;
   readonly #series = new EventSeries();
   readonly #queue = new BoundedQueue<() => Promise<void>>({ maxCount: MAX_QUEUED, maxWeight: MAX_QUEUED });
   #draining: Promise<void> | undefined;
@@ -59,15 +61,7 @@ export class EventRecorder implements EventSink {
    */
   #lastStamp = 0;
 
-  constructor(
-    options: { readonly controller: string; readonly instance: string },
-    deps: {
-      readonly client: KubeClient;
-      readonly clock: Clock;
-      readonly random: () => number;
-      readonly logger: Logger;
-    },
-  ) {
+  constructor(options: { readonly controller: string; readonly instance: string }, deps: EventRecorderDeps) {
     this.#options = options;
     this.#deps = deps;
   }

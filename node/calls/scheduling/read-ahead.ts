@@ -3,22 +3,15 @@
  * would wait for the disk once for each key. It only fills the cache: commands run as they would without it.
  */
 
-import type { Argv } from "../../base/argv.ts";
-import type { DataCommand } from "../../commands/table/command.ts";
 import { slotOfKey } from "../../commands/table/key-slots.ts";
 import { findKeyPositions } from "../../commands/table/keys.ts";
 import type { TableId } from "../../meta/ids.ts";
 import type { SlotLayout } from "../../meta/slot.ts";
-import type { Executors } from "../../shard/executor.ts";
+import type { BatchStep, Executors } from "../../shard/executor.ts";
 import type { SlotCall } from "../slot-call.ts";
 
 /** Keys that are read ahead at one time. They must stay in the cache until their commands run. */
 export const READ_AHEAD_KEYS = 64;
-
-interface Step {
-  readonly command: DataCommand;
-  readonly argv: Argv;
-}
 
 export class ReadAhead {
   readonly #executors: Pick<Executors, "find" | "diskReadCount">;
@@ -50,7 +43,7 @@ export class ReadAhead {
   }
 
   /** Starts up to `limit` reads for the command's keys that this node leads, and returns their number. */
-  start(table: SlotLayout & { readonly id: TableId }, { command, argv }: Step, limit: number): number {
+  start(table: SlotLayout & { readonly id: TableId }, { command, argv }: BatchStep, limit: number): number {
     let count = 0;
     for (const position of findKeyPositions(command.keys, argv) ?? []) {
       const slot = slotOfKey(argv, position, table);

@@ -52,17 +52,7 @@ export interface SnapshotEntry {
 }
 
 /** The state of a slot at one position; the replica's writes go on meanwhile. Must be closed. */
-export interface SnapshotSource {
-  readonly position: LogPosition;
-  /** The slot's time at the position. */
-  readonly nowMs: number;
-  readonly keyCount: number;
-  /** Keys that have an expiry. */
-  readonly expiringCount: number;
-  /** Estimated. */
-  readonly sizeBytes: number;
-  readonly termEnds?: SlotRecord["termEnds"];
-  readonly databases?: SlotRecord["databases"];
+export interface SnapshotSource extends SnapshotState {
   /** The next entries, about `maxBytes` of them; none at the end. */
   next(maxBytes: number): Promise<readonly SnapshotEntry[]>;
   close(): Promise<void>;
@@ -99,10 +89,12 @@ export interface SnapshotSink {
 
 export interface SnapshotState {
   readonly position: LogPosition;
+  /** The slot's time at the position. */
   readonly nowMs: number;
   readonly keyCount: number;
   /** Keys that have an expiry. */
   readonly expiringCount: number;
+  /** Estimated. */
   readonly sizeBytes: number;
   readonly termEnds?: SlotRecord["termEnds"];
   readonly databases?: SlotRecord["databases"];

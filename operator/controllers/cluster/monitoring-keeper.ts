@@ -18,9 +18,10 @@ import type { OperatorRuntime } from "../../runtime/operator-runtime.ts";
 import type { NamespaceCaches } from "../caches.ts";
 import { ownerOf, refusalOf } from "../child-applier.ts";
 import type { ClusterObservation } from "../core/cluster-observation.ts";
+import type { Why } from "../core/conditions.ts";
 import type { OperatorSettings } from "../core/settings.ts";
 import { isRightMissing } from "../forbidden.ts";
-import type { MonitoringFacts, MonitoringFault } from "../status/core/monitoring-status.ts";
+import type { MonitoringFacts } from "../status/core/monitoring-status.ts";
 
 export interface MonitoringKeeperDeps {
   readonly runtime: Pick<OperatorRuntime, "children" | "reader">;
@@ -47,7 +48,7 @@ interface Checked {
 interface Outcome {
   /** Whether an object of ours may exist afterwards. */
   readonly mayExist: boolean;
-  readonly fault?: MonitoringFault;
+  readonly fault?: Why;
 }
 
 export class MonitoringKeeper {
@@ -89,7 +90,7 @@ export class MonitoringKeeper {
     const { caches, settings } = this.#deps;
     const names: MonitoringStatus = {};
     const applied: string[] = [];
-    const faults: MonitoringFault[] = [];
+    const faults: Why[] = [];
     for (const child of monitoringChildren({ namespace, name, spec, hasStandbys }, settings.runbookBaseUrl ?? "")) {
       const { resource, statusField } = child;
       // With an empty store, the reader asks the API server.

@@ -2,22 +2,16 @@
 
 import type { MonitoringStatus } from "../../../api/v1alpha1/cluster/monitoring.ts";
 import type { Condition } from "../../../kube/core/status-change.ts";
-import { makeCondition } from "../../core/conditions.ts";
-import type { AnyReason } from "../../core/reasons/reported-reason.ts";
+import { makeCondition, type Why } from "../../core/conditions.ts";
 
 export const MONITORING_APPLIED = "MonitoringApplied";
-
-export interface MonitoringFault {
-  readonly reason: AnyReason;
-  readonly message: string;
-}
 
 export interface MonitoringFacts {
   /** The objects that may exist although no cache shows them. They are looked for again when their field goes. */
   readonly names: MonitoringStatus;
   /** The objects that are as the spec wants them, as `Kind name`. */
   readonly applied: readonly string[];
-  readonly faults: readonly MonitoringFault[];
+  readonly faults: readonly Why[];
 }
 
 export function monitoringPartOf(facts: MonitoringFacts | undefined): { monitoring?: MonitoringStatus } {
