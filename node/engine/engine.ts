@@ -88,7 +88,6 @@ export interface EngineStats {
   readonly flushes: number;
   readonly flushedBytes: number;
   readonly isReadAsynchronous: boolean;
-  readonly readAverageUs: number;
   /** Pieces of ordered indexes that were read since the start, and the bytes of those that are kept. */
   readonly indexReads: number;
   readonly indexPieceBytes: number;
@@ -451,7 +450,6 @@ export class Engine {
       flushes: this.flusher.flushCount,
       flushedBytes: this.flusher.flushedBytes,
       isReadAsynchronous: this.#reads.mode.isAsynchronous,
-      readAverageUs: this.#reads.mode.averageUs,
       indexReads: this.#reads.pieces.readCount,
       indexPieceBytes: this.#reads.pieces.sizeBytes,
     };

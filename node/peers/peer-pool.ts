@@ -39,8 +39,6 @@ export interface PeerPoolOptions {
   readonly limits?: PeerLinkLimits;
   /** 50 ms to 2 s by default: a restarted node is found soon, a dead one costs little. */
   readonly backoff?: BackoffOptions;
-  /** How long a connection may take, ms. */
-  readonly connectMs?: number;
 }
 
 export interface PeerPoolDeps {
@@ -86,7 +84,7 @@ const START_MS = 15_000;
 const NOT_THERE_YET = /ECONNREFUSED|ENOTFOUND|EAI_AGAIN/;
 
 const DEFAULT_BACKOFF: BackoffOptions = { initialMs: 50, maxMs: 2000 };
-const DEFAULT_CONNECT_MS = 3000;
+const CONNECT_MS = 3000;
 
 export class PeerPool implements Service {
   readonly #options: PeerPoolOptions;
@@ -191,9 +189,7 @@ export class PeerPool implements Service {
       socket.destroy();
       this.#failed(peer, reason);
     };
-    peer.timer = clock.after(this.#options.connectMs ?? DEFAULT_CONNECT_MS, () =>
-      fail("the connection attempt timed out"),
-    );
+    peer.timer = clock.after(CONNECT_MS, () => fail("the connection attempt timed out"));
     socket.on("error", (error) => fail(explainFailure(error)));
     socket.once(this.#deps.tls === undefined ? "connect" : "secureConnect", () => {
       if (peer.socket !== socket) return;

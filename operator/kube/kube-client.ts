@@ -29,7 +29,6 @@ export interface DeleteOptions extends CallOptions {
   readonly uid: string;
   /** Only if nobody changed it meanwhile. */
   readonly resourceVersion?: string;
-  readonly propagation?: "Background" | "Foreground" | "Orphan";
 }
 
 export interface CollectionQuery extends CallOptions {
@@ -138,9 +137,9 @@ export class KubeClient {
 
   /** False where there was no such object, of this UID, any more. */
   async delete(resource: Resource, scope: ResourceScope, options: DeleteOptions): Promise<boolean> {
-    const { uid, resourceVersion, propagation = "Background", ...call } = options;
+    const { uid, resourceVersion, ...call } = options;
     const preconditions = { uid, ...(resourceVersion === undefined ? {} : { resourceVersion }) };
-    const body = { kind: "DeleteOptions", apiVersion: "v1", preconditions, propagationPolicy: propagation };
+    const body = { kind: "DeleteOptions", apiVersion: "v1", preconditions, propagationPolicy: "Background" };
     try {
       await this.#call(resource, { ...call, verb: "delete", method: "DELETE", scope, body, isRepeatable: true });
       return true;

@@ -36,7 +36,6 @@ export interface Located extends Value {
   childCount: number | undefined;
   readonly depth: number;
   readonly memberStart: number;
-  readonly parentStart: number;
 }
 
 interface Search {
@@ -61,7 +60,6 @@ function childOf(parent: Located, children: Children, end: number): Located {
     childCount: undefined,
     depth: parent.depth + 1,
     memberStart,
-    parentStart: parent.start,
   };
 }
 
@@ -86,7 +84,7 @@ export class Evaluator {
   constructor(text: Buffer, measure = measureValue) {
     this.#measure = measure;
     this.meter = new Meter(workLimitOf(text.length));
-    this.root = { text, start: 0, end: text.length, childCount: undefined, depth: 0, memberStart: 0, parentStart: -1 };
+    this.root = { text, start: 0, end: text.length, childCount: undefined, depth: 0, memberStart: 0 };
   }
 
   *select(search: Search, first: Segment | undefined, from: Located): Steps<boolean> {
@@ -170,7 +168,6 @@ export class Evaluator {
         childCount: undefined,
         depth,
         memberStart: UNKNOWN,
-        parentStart: UNKNOWN,
       };
       if (yield* this.select(search, next, container)) return true;
     }

@@ -18,8 +18,6 @@ export interface Match {
   readonly depth: number;
   /** The opening quote of the member's name. For an element and for the root it equals `start`. */
   readonly memberStart: number;
-  /** The opening bracket of the container, or -1 for the root. */
-  readonly parentStart: number;
 }
 
 export interface Insertion {
@@ -90,7 +88,7 @@ export function* findValues(text: Buffer, path: JsonPath): Steps<FoundValues | P
     let start = 1;
     for (const value of values) {
       const end = start + value.end - value.start;
-      matches.push({ start, end, depth: 1, memberStart: start, parentStart: 0 });
+      matches.push({ start, end, depth: 1, memberStart: start });
       start = end + 1;
       if (evaluator.meter.isDue(OPERATION_COST)) yield;
     }

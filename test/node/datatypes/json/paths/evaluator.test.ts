@@ -41,7 +41,7 @@ function layOut(value: unknown, place: Omit<Node, "value" | "children" | "end">)
     const memberStart = (children.at(-1)?.end ?? place.start) + 1;
     const name = Array.isArray(value) ? undefined : key;
     const start = memberStart + (name === undefined ? 0 : Buffer.byteLength(JSON.stringify(name)) + 1);
-    children.push(layOut(child, { name, start, memberStart, depth: place.depth + 1, parentStart: place.start }));
+    children.push(layOut(child, { name, start, memberStart, depth: place.depth + 1 }));
   }
   return { ...place, value, children, end: place.start + Buffer.byteLength(JSON.stringify(value)) };
 }
@@ -94,7 +94,7 @@ class Cases extends Prng {
 
   document(): { text: Buffer; root: Node } {
     const value = this.value(4);
-    const root = layOut(value, { name: undefined, start: 0, memberStart: 0, depth: 0, parentStart: -1 });
+    const root = layOut(value, { name: undefined, start: 0, memberStart: 0, depth: 0 });
     return { text: Buffer.from(JSON.stringify(value)), root };
   }
 
@@ -176,8 +176,8 @@ class Cases extends Prng {
   }
 }
 
-function placeOf({ start, end, depth, memberStart, parentStart }: Match): string {
-  return [start, end, depth, memberStart, parentStart].join();
+function placeOf({ start, end, depth, memberStart }: Match): string {
+  return [start, end, depth, memberStart].join();
 }
 
 test.each(seeds({ first: 1, count: 2 }))("paths select what a plain evaluator selects, seed %i", (seed) => {
