@@ -85,8 +85,6 @@ export class NodeLinks {
     link.failAll();
   }
 
-  onDrain(): void {}
-
   get linkedNodes(): ReadonlySet<NodeId> {
     return new Set(this.#links.keys());
   }

@@ -76,17 +76,14 @@ export class Bus {
       for (const handler of this.#topics.values()) handler.part?.(link.peer as NodeId);
       this.#wake();
     },
-    onDrain(): void {},
   };
 
   /** What the links that this node accepts report. */
   readonly accepted = {
     handlers: { busMessage: (link: BusLink, id: number, message: BusMessage) => this.#onMessage(link, id, message) },
-    onOpen(): void {},
     onClose: (link: BusLink): void => {
       if (this.#heard.get(link.peer as NodeId)?.link === link) this.#forget(link.peer as NodeId);
     },
-    onDrain(): void {},
   };
 
   /** Whether any peer can be sent something now. */

@@ -64,7 +64,7 @@ export class Peering implements Service {
       onSkipped: (node) => this.#endSilence(node),
     });
     const { dialled, accepted } = this.replication;
-    const dialBack = { onOpen: (link: PeerLink) => this.#pool.hurry(link.peer as NodeId), onClose() {}, onDrain() {} };
+    const dialBack = { onOpen: (link: PeerLink) => this.#pool.hurry(link.peer as NodeId), onClose() {} };
     const { asker, answerer, held, bus } = deps.calls;
     held.followers = this.replication.leader;
     const { follower, grants, consensus } = this.replication;

@@ -57,10 +57,10 @@ export const DEFAULT_LINK_LIMITS: PeerLinkLimits = {
 };
 
 export interface PeerLinkEvents {
-  onOpen(link: PeerLink): void;
+  onOpen?(link: PeerLink): void;
   onClose(link: PeerLink, reason: string): void;
   /** One of `hasRoom`, `hasLargeRoom` and `hasBulkRoom` has answered false and is true again. */
-  onDrain(link: PeerLink): void;
+  onDrain?(link: PeerLink): void;
 }
 
 export interface PeerLinkOptions {
@@ -322,7 +322,7 @@ export class PeerLink {
     if (hasSmall) this.#wasSmallFull = false;
     if (hasLarge) this.#wasLargeFull = false;
     if (hasBulk) this.#wasBulkFull = false;
-    if (hasSmall || hasLarge || hasBulk) this.#options.events.onDrain(this);
+    if (hasSmall || hasLarge || hasBulk) this.#options.events.onDrain?.(this);
     if (hasSmall) this.#reader.readOn();
   }
 
@@ -353,7 +353,7 @@ export class PeerLink {
     this.#reader.open(version);
     this.#handshakeTimer?.cancel();
     this.#timer = every(this.#options.clock, this.#options.limits.pingIntervalMs, () => this.#tick());
-    this.#options.events.onOpen(this);
+    this.#options.events.onOpen?.(this);
   }
 
   /** Counts intervals and not time: a node that was stopped for long has had no chance to hear. */

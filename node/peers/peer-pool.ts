@@ -223,10 +223,10 @@ export class PeerPool implements Service {
         peer.lastFailure = undefined;
         peer.logged = undefined;
         this.#deps.logger.info({ peer: peer.node.name, node: peer.node.id }, "linked to peer");
-        for (const listener of listeners) listener.onOpen(link);
+        for (const listener of listeners) listener.onOpen?.(link);
       },
       onDrain: (link) => {
-        for (const listener of listeners) listener.onDrain(link);
+        for (const listener of listeners) listener.onDrain?.(link);
       },
       onClose: (link, reason) => {
         if (link.peer !== undefined) for (const listener of listeners) listener.onClose(link, reason);

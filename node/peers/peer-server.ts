@@ -182,10 +182,10 @@ export class PeerServer implements Service {
         const older = this.#byNode.get(node);
         this.#byNode.set(node, link);
         older?.close("the peer has made a newer link");
-        for (const listener of listeners) listener.onOpen(link);
+        for (const listener of listeners) listener.onOpen?.(link);
       },
       onDrain: (link) => {
-        for (const listener of listeners) listener.onDrain(link);
+        for (const listener of listeners) listener.onDrain?.(link);
       },
       onClose: (link, reason) => {
         this.#links.delete(link);

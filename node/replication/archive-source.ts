@@ -66,8 +66,6 @@ export class ArchiveSource {
     return this.#copies.has(channel);
   }
 
-  onOpen(): void {}
-
   onClose(channel: Channel): void {
     for (const sender of this.#copies.get(channel)?.values() ?? []) sender.cancel();
     this.#copies.delete(channel);

@@ -64,8 +64,6 @@ export class StandbyLinks implements StandbySlots {
     link.failAll();
   }
 
-  onDrain(): void {}
-
   at(table: number, slot: number): StandbySlot {
     const at: StandbyAddress = { table: tableId(table), slot };
     const link = (): NodeLink => this.#linkToLeader(at);

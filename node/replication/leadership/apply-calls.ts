@@ -42,8 +42,6 @@ export class ApplyCalls {
     if (this.#channels.get(channel.peer) === channel) this.#channels.delete(channel.peer);
   }
 
-  onDrain(): void {}
-
   /** Whether the node said within the time that it has executed all that it has of the slots. */
   async ask(node: NodeId, slots: ApplyAsk["slots"], timeoutMs: number): Promise<boolean> {
     const channel = this.#channels.get(node);

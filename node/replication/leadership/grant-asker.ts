@@ -128,8 +128,6 @@ export class GrantAsker {
     if (this.#timer !== undefined) this.#deps.manager.hurry();
   }
 
-  onDrain(): void {}
-
   /** To be called at once with each topology: the lease goes by its granters and bars from now on. */
   apply({ nodes }: Topology): void {
     for (const node of this.#peers.keys()) if (!nodes.has(node)) this.#peers.delete(node);

@@ -52,9 +52,7 @@ export class PositionAnswerer {
     },
   };
 
-  onOpen(): void {}
   onClose(): void {}
-  onDrain(): void {}
 
   /** Resolves when no promise is being made. */
   stop(): Promise<void> {

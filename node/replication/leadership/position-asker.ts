@@ -68,8 +68,6 @@ export class PositionAsker {
     this.#listener?.onUnlinked(node);
   }
 
-  onDrain(): void {}
-
   /** There is one listener. */
   listen(listener: PositionListener): void {
     this.#listener = listener;

@@ -52,8 +52,6 @@ export class Histories {
     this.#asked.delete(channel);
   }
 
-  onDrain(): void {}
-
   async ask(node: NodeId, { table, slot }: HistoryAsk): Promise<AskedHistory> {
     const channel = this.#channels.get(node);
     if (channel === undefined) return "unanswered";

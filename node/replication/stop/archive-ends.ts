@@ -61,15 +61,11 @@ export class ArchiveEnds {
     },
   };
 
-  onOpen(): void {}
-
   onClose(channel: Channel): void {
     if (!this.#archivers.delete(channel)) return;
     for (const { notice, awaited } of this.#endings.values()) if (awaited.delete(channel)) this.#warn(notice);
     this.#notify();
   }
-
-  onDrain(): void {}
 
   /** Must see each topology before the replicas get their roles from it. */
   apply(topology: Topology): void {

@@ -100,7 +100,6 @@ export class CleanStop {
       this.#unconfirmed.delete(channel);
       this.#notify();
     },
-    onDrain(): void {},
   };
 
   /** For the links that this node accepted. */
@@ -121,7 +120,6 @@ export class CleanStop {
     onClose: (channel: Channel): void => {
       if (this.#stopping.delete(channel)) this.#notify();
     },
-    onDrain(): void {},
   };
 
   /** Reads the stop records. A restored volume has forgotten promises, so its records prove nothing. */

@@ -182,8 +182,6 @@ export class ReplicationFollower {
     this.#channels.delete(channel);
   }
 
-  onDrain(): void {}
-
   /**
    * Follows the replica that leads on `leader`, in a term; or fetches what that replica has, to lead in that term
    * itself. The same again changes nothing.

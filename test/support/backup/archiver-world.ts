@@ -23,7 +23,7 @@ import { ArchiveEnds } from "../../../node/replication/stop/archive-ends.ts";
 import type { LogPosition } from "../../../node/wire/replication/binlog-sync.ts";
 import { VirtualClock } from "../clocks/virtual-clock.ts";
 import { topologyWith } from "../nodes/scripted-topology.ts";
-import { MemoryLink } from "../replication/memory-network.ts";
+import { MemoryLink, type NetworkSide } from "../replication/memory-network.ts";
 import { ReplicaMachine } from "../replication/replica-machine.ts";
 import { TABLE } from "../storage/test-log.ts";
 import { CLUSTER, nodeIdOf, topologyNode } from "../topology-arbitrary.ts";
@@ -354,12 +354,12 @@ export class ArchiverWorld {
   }
 
   #link(running: RunningArchiver, node: number): void {
-    const side = (id: number, part: NodeLinks | ArchiveSource) => ({
+    const side = (id: number, part: Omit<NetworkSide, "node">) => ({
       node: nodeIdOf(id),
       handlers: part.handlers,
-      onOpen: part.onOpen.bind(part),
+      onOpen: part.onOpen?.bind(part),
       onClose: part.onClose.bind(part),
-      onDrain: part.onDrain.bind(part),
+      onDrain: part.onDrain?.bind(part),
     });
     const [source, ends] = [side(node + 1, this.#sources[node] as ArchiveSource), this.endsOf(node)];
     const onClose: ArchiveSource["onClose"] = (channel) => {

@@ -25,9 +25,9 @@ interface Sent<N extends MessageName> {
 export interface NetworkSide {
   readonly node: NodeId;
   readonly handlers: Handlers;
-  onOpen(channel: Channel): void;
+  onOpen?(channel: Channel): void;
   onClose(channel: Channel): void;
-  onDrain(channel: Channel): void;
+  onDrain?(channel: Channel): void;
 }
 
 const MAX_QUEUED = 6;
@@ -86,8 +86,8 @@ export class MemoryLink {
   }
 
   open(): void {
-    this.#acceptor.onOpen(this.#acceptorEnd);
-    this.#dialer.onOpen(this.#dialerEnd);
+    this.#acceptor.onOpen?.(this.#acceptorEnd);
+    this.#dialer.onOpen?.(this.#dialerEnd);
   }
 
   /** @param dead a node that is not told, because it is not there any more. */
@@ -122,7 +122,7 @@ export class MemoryLink {
       if (handler === undefined) throw new Error(`no handler for ${name}`);
       handler(end, id, received as never);
       if (this.isOpen && from.queuedCount === MAX_QUEUED - 1)
-        (isToAcceptor ? this.#dialer : this.#acceptor).onDrain(from);
+        (isToAcceptor ? this.#dialer : this.#acceptor).onDrain?.(from);
     });
   }
 }

@@ -61,7 +61,7 @@ interface Process extends Pick<Replication, "leader" | "follower" | "roles" | "c
 
 function sideOf(node: NodeId, { handlers, listeners }: Replication["dialled" | "accepted"]): NetworkSide {
   const tell = (event: "onOpen" | "onClose" | "onDrain") => (channel: Channel) => {
-    for (const listener of listeners) listener[event](channel);
+    for (const listener of listeners as readonly Pick<NetworkSide, typeof event>[]) listener[event]?.(channel);
   };
   return { node, handlers, onOpen: tell("onOpen"), onClose: tell("onClose"), onDrain: tell("onDrain") };
 }
