@@ -113,21 +113,33 @@ describe.runIf(hasAny)("on a whole Kubernetes", () => {
     const size = expect.stringMatching(/^[\d.]+([KMG]i)?B$/);
     const age = expect.stringMatching(/^\d+m?(\d+)?s?$/);
     expect(rowOf(printed, "pikacluster.pika.io/demo")).toEqual({
-      ...{
-        NAME: "pikacluster.pika.io/demo",
-        READY: "True",
-        STATUS: "Ready",
-        NODES: "3/3",
-        TABLES: "2",
-        SLOTS: "80/80",
-      },
-      ...{ VERSION: expect.stringMatching(/^\d+\.\d+\.\d+/), AGE: age, MIGRATING: "0", EPOCH: count, BYTES: size },
-      ...{ LEADER: expect.stringMatching(/^demo-manager-\d$/), MESSAGE: expect.stringMatching(/slots are ready$/) },
-      ...{ BACKUP: "", RESTORABLE: "" },
+      NAME: "pikacluster.pika.io/demo",
+      READY: "True",
+      STATUS: "Ready",
+      NODES: "3/3",
+      TABLES: "2",
+      SLOTS: "80/80",
+      VERSION: expect.stringMatching(/^\d+\.\d+\.\d+/),
+      AGE: age,
+      MIGRATING: "0",
+      EPOCH: count,
+      BYTES: size,
+      LEADER: expect.stringMatching(/^demo-manager-\d$/),
+      MESSAGE: expect.stringMatching(/slots are ready$/),
+      BACKUP: "",
+      RESTORABLE: "",
     });
     expect(rowOf(printed, "pikatable.pika.io/orders")).toMatchObject({
-      ...{ READY: "True", CLUSTER: "demo", SLOTS: "16/16", REPLICAS: "2", CONSISTENCY: "Asynchronous", AGE: age },
-      ...{ KEYS: count, SIZE: size, STATUS: "Ready", MESSAGE: expect.stringMatching(/in sync$/) },
+      READY: "True",
+      CLUSTER: "demo",
+      SLOTS: "16/16",
+      REPLICAS: "2",
+      CONSISTENCY: "Asynchronous",
+      AGE: age,
+      KEYS: count,
+      SIZE: size,
+      STATUS: "Ready",
+      MESSAGE: expect.stringMatching(/in sync$/),
     });
     return true;
   };

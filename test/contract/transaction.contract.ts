@@ -502,8 +502,10 @@ export function describeOrderedKeys(name: string, create: () => Promise<Transact
       const text = fc.string({ unit: fc.constantFrom("\0", "a", "b", "é"), maxLength: 5 });
       const bound = text.map((each) => Buffer.from(each));
       const span = fc.record({
-        ...{ gte: bound, lt: fc.option(bound, { nil: undefined }) },
-        ...{ isReverse: fc.boolean(), expectedCount: fc.integer({ min: 1, max: 50 }) },
+        gte: bound,
+        lt: fc.option(bound, { nil: undefined }),
+        isReverse: fc.boolean(),
+        expectedCount: fc.integer({ min: 1, max: 50 }),
       });
       const change = fc.record({ kind: fc.constantFrom("write", "writeExpiring", "delete"), key: text, value: text });
       const changes = fc.array(change, { maxLength: 20 });

@@ -66,7 +66,10 @@ const NORMALIZERS: Readonly<Record<string, Normalize>> = {
   sscan: scanned(1),
   hscan: (reply, command) => scanned(command.includes("novalues") ? 1 : 2)(reply, command),
   zscan: scanned(2),
-  ...{ ttl: farTime, pttl: farTime, expiretime: farTime, pexpiretime: farTime },
+  ttl: farTime,
+  pttl: farTime,
+  expiretime: farTime,
+  pexpiretime: farTime,
   // Both count a key that has expired until they collect it, each at a time of its own.
   dbsize: kindOnly,
   randomkey: kindOnly,

@@ -28,17 +28,23 @@ describe.runIf(hasS3Server())("backup to S3", () => {
 
   function manifest({ url = s3.location().url, secret = s3.env.AWS_SECRET_ACCESS_KEY, more = {} } = {}): string {
     const table = (name: string, spec: object) => ({
-      ...{ apiVersion: "pika.io/v1alpha1", kind: "PikaTable", metadata: { name } },
+      apiVersion: "pika.io/v1alpha1",
+      kind: "PikaTable",
+      metadata: { name },
       spec: { clusterRef: { name: "archived" }, ...spec },
     });
     const access = { endpoint: proxy.endpoint, region: s3.location().region, credentialsSecretRef: { name: "s3" } };
     const documents = [
       {
-        ...{ apiVersion: "pika.io/v1alpha1", kind: "PikaCluster", metadata: { name: "archived" } },
+        apiVersion: "pika.io/v1alpha1",
+        kind: "PikaCluster",
+        metadata: { name: "archived" },
         spec: { nodes: { replicas: 4 }, backup: { url, ...access, tables: ["bank"], ...more } },
       },
       {
-        ...{ apiVersion: "v1", kind: "Secret", metadata: { name: "s3" } },
+        apiVersion: "v1",
+        kind: "Secret",
+        metadata: { name: "s3" },
         stringData: { AWS_ACCESS_KEY_ID: s3.env.AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY: secret },
       },
       table("bank", { slots: 8, leaders: "Together", consistency: "Consistent" }),

@@ -25,8 +25,14 @@ function runContainer(clock: VirtualClock): { followed: FollowOptions[]; ended: 
   const refuse = () => Promise.reject(new Error("the Job must follow"));
   const program = new Command("pika").exitOverride();
   addImport(program, {
-    ...{ clock, random: () => 0, signal: new AbortController().signal, environment: {}, setExitCode: () => {} },
-    ...{ importServer: refuse, finishImport: refuse, importFile: refuse },
+    clock,
+    random: () => 0,
+    signal: new AbortController().signal,
+    environment: {},
+    setExitCode: () => {},
+    importServer: refuse,
+    finishImport: refuse,
+    importFile: refuse,
     output: new Output({ isTty: false, columns: 80, write: () => {} }),
     followServer: async (options) => followed.push(options) > 0,
   });

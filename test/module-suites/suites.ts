@@ -91,7 +91,10 @@ export function runSuite(suite: Suite, url: string, protocol: string): Outcome[]
   const path = join(scratch, "outcomes.json");
   try {
     const { status, error, stdout, stderr } = spawnSync(program, args, {
-      ...{ cwd: folderOf(suite), encoding: "utf8", timeout: RUN_LIMIT_MS, maxBuffer: 64 * 2 ** 20 },
+      cwd: folderOf(suite),
+      encoding: "utf8",
+      timeout: RUN_LIMIT_MS,
+      maxBuffer: 64 * 2 ** 20,
       env: { ...process.env, OUTCOMES: path },
     });
     // pytest exits with 1 if tests have failed.

@@ -37,15 +37,23 @@ const LEVEL_TWO_TABLES: typeof TABLES = {
 
 const LEVEL_THREE_TABLES: typeof TABLES = {
   ledger: {
-    ...{ slots: 4, replicas: 3, consistency: "Consistent", leaders: "Together", passwordHashes: [PASSWORD_HASH] },
+    slots: 4,
+    replicas: 3,
+    consistency: "Consistent",
+    leaders: "Together",
+    passwordHashes: [PASSWORD_HASH],
     redisVersion: "7.4",
     users: [{ name: "reader", rules: "+@read ~small-*", passwordHashes: [sha256(USER_PASSWORD)] }],
     quota: { maxBytes: 2 ** 30, evictionPolicy: "volatile-ttl" },
   },
   indexed: { slots: 4, replicas: 3, consistency: "Consistent", orderedKeys: true, passwordHashes: [PASSWORD_HASH] },
   ranges: {
-    ...{ slots: 3, splitKeys: ["large-set", "small"], orderedKeys: true },
-    ...{ replicas: 2, leaders: "Together", passwordHashes: [PASSWORD_HASH] },
+    slots: 3,
+    splitKeys: ["large-set", "small"],
+    orderedKeys: true,
+    replicas: 2,
+    leaders: "Together",
+    passwordHashes: [PASSWORD_HASH],
   },
 };
 
@@ -130,7 +138,12 @@ async function readFacts(cluster: ProcessCluster): Promise<ClusterFacts> {
     return {
       cluster: { clusterId, owner, generation, spec },
       tables: tables.map(({ id, name, owner, generation, spec, replicas }) => ({
-        ...{ id, name, owner, generation, spec, replicas },
+        id,
+        name,
+        owner,
+        generation,
+        spec,
+        replicas,
       })),
       nodes: nodes.map(({ id, name, state, zone }) => ({ id, name, state, zone })),
     };

@@ -37,7 +37,9 @@ test.each([
   await released.close();
   const store = createDiskStore(engineName, join(directory, "copy"));
   const engine = new Engine(engineOptions(1024 * 1024), {
-    ...{ store, clock: new SystemClock(), log: { syncExecuted: async () => {} } },
+    store,
+    clock: new SystemClock(),
+    log: { syncExecuted: async () => {} },
     fatal: (error) => expect.unreachable(String(error)),
   });
   await store.open();

@@ -76,7 +76,9 @@ class Table implements Testbed {
   get spec(): object {
     const { slots, leaders, splitKeys } = this.shape;
     return {
-      ...{ clusterRef: { name: "c" }, replicas: 3, leaders },
+      clusterRef: { name: "c" },
+      replicas: 3,
+      leaders,
       ...(this.#isConsistent ? { consistency: "Consistent" } : { minInSyncReplicas: 1 }),
       ...(splitKeys ? { distribution: "Range", splitKeys } : { slots, orderedKeys: this.isOrdered }),
     };

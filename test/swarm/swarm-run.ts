@@ -229,7 +229,11 @@ export class SwarmRun {
     const followers = all.filter((node) => leaders.length > 1 || !leaders.includes(node));
     const victim = dice.pick((step.role === "follower" && followers.length > 0 ? followers : leaders).toSorted());
     const scene: Scene = {
-      ...{ cluster, load: this.#load, step, dice, victim },
+      cluster,
+      load: this.#load,
+      step,
+      dice,
+      victim,
       others: dice.shuffle(cluster.nodes.filter((node) => node !== victim)),
       hit: (...processes) => {
         hit.push(...processes);

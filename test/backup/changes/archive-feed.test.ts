@@ -47,7 +47,9 @@ async function start({ login = "orders_reader", node = NODE, copiesStore = false
     return { state: "ready" } as NamedBackup;
   };
   feed = new ArchiveFeed({
-    ...{ clock, openStore: async () => store, onWait: (cause) => world.waits.push(cause) },
+    clock,
+    openStore: async () => store,
+    onWait: (cause) => world.waits.push(cause),
     identifySource: async () => ({ nodeName: node.padEnd(40, "0"), login }),
     managers: { topology, createBackup, deleteBackup: async () => {}, close: () => {} },
   });

@@ -9,8 +9,15 @@ import { readCursorFile, writeCursorFile } from "../../../backup/changes/cursor-
 
 const directory = mkdtempSync(join(tmpdir(), "pika-cursor-"));
 const cursor = cursorSchema.parse({
-  ...{ format: CURSOR_FORMAT, clusterId: "c".repeat(32), table: "orders", folder: "orders/" },
-  ...{ sinceMs: 1, isSinceKept: true, floorMs: 2, archivers: {}, slots: [null] },
+  format: CURSOR_FORMAT,
+  clusterId: "c".repeat(32),
+  table: "orders",
+  folder: "orders/",
+  sinceMs: 1,
+  isSinceKept: true,
+  floorMs: 2,
+  archivers: {},
+  slots: [null],
 });
 
 afterAll(() => rmSync(directory, { recursive: true }));

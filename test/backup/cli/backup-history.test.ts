@@ -21,8 +21,16 @@ async function run(query: Partial<HistoryQuery> = {}) {
   const isIntact = await showHistory(
     {
       location: { url: bench.source.url, endpoint: "", region: "", caFile: "" },
-      ...{ clusterId: undefined, table: "orders", match: undefined, isDeletesOnly: false, database: undefined },
-      ...{ since: undefined, until: undefined, limit: 100, isJson: false, ...query },
+      clusterId: undefined,
+      table: "orders",
+      match: undefined,
+      isDeletesOnly: false,
+      database: undefined,
+      since: undefined,
+      until: undefined,
+      limit: 100,
+      isJson: false,
+      ...query,
     },
     { clock: new SystemClock(), output },
   );

@@ -31,11 +31,18 @@ function start(query: Partial<ChangesQuery> = {}, failure?: Error) {
   const ended = printChanges(
     {
       location: { url: source.url, endpoint: "", region: "", caFile: "" },
-      ...{ clusterId: undefined, table: "orders", since: undefined, cursorFile: undefined },
-      ...{ hasArguments: false, isFollowing: false, ...query },
+      clusterId: undefined,
+      table: "orders",
+      since: undefined,
+      cursorFile: undefined,
+      hasArguments: false,
+      isFollowing: false,
+      ...query,
     },
     {
-      ...{ clock, random: () => 0.5, signal: stop.signal },
+      clock,
+      random: () => 0.5,
+      signal: stop.signal,
       stdio: { stdout: { write }, stderr: { write: (text) => (seen.warnings += text) } },
     },
   );

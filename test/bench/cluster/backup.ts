@@ -54,7 +54,10 @@ export async function benchBackup({ isQuick }: { readonly isQuick: boolean }): P
   for (const gigabytes of isQuick ? [0.5] : [0.5, 5]) rows.push(await measure(gigabytes));
   const [small, large] = [rows[0], rows.at(-1)] as [Measured, Measured];
   const judge = (what: string, value: number, limits: Pick<Judged, "floor" | "goal" | "isCost">): Judged => ({
-    ...{ what, value, text: value.toFixed(value < 10 ? 2 : 0), ...limits },
+    what,
+    value,
+    text: value.toFixed(value < 10 ? 2 : 0),
+    ...limits,
   });
   const judged = [
     judge("newest restorable moment behind now, s", large.behindSeconds, { floor: 30, goal: 5, isCost: true }),

@@ -96,7 +96,12 @@ async function sample({ nodes, other }: Asked, { command, pipeline, valueBytes }
   const requests = isLarge ? LARGE.requests : (REQUESTS[pipeline] ?? 100_000);
   const before = cpu();
   const result = await runRedisBenchmark({
-    ...{ port: other.port, what: ["-t", command], requests, pipeline, clients: 50, valueBytes },
+    port: other.port,
+    what: ["-t", command],
+    requests,
+    pipeline,
+    clients: 50,
+    valueBytes,
     keyspace: isLarge ? LARGE.keyspace : 100_000,
   });
   const cpuPerMillion = (1e6 * (cpu() - before)) / requests;

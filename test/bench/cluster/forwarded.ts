@@ -80,8 +80,13 @@ async function sample(
   const requests = REQUESTS[load.pipeline] ?? 100_000;
   const before = cpu();
   const result = await runRedisBenchmark({
-    ...{ port: load.node.port, what: ["-t", load.command], requests, pipeline: load.pipeline },
-    ...{ clients: 50, keyspace: 100_000, valueBytes: 100 },
+    port: load.node.port,
+    what: ["-t", load.command],
+    requests,
+    pipeline: load.pipeline,
+    clients: 50,
+    keyspace: 100_000,
+    valueBytes: 100,
   });
   const cpuPerMillion = (1e6 * (cpu() - before)) / requests;
   return { rate: result.requestsPerSecond, p99Ms: result.p99Ms, cpuPerMillion };

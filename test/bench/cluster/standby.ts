@@ -39,7 +39,10 @@ The second time it has no delay, and both clusters share the cores. The promotio
 export async function benchStandby({ isQuick }: { readonly isQuick: boolean }): Promise<string> {
   const row = await measure(isQuick ? 0.5 : 5);
   const judge = (what: string, value: number, limits: Pick<Judged, "floor" | "goal" | "isCost">): Judged => ({
-    ...{ what, value, text: value.toFixed(2), ...limits },
+    what,
+    value,
+    text: value.toFixed(2),
+    ...limits,
   });
   const judged = [
     judge("lag with separate cores, s", row.archiveLag + row.standbyLag, { floor: 15, goal: 5, isCost: true }),

@@ -55,8 +55,14 @@ const parts = { clock: new SystemClock(), server, plane, store, series };
 const metrics = new Metrics();
 metrics.observeProcess("pika_node_");
 observeNode(metrics, {
-  ...{ server, plane, peering: undefined, storage: NO_STORAGE as ObservedNode["storage"], isReady: () => true },
-  ...{ memoryLimitBytes: 0, cacheLimitBytes: 0, eventLoopDelays: new DurationHistogram() },
+  server,
+  plane,
+  peering: undefined,
+  storage: NO_STORAGE as ObservedNode["storage"],
+  isReady: () => true,
+  memoryLimitBytes: 0,
+  cacheLimitBytes: 0,
+  eventLoopDelays: new DurationHistogram(),
   figures: new NodeFigures({ ...parts, replication: undefined, topology: () => topology }),
 });
 

@@ -32,7 +32,12 @@ export async function benchMemory(options: { readonly isLong: boolean }): Promis
 
 async function load(server: ServerProcess, what: { what: string; requests: number; keys: number }): Promise<void> {
   await runRedisBenchmark({
-    ...{ port: server.port, what: ["-t", what.what], requests: what.requests, pipeline: 16, clients: 50 },
-    ...{ keyspace: what.keys, valueBytes: VALUE_BYTES },
+    port: server.port,
+    what: ["-t", what.what],
+    requests: what.requests,
+    pipeline: 16,
+    clients: 50,
+    keyspace: what.keys,
+    valueBytes: VALUE_BYTES,
   });
 }

@@ -15,8 +15,13 @@ export async function benchRestart(options: { readonly rounds: number }): Promis
     const cpuSeconds: number[] = [];
     for (let round = 0; round < options.rounds; round++) {
       const load = runRedisBenchmark({
-        ...{ port: server.port, what: ["-t", "set"], requests: 100_000_000, pipeline: 16, clients: 50 },
-        ...{ keyspace: 1_000_000, valueBytes: 100 },
+        port: server.port,
+        what: ["-t", "set"],
+        requests: 100_000_000,
+        pipeline: 16,
+        clients: 50,
+        keyspace: 1_000_000,
+        valueBytes: 100,
       }).catch(() => undefined);
       await pause(LOAD_MS);
       await server.kill("SIGKILL");

@@ -170,14 +170,19 @@ async function compare({ name, small, large, redis }: Contest, { rounds, prefixe
     rows.push({
       what: `${command}, ${name}: large against small`,
       text: `${formatSpread(growth, 2)}, ${ms("large")} against ${ms("small")} ms, p99 ${tail} ms`,
-      ...{ value: growth.median, floor: 3, goal: 1.5, isCost: true },
+      value: growth.median,
+      floor: 3,
+      goal: 1.5,
+      isCost: true,
     });
     if (all("redis").length === 0) continue;
     const lead = spreadOf(samples.map((sample) => median(sample.redis) / median(sample.large)));
     rows.push({
       what: `${command}, ${name}: times faster than redis-server`,
       text: `${formatSpread(lead, 0)}, ${ms("large")} against ${ms("redis")} ms`,
-      ...{ value: lead.median, floor: 20, goal: 200 },
+      value: lead.median,
+      floor: 20,
+      goal: 200,
     });
   }
   return rows;

@@ -135,8 +135,14 @@ const FULL: TableRow = {
 };
 const CACHE: TableRow = {
   ...FULL,
-  ...{ name: "cache", level: "ok", state: "ready", mode: "asynchronous", hasPassword: true },
-  ...{ errorsPerSecond: 0, quotaLevel: "info", movingSlots: 0 },
+  name: "cache",
+  level: "ok",
+  state: "ready",
+  mode: "asynchronous",
+  hasPassword: true,
+  errorsPerSecond: 0,
+  quotaLevel: "info",
+  movingSlots: 0,
 };
 
 const problems: Problem[] = [
@@ -152,10 +158,19 @@ const problems: Problem[] = [
 const diagnosis = { health: { level: "error", sentence: `${LONG_NODE} is blocked.` }, problems } as const;
 
 const moves: MovesView = {
-  ...{ sentence: "Moves: 2 running, 1,022 pending.", running: 2, pending: 1022, percent: 40, isBalanced: false },
+  sentence: "Moves: 2 running, 1,022 pending.",
+  running: 2,
+  pending: 1022,
+  percent: 40,
+  isBalanced: false,
   moves: (["copying", "removing"] as const).map((stage, slot) => ({
-    ...{ table: LONG_TABLE, slot, from: LONG_NODE, to: "shop-nodes-0", stage },
-    ...{ bytes: 888 * MIB, copiedBytes: 444 * MIB },
+    table: LONG_TABLE,
+    slot,
+    from: LONG_NODE,
+    to: "shop-nodes-0",
+    stage,
+    bytes: 888 * MIB,
+    copiedBytes: 444 * MIB,
   })),
 };
 
@@ -202,15 +217,29 @@ const table: TableView = {
   ranges: {
     distribution: "Range",
     ranges: NAMES.map((leader, slot) => ({
-      ...{ slot, firstKey: slot === 0 ? "" : LONG_KEY, endKey: LONG_KEY, leader, keys: 888e6, bytes: 888 * GIB },
-      ...{ opsPerSecond: 88_800, isTooLarge: slot === 2, isTooHot: slot === 2 },
+      slot,
+      firstKey: slot === 0 ? "" : LONG_KEY,
+      endKey: LONG_KEY,
+      leader,
+      keys: 888e6,
+      bytes: 888 * GIB,
+      opsPerSecond: 88_800,
+      isTooLarge: slot === 2,
+      isTooHot: slot === 2,
     })),
     index: { state: "building", percent: 40, readyReplicas: 800, replicas: 2000, silentNodes: [LONG_NODE] },
   },
   moves,
   quota: {
-    ...{ maxBytes: 888 * GIB, maxOpsPerSecond: 888_000, evictionPolicy: "volatile-random", usedBytes: 888 * GIB },
-    ...{ opsPerSecond: 888_000, evictedKeys: 888e6, isFull: true, isThrottled: true, maxConnections: 888_000 },
+    maxBytes: 888 * GIB,
+    maxOpsPerSecond: 888_000,
+    evictionPolicy: "volatile-random",
+    usedBytes: 888 * GIB,
+    opsPerSecond: 888_000,
+    evictedKeys: 888e6,
+    isFull: true,
+    isThrottled: true,
+    maxConnections: 888_000,
   },
   threadShares: [
     { name: LONG_NODE, share: 1 },
@@ -261,8 +290,16 @@ const manifest: Manifest = {
 export const SAMPLE_REPLIES: Readonly<Record<string, object>> = {
   "/api/session": { session: "any" },
   "/api/overview": {
-    ...{ ...frame, ...diagnosis, epoch: 1, managers: [], nodes, desiredNodes: 4 },
-    ...{ tables: [FULL, CACHE], moves, backup, history: historyOf(160) },
+    ...frame,
+    ...diagnosis,
+    epoch: 1,
+    managers: [],
+    nodes,
+    desiredNodes: 4,
+    tables: [FULL, CACHE],
+    moves,
+    backup,
+    history: historyOf(160),
   } satisfies Overview,
   [`/api/tables/${LONG_TABLE}`]: table,
   "/api/tables/cache": cache,

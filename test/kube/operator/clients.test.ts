@@ -65,9 +65,17 @@ describe.runIf(hasControlPlane())("for applications", () => {
     const ca = await certify();
     const host = `demo.${place.namespace}.svc`;
     expect(await waitFor(() => read("app"), { timeoutMs: 60_000, what: "the first Secret" })).toEqual({
-      ...{ type: "redis", provider: "pika", host, port: "6379", username: "orders", password: "p@ss/1" },
-      ...{ ssl: "true", uri: `rediss://orders:p%40ss%2F1@${host}:6379`, "ca.crt": ca },
-      ...{ url: `rediss://orders:p%40ss%2F1@${host}:6379`, certificates: ca },
+      type: "redis",
+      provider: "pika",
+      host,
+      port: "6379",
+      username: "orders",
+      password: "p@ss/1",
+      ssl: "true",
+      uri: `rediss://orders:p%40ss%2F1@${host}:6379`,
+      "ca.crt": ca,
+      url: `rediss://orders:p%40ss%2F1@${host}:6379`,
+      certificates: ca,
     });
     expect((await place.ready("pikatables", "orders")).status?.binding).toEqual({ name: "app" });
     await place.ready("pikaclusters", "demo");

@@ -50,7 +50,9 @@ test("what a copy on its way needs stays up to its own bound", () => {
   const log = slotWith(0, 0, 1, 2, 3);
   const decide = (copiesNeedFrom: number, copyBytes: number) =>
     decideRetention(segments, [{ log, durableIndex: 4, followersNeedFrom: 1, copiesNeedFrom }], {
-      ...{ followerBytes: 10, pinnedBytes: 1e9, copyBytes },
+      followerBytes: 10,
+      pinnedBytes: 1e9,
+      copyBytes,
     }).keepFrom;
   expect(decide(NONE, 1e9)).toBe(segments[3]);
   expect(decide(2, 1e9)).toBe(segments[1]);

@@ -109,7 +109,8 @@ test("PKCLUSTER tells what CLUSTER would", async () => {
 
 test("INFO replication counts only the followers that WAIT can reach", () => {
   const slotOn = (...numbers: number[]) => ({
-    ...{ term: 1, leader: 0 },
+    term: 1,
+    leader: 0,
     replicas: numbers.map((number) => ({ id: replicaId(number), node: nodeIdOf(number) })),
   });
   const nodes = [1, 2, 3].map((number) => topologyNode(number, { announceHost: "h", announcePort: number }));

@@ -47,8 +47,14 @@ class PeeredMachines {
     const peering = new Peering(
       { identity: { cluster: CLUSTER, node: nodeIdOf(number) }, host: "127.0.0.1", port: 0, secret: "secret" },
       {
-        ...{ clock: new SystemClock(), logger: silentLogger, random: () => 0, source: this.#topology },
-        ...{ host: this.machine(number).host, calls: createCalls(), manager: ABSENT_MANAGER, onLostWrites: () => {} },
+        clock: new SystemClock(),
+        logger: silentLogger,
+        random: () => 0,
+        source: this.#topology,
+        host: this.machine(number).host,
+        calls: createCalls(),
+        manager: ABSENT_MANAGER,
+        onLostWrites: () => {},
       },
     );
     await peering.start();
@@ -104,7 +110,9 @@ const SLOTS = 2;
 const SHORT_LOGS = {
   fsync: "always",
   segmentBytes: 10_000,
-  ...{ followerLogBytes: 20_000, copyLogBytes: 10_000_000, pinnedLogBytes: 20_000 },
+  followerLogBytes: 20_000,
+  copyLogBytes: 10_000_000,
+  pinnedLogBytes: 20_000,
 } as const;
 
 async function started(options: Partial<DataPlaneOptions> = SHORT_LOGS, slotCount = SLOTS): Promise<PeeredMachines> {

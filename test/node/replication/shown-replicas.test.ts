@@ -8,8 +8,15 @@ import { CLUSTER, nodeIdOf } from "../../support/topology-arbitrary.ts";
 
 const SELF = nodeIdOf(1);
 const EMPTY: Topology = {
-  ...{ clusterId: CLUSTER, epoch: 1, nodes: new Map(), tables: new Map(), assignments: new Map() },
-  ...{ adminPasswordHashes: [], nodeConfig: {}, featureLevel: 1, managers: [] },
+  clusterId: CLUSTER,
+  epoch: 1,
+  nodes: new Map(),
+  tables: new Map(),
+  assignments: new Map(),
+  adminPasswordHashes: [],
+  nodeConfig: {},
+  featureLevel: 1,
+  managers: [],
 };
 
 function withTables(...seeds: readonly string[]): Topology {

@@ -20,10 +20,18 @@ import { hasIPv6 } from "../../support/network/ipv6.ts";
 import { waitFor } from "../../support/wait-for.ts";
 
 const BLUEPRINT = {
-  ...{ namespace: "team", name: "demo", clusterDomain: "cluster.local", clusterId: "0".repeat(32) },
+  namespace: "team",
+  name: "demo",
+  clusterDomain: "cluster.local",
+  clusterId: "0".repeat(32),
   spec: clusterSpec.parse({ nodes: {}, etcd: { managed: { replicas: 1 } } }),
-  ...{ version: "0.3.0", image: "pika", etcdImage: "etcd", isBootstrapped: false, nodeFlags: {} },
-  ...{ etcdAuthorities: undefined, hasEtcdCertificate: false },
+  version: "0.3.0",
+  image: "pika",
+  etcdImage: "etcd",
+  isBootstrapped: false,
+  nodeFlags: {},
+  etcdAuthorities: undefined,
+  hasEtcdCertificate: false,
 };
 /** The source address of connections that Istio's sidecar forwards. */
 const SIDECAR = "127.0.0.6";

@@ -34,9 +34,19 @@ const SPECS: Readonly<Record<string, object>> = {
 function statefulSetsOf({ clusterSpec, clusterChildren }: Builders, written: object, version: string) {
   const spec = clusterSpec.parse(written);
   const blueprint = {
-    ...{ namespace: "team", name: "demo", spec, version, clusterId: "0".repeat(32), isBootstrapped: true },
-    ...{ image: `localhost/pika:${version}`, etcdImage: "localhost/etcd:test", clusterDomain: "cluster.local" },
-    ...{ etcdAuthorities: ["a1"], hasEtcdCertificate: true, nodeMemoryBytes: 2 ** 30, nodeFlags: {} },
+    namespace: "team",
+    name: "demo",
+    spec,
+    version,
+    clusterId: "0".repeat(32),
+    isBootstrapped: true,
+    image: `localhost/pika:${version}`,
+    etcdImage: "localhost/etcd:test",
+    clusterDomain: "cluster.local",
+    etcdAuthorities: ["a1"],
+    hasEtcdCertificate: true,
+    nodeMemoryBytes: 2 ** 30,
+    nodeFlags: {},
   };
   const children = clusterChildren(blueprint, {
     secrets: { cluster: { value: "YQ==" }, admin: { value: "Yg==" } },

@@ -32,8 +32,15 @@ import { MemoryObjectStore } from "./memory-object-store.ts";
 export const SLOTS = 2;
 export const DAY_MS = 86_400_000;
 export const ORDERS: TopologyTable = {
-  ...{ id: TABLE, name: "orders", slots: SLOTS, replicas: 3, hashSeed: "0000000100000002", passwordHashes: [] },
-  ...{ consistency: "Asynchronous", clientRouting: "Forward", isArchived: true },
+  id: TABLE,
+  name: "orders",
+  slots: SLOTS,
+  replicas: 3,
+  hashSeed: "0000000100000002",
+  passwordHashes: [],
+  consistency: "Asynchronous",
+  clientRouting: "Forward",
+  isArchived: true,
 };
 export const FOLDER = tableFolder(CLUSTER, ORDERS);
 const NODES = [0, 1, 2];
@@ -149,7 +156,11 @@ export class ArchiverWorld {
         nextCopyMs: (timeMs) => timeMs + copyEveryMs,
       },
       {
-        ...{ clock, store, logger: silentLogger, links: nodeLinks, onTopology: () => {} },
+        clock,
+        store,
+        logger: silentLogger,
+        links: nodeLinks,
+        onTopology: () => {},
         manager: {
           topology: () => answer(() => this.topology),
           reportBackup: (report) =>
@@ -167,7 +178,9 @@ export class ArchiverWorld {
     const stopping = new AbortController();
     const ended = archiver.run(stopping.signal);
     const running: RunningArchiver = {
-      ...{ archiver, nodeLinks, links: [] },
+      archiver,
+      nodeLinks,
+      links: [],
       stop: async () => {
         stopping.abort();
         await this.finish(ended);

@@ -70,9 +70,22 @@ export class RestoreBench {
 
   restore(over: Partial<RestoreRequest> = {}, signal = new AbortController().signal): Promise<void> {
     const request: RestoreRequest = {
-      ...{ url: this.source.url, endpoint: "", region: "", caFile: "", table: "orders", clusterId: "" },
-      ...{ time: "", backup: "", dryRun: false, once: false, scratchDir: this.scratchDir, patience: 200 },
-      ...{ targetPassword: undefined, targetPasswordFile: "", targetCaFile: "", targetTlsServerName: "" },
+      url: this.source.url,
+      endpoint: "",
+      region: "",
+      caFile: "",
+      table: "orders",
+      clusterId: "",
+      time: "",
+      backup: "",
+      dryRun: false,
+      once: false,
+      scratchDir: this.scratchDir,
+      patience: 200,
+      targetPassword: undefined,
+      targetPasswordFile: "",
+      targetCaFile: "",
+      targetTlsServerName: "",
       targetUrl: `redis://127.0.0.1:${(this.#proxy.address() as AddressInfo).port}`,
       ...over,
     };

@@ -22,7 +22,9 @@ export async function createLoneSession(
   return new LeaderSession(
     { ...self, heartbeatMs: HEARTBEAT_MS, grantMs: 2000, aliveMs: 2000, ...options },
     {
-      ...{ store, keys: KEYS, logger: silentLogger },
+      store,
+      keys: KEYS,
+      logger: silentLogger,
       randomHex: (sizeBytes) => "0".repeat(2 * sizeBytes),
       isLeading: () => true,
       managerUrls: () => [URL],

@@ -79,17 +79,15 @@ export class PromptNodes {
           .map(({ id }): ReplicaPosition => [id, term, 10, REPLICA_IN_SYNC]),
       );
       this.session.heartbeat({
-        ...{
-          nodeId,
-          startId,
-          knownEpoch: epoch,
-          keptEpoch: epoch,
-          isReady: true,
-          isFull,
-          positions,
-          load: LOAD,
-          peers: [],
-        },
+        nodeId,
+        startId,
+        knownEpoch: epoch,
+        keptEpoch: epoch,
+        isReady: true,
+        isFull,
+        positions,
+        load: LOAD,
+        peers: [],
         ...(isFull && { slotLoads: positions.map(([id]) => [id, SLOT_BYTES, 0]) }),
       });
     }

@@ -150,15 +150,14 @@ export class HistoryNode {
     if (this.#confirmedEpoch === undefined) await this.#register(session);
     if (this.#confirmedEpoch === undefined) return;
     const reply = session.heartbeat({
-      ...{
-        nodeId: this.id,
-        startId: this.#startId,
-        knownEpoch: this.topology?.epoch ?? 0,
-        isReady: true,
-        isFull: true,
-      },
+      nodeId: this.id,
+      startId: this.#startId,
+      knownEpoch: this.topology?.epoch ?? 0,
+      isReady: true,
+      isFull: true,
       load: { opsPerSecond: 0, connectedClients: 0, memoryBytes: 0, diskBytes: 0, tables: [] },
-      ...{ positions: this.#positions(), peers: [] },
+      positions: this.#positions(),
+      peers: [],
       displacedTables: this.topology === undefined ? [] : listDisplaced(this.topology),
     });
     if ((reply.body as { mustRegister: boolean }).mustRegister) await this.#register(session);

@@ -275,7 +275,12 @@ export class ScriptedNodes {
       isBarred(kept?.settings.leases, id) || kept?.nodes.get(id)?.node.state === "retired";
     const own = this.slots.flatMap(({ replicas }) => replicas.filter((replica) => replica.node === nodeId));
     this.session.heartbeat({
-      ...{ nodeId, startId, knownEpoch: state.epoch, keptEpoch: kept?.epoch, isReady: !node.isStarting, isFull: true },
+      nodeId,
+      startId,
+      knownEpoch: state.epoch,
+      keptEpoch: kept?.epoch,
+      isReady: !node.isStarting,
+      isFull: true,
       machine: node.machine,
       positions: this.#positions(node),
       suspectReplicas: [...node.restored],

@@ -178,8 +178,14 @@ export class LinkedNodes {
   #tablesWith(settings: Partial<TopologyTable>): Pick<Topology, "tables" | "assignments"> {
     const { isSpread, isConsistent, firstKeys } = this.#options;
     const table: TopologyTable = {
-      ...{ id: TABLE, name: "default", slots: this.#slots.length, hashSeed: "0000000100000002", passwordHashes: [] },
-      ...{ replicas: 2, consistency: "Asynchronous", clientRouting: "Forward" },
+      id: TABLE,
+      name: "default",
+      slots: this.#slots.length,
+      hashSeed: "0000000100000002",
+      passwordHashes: [],
+      replicas: 2,
+      consistency: "Asynchronous",
+      clientRouting: "Forward",
       ...(!isSpread && { leaders: "Together" }),
       ...(firstKeys && { orderedKeys: true, firstKeys: firstKeys.map((key) => Buffer.from(key).toString("base64")) }),
       ...this.#options.table,
@@ -187,7 +193,9 @@ export class LinkedNodes {
     };
     const slots = this.#slots.map(
       (slot): SlotAssignment => ({
-        ...{ term: 1, leader: 0, ...(isConsistent && { consensus: "on" }) },
+        term: 1,
+        leader: 0,
+        ...(isConsistent && { consensus: "on" }),
         replicas: this.#holdersOf(slot).map((index, at, { length }) => ({
           id: replicaId(length * slot + at + 1),
           node: nodeIdOf(index + 1),

@@ -89,7 +89,11 @@ export class LiveNode {
     const identity = membership?.identity ?? LOG_IDENTITY;
     const routes = new ElectedTopology(source);
     const calls = createCalls({
-      ...{ self: identity.node, clock, log, fatal, executors: plane.executors },
+      self: identity.node,
+      clock,
+      log,
+      fatal,
+      executors: plane.executors,
       ...(membership ? { topology: routes } : { topology: source, writeDelayMs: () => plane.writeDelayMs() }),
     });
     const peering =
@@ -97,18 +101,32 @@ export class LiveNode {
       new Peering(
         { identity, host: HOST, port: 0, secret: "secret" },
         {
-          ...{ clock, calls, logger: log, random: () => 0, source, host: plane.replicas },
-          ...{ manager: membership.manager, routes, onLostWrites: fatal },
+          clock,
+          calls,
+          logger: log,
+          random: () => 0,
+          source,
+          host: plane.replicas,
+          manager: membership.manager,
+          routes,
+          onLostWrites: fatal,
         },
       );
     const described = { programVersion: "", plane, peering, topology: () => membership?.source.current() };
     this.server = new ClientServer(
       {
-        ...{ host: HOST, port: 0, maxClients: 1000, idleSeconds: 0, slowLogMicros: 0 },
-        ...{ cacheBytes: options.cacheBytes ?? 0, ...options.server },
+        host: HOST,
+        port: 0,
+        maxClients: 1000,
+        idleSeconds: 0,
+        slowLogMicros: 0,
+        cacheBytes: options.cacheBytes ?? 0,
+        ...options.server,
       },
       {
-        ...{ clock, log, calls },
+        clock,
+        log,
+        calls,
         node: {
           infoLines: (section) => describeNode(section, described),
           setActiveExpiry: (isOn) => plane.setActiveExpiry(isOn),

@@ -8,8 +8,15 @@ import { CLUSTER } from "../topology-arbitrary.ts";
 /** By default it is empty, and at the highest feature level. */
 export function topologyWith(parts: Partial<Topology>): Topology {
   return {
-    ...{ clusterId: CLUSTER, epoch: 1, nodes: new Map(), tables: new Map(), assignments: new Map() },
-    ...{ adminPasswordHashes: [], nodeConfig: {}, featureLevel: MAX_FEATURE_LEVEL, managers: [] },
+    clusterId: CLUSTER,
+    epoch: 1,
+    nodes: new Map(),
+    tables: new Map(),
+    assignments: new Map(),
+    adminPasswordHashes: [],
+    nodeConfig: {},
+    featureLevel: MAX_FEATURE_LEVEL,
+    managers: [],
     ...parts,
   };
 }

@@ -33,8 +33,13 @@ export class StandbyNodes extends LinkedNodes {
   readonly pool = new PeerPool(
     { identity: { cluster: CLUSTER, node: nodeIdOf(9) } },
     {
-      ...{ clock: new SystemClock(), logger: silentLogger, secret: createPeerSecret("secret"), random: () => 0 },
-      ...{ atTurnEnd: queueMicrotask, handlers: this.links.handlers, listeners: [this.links] },
+      clock: new SystemClock(),
+      logger: silentLogger,
+      secret: createPeerSecret("secret"),
+      random: () => 0,
+      atTurnEnd: queueMicrotask,
+      handlers: this.links.handlers,
+      listeners: [this.links],
     },
   );
   #cutCount = 0;

@@ -149,8 +149,15 @@ export class ScriptedReplicas {
     source.isConfirmed = this.areManagersUp && !isRestart;
     const [id, clock, { host }] = [nodeIdOf(node + 1), new ProcessClock(this.clock), this.machine(node)];
     const replication = new Replication({
-      ...{ self: id, clock, source, host, manager: this.manager, logger: silentLogger },
-      ...{ random: () => this.prng.nextFloat(), onLostWrites: () => {}, onRoles: () => {} },
+      self: id,
+      clock,
+      source,
+      host,
+      manager: this.manager,
+      logger: silentLogger,
+      random: () => this.prng.nextFloat(),
+      onLostWrites: () => {},
+      onRoles: () => {},
     });
     const { leader, follower, roles, candidacies } = replication;
     const sides = { dialing: sideOf(id, replication.dialled), accepting: sideOf(id, replication.accepted) };

@@ -44,18 +44,16 @@ const closedWith = (node: string, since: number, until: number): Change => ({
 function findFailing({ more = [], after = [1, 2, 3, 4], promise, expires = false, ...rest }: Change): string[] {
   const operations = [...WRITES, ...more];
   const episode: Episode = {
-    ...{
-      startMs: START_MS,
-      starvedMs: Number.POSITIVE_INFINITY,
-      operations,
-      hit: [],
-      outages: [],
-      extraErrors: [],
-      saved: new Set(),
-      exits: [],
-      damaged: [],
-      memoryShares: new Map(),
-    },
+    startMs: START_MS,
+    starvedMs: Number.POSITIVE_INFINITY,
+    operations,
+    hit: [],
+    outages: [],
+    extraErrors: [],
+    saved: new Set(),
+    exits: [],
+    damaged: [],
+    memoryShares: new Map(),
     writtenMs: new Map([
       [1, START_MS - 60_000],
       [2, START_MS - 500],

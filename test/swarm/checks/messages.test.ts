@@ -29,7 +29,10 @@ test.each<[string, Partial<Subscription>, string[], string | undefined]>([
 ])("judges %s", (_, change, hit, problem) => {
   const subscription = { table: "one", key: "k", node: 1, sinceMs: 0, isOpen: true, values: [], ...change };
   const problems = findMessageProblems([subscription], {
-    ...{ operations: OPERATIONS, hit, outages: [], starvedMs: Number.POSITIVE_INFINITY },
+    operations: OPERATIONS,
+    hit,
+    outages: [],
+    starvedMs: Number.POSITIVE_INFINITY,
     writtenMs: new Map([1, 2, 3, 4].map((value) => [value, 0])),
     promises: new Map([["one", UNDISTURBED]]),
   });

@@ -176,8 +176,15 @@ export class Load {
       if (result.outcome === "done" && (kind === "write" || client.role === "reader")) client.servedMs = sentMs;
       client.problem = result.error ?? "";
       this.operations.push({
-        ...{ kind, table: place.table, key: place.key, node: `${at}`, mayReadStale },
-        ...{ value, sentMs, endedMs: clock.monotonicMs(), ...result },
+        kind,
+        table: place.table,
+        key: place.key,
+        node: `${at}`,
+        mayReadStale,
+        value,
+        sentMs,
+        endedMs: clock.monotonicMs(),
+        ...result,
       });
       return result;
     };

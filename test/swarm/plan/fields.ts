@@ -198,7 +198,9 @@ export function forVersion(setup: Setup, version: string): Setup {
 /** The spec of the table that evicts. With three replicas, no fault of a disk needs a person. */
 export function drawCache(dice: Dice): Spec {
   return {
-    ...{ clusterRef: { name: CLUSTER }, slots: dice.pick([1, 4]), replicas: 3 },
+    clusterRef: { name: CLUSTER },
+    slots: dice.pick([1, 4]),
+    replicas: 3,
     ...dice.maybe({ consistency: "Consistent" }, 0.3),
     quota: { maxBytes: `${CACHE.maxBytes}`, evictionPolicy: dice.pick(["volatile-ttl", ...EVICTION_POLICIES]) },
   };

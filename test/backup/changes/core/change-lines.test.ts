@@ -19,7 +19,11 @@ test("a key is text if it is UTF-8, and otherwise base64, also if it takes sever
   const keys = [...texts.map((text) => Buffer.from(text)), ...binaries];
   const event = { ...PLACE, timeMs: 1250, command: "del", isVoided: false, database: 2, keys, arguments: undefined };
   expect(parse({ type: "change", ...event })).toEqual({
-    ...{ type: "change", time: TIME, ...PLACE, command: "DEL", database: 2 },
+    type: "change",
+    time: TIME,
+    ...PLACE,
+    command: "DEL",
+    database: 2,
     keys: [...texts, ...binaries.map((bytes) => ({ base64: bytes.toString("base64") }))],
   });
 });

@@ -62,8 +62,12 @@ describe("finding the source", () => {
     const range = { id: 2, hashSeed: "1".repeat(16), distribution: "Range", bounds };
     const { folder, table } = new ModelArchive(range, old.store);
     expect(await find(old, {})).toEqual({
-      ...{ clusterId: table.clusterId, folder, slots: 2, hashSeed: table.hashSeed },
-      ...{ firstKeys: ["", "Zw=="], leaders: "Together" },
+      clusterId: table.clusterId,
+      folder,
+      slots: 2,
+      hashSeed: table.hashSeed,
+      firstKeys: ["", "Zw=="],
+      leaders: "Together",
     });
     expect(await find(old, {}, { folder: old.folder })).toMatchObject({ folder: old.folder });
     expect(await find(old, {}, { hashSeed: old.table.hashSeed })).toMatchObject({ folder: old.folder });

@@ -5,8 +5,14 @@ import { parseSlotMap } from "../../../../migrate/import/feeds/slot-map.ts";
 function master(id: string, slots: string, more: Partial<MasterState> = {}): MasterState {
   const keyCount = more.keyCount ?? 1000;
   return {
-    ...{ name: id, runId: id, replicationId: `history of ${id}`, formerReplicationId: "", hasStartedEmpty: false },
-    ...{ keyCount, lastingCount: keyCount, calls: new Map([["set", 5]]) },
+    name: id,
+    runId: id,
+    replicationId: `history of ${id}`,
+    formerReplicationId: "",
+    hasStartedEmpty: false,
+    keyCount,
+    lastingCount: keyCount,
+    calls: new Map([["set", 5]]),
     slotMap: parseSlotMap(`${id} :1@2 myself,master - 0 0 1 connected ${slots}`, { host: id, port: 1 }),
     ...more,
   };

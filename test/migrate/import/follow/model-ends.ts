@@ -41,12 +41,17 @@ export class ModelEnds {
     const output = { line: (text: string) => void this.lines.push(text), status: () => {} };
     const patience = new SharedPatience(new Patience(1000, { clock, output, signal, random: () => 0 }));
     const steps: FinalSteps = {
-      ...{ expectedMs: 0, noteStream: () => {}, noteWritten: () => {} },
+      expectedMs: 0,
+      noteStream: () => {},
+      noteWritten: () => {},
       maintain: () => this.#step(() => NOTHING),
       run: () => this.#step(() => NOTHING),
     };
     const feed: ChangeFeed = {
-      ...{ description: "a model", isIntact: true, start: async () => {}, stop: () => {} },
+      description: "a model",
+      isIntact: true,
+      start: async () => {},
+      stop: () => {},
       barrier: async () => {
         do await this.#pause();
         while (this.isFeedDown);

@@ -34,7 +34,8 @@ async function start(standalone = ["orders", "open"]) {
   /** Gives all slots of a table these nodes, the leader first. */
   const place = (table: typeof ORDERS, ...nodes: readonly number[]) => {
     const slots = (topology.value.assignments.get(table) ?? []).map(({ term }, slot) => ({
-      ...{ term: term + 1, leader: nodes.length > 0 ? 0 : -1 },
+      term: term + 1,
+      leader: nodes.length > 0 ? 0 : -1,
       replicas: nodes.map((node) => ({ id: replicaId(1000 * table + 10 * slot + node), node: cluster.node(node).id })),
     }));
     topology.replace({ assignments: new Map(topology.value.assignments).set(table, slots) });
@@ -58,8 +59,12 @@ test("every node names the leader as master, its followers, and the other nodes"
     const ports = async (line: string) => ((await ask(line)) as Fields[]).map((fields) => Number(fields.get("port")));
     expect(await ask("get-master-addr-by-name orders")).toEqual(addressOf(0));
     expect(Object.fromEntries((await ask("master orders")) as Fields)).toMatchObject({
-      ...{ name: "orders", port: "7000", flags: "master" },
-      ...{ "num-slaves": "1", "num-other-sentinels": "2", quorum: "2" },
+      name: "orders",
+      port: "7000",
+      flags: "master",
+      "num-slaves": "1",
+      "num-other-sentinels": "2",
+      quorum: "2",
     });
     expect([await ports("replicas orders"), await ports("slaves orders")]).toEqual([[7001], [7001]]);
     expect(await ports("sentinels orders")).toEqual([7000, 7001, 7002].filter((port) => port !== 7000 + node));

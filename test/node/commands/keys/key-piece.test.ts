@@ -41,7 +41,9 @@ function filled(...lines: string[]): MapTransaction {
 
 test("a question and a piece arrive as they were sent", () => {
   const search = fc.record({
-    ...{ low: fc.oneof(fc.constant(""), name), high: fc.oneof(fc.constant(END), name), isReverse: fc.boolean() },
+    low: fc.oneof(fc.constant(""), name),
+    high: fc.oneof(fc.constant(END), name),
+    isReverse: fc.boolean(),
     pattern: fc.option(name.map(bytesOf), { nil: undefined }),
     type: fc.option(fc.nat(6), { nil: undefined }),
   });

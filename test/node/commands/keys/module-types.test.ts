@@ -22,8 +22,10 @@ const VALUES = [
   { what: "a document in a tree", type: "ReJSON-RL", create: `JSON.SET KEY $ ${LARGE}`, read: "JSON.GET KEY" },
   { what: "an inline filter", type: "MBbloom--", create: "BF.MADD KEY a b", read: "BF.MEXISTS KEY a b c" },
   {
-    ...{ what: "a filter with holes", type: "MBbloom--" },
-    ...{ create: "BF.INSERT KEY CAPACITY 2000000 ITEMS a b", read: "BF.MEXISTS KEY a b c" },
+    what: "a filter with holes",
+    type: "MBbloom--",
+    create: "BF.INSERT KEY CAPACITY 2000000 ITEMS a b",
+    read: "BF.MEXISTS KEY a b c",
   },
 ];
 

@@ -17,8 +17,15 @@ const overJson = (value: unknown): unknown => JSON.parse(JSON.stringify(value));
 function withRanges(before: Topology, over: Partial<TopologyTable>, assignment?: readonly SlotAssignment[]): Topology {
   const slots = assignment?.length ?? 3;
   const table: TopologyTable = {
-    ...{ id: ID, name: "r", slots, replicas: 1, consistency: "Asynchronous", clientRouting: "Forward" },
-    ...{ hashSeed: "0".repeat(16), passwordHashes: [], orderedKeys: true },
+    id: ID,
+    name: "r",
+    slots,
+    replicas: 1,
+    consistency: "Asynchronous",
+    clientRouting: "Forward",
+    hashSeed: "0".repeat(16),
+    passwordHashes: [],
+    orderedKeys: true,
     firstKeys: firstKeysOf(Array.from({ length: slots - 1 }, (_, index) => `é${1000 + index}`)),
     ...over,
   };

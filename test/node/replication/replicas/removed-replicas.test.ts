@@ -30,7 +30,11 @@ async function removedLeader(slot: Partial<SlotAssignment> = {}) {
   const topology = { tables: new Map(), assignments } as unknown as Topology;
   const leader = { answer: "unanswered" as AskedHistory };
   const removed = new RemovedReplicas({
-    ...{ self: nodeIdOf(1), clock, logger: silentLogger, random: () => 0, onCompared() {} },
+    self: nodeIdOf(1),
+    clock,
+    logger: silentLogger,
+    random: () => 0,
+    onCompared() {},
     source: { current: () => topology },
     histories: { ask: async () => leader.answer },
   });

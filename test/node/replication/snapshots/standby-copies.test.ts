@@ -140,7 +140,9 @@ test.each([
 ] as const)("a snapshot in %s that leads together: standby %s, torn %s", async (_, standby, isEverTorn) => {
   const table = { id: TABLE, name: "t", slots: 1, replicas: 2, hashSeed: "0000000100000002", passwordHashes: [] };
   const cluster = await ScriptedReplicas.start({
-    ...{ isPair: true, isPrompt: true, slotCount: 1 },
+    isPair: true,
+    isPrompt: true,
+    slotCount: 1,
     table: { ...table, consistency: "Asynchronous", clientRouting: "Forward", leaders: "Together", standby },
   });
   const [led, followed] = [cluster.replica(SLOT, 0), cluster.replica(SLOT, 1)];

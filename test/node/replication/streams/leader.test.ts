@@ -25,8 +25,16 @@ async function asked(slotCount: number) {
   const last = { term: 0, index: 0, crc: 0 };
   const fetch = (id: number, slot: number) =>
     leader.handlers.binlogSyncOpen(channel, id, {
-      ...{ table: TABLE, slot, replica: 900, term: 2, epoch: 1 },
-      ...{ canResume: false, wantsSnapshot: false, isFetch: true, windowBytes: 1024, last },
+      table: TABLE,
+      slot,
+      replica: 900,
+      term: 2,
+      epoch: 1,
+      canResume: false,
+      wantsSnapshot: false,
+      isFetch: true,
+      windowBytes: 1024,
+      last,
     });
   /** Whether the stream is there: an acknowledgement of what it was not sent is a fault then, and nothing else. */
   const isServed = (id: number) => {
@@ -67,12 +75,27 @@ it("offers a follower whose last entry differs a snapshot at the index of that e
   const send = () => {};
   const channel = { peer: nodeIdOf(2), isOpen: true, hasBulkRoom: true, send, sendUrgent: send } as Channel;
   const stream = new LeaderStream({
-    ...{ id: 1, channel, log, term: 2, startedAt: undefined, epoch: 1 },
-    ...{ track: new FollowerTrack(), snapshots: new Gate(1), onProgress: () => {} },
+    id: 1,
+    channel,
+    log,
+    term: 2,
+    startedAt: undefined,
+    epoch: 1,
+    track: new FollowerTrack(),
+    snapshots: new Gate(1),
+    onProgress: () => {},
   });
   stream.open({
-    ...{ table: TABLE, slot: 0, replica: 900, term: 2, epoch: 1, last: { term: 1, index: 7, crc: 1 } },
-    ...{ canResume: false, wantsSnapshot: true, isFetch: false, windowBytes: 1024 },
+    table: TABLE,
+    slot: 0,
+    replica: 900,
+    term: 2,
+    epoch: 1,
+    last: { term: 1, index: 7, crc: 1 },
+    canResume: false,
+    wantsSnapshot: true,
+    isFetch: false,
+    windowBytes: 1024,
   });
   await expect.poll(() => openSnapshot.mock.calls.map(([index]) => index)).toEqual([6]);
 });

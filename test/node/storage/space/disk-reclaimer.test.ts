@@ -56,7 +56,11 @@ async function startNode() {
       deletedCount: () => 0,
       flush: async () => {},
       store: {
-        ...{ approximateSize, compactUnchecked, newBatch: unused, write: unused, compactAll: unused },
+        approximateSize,
+        compactUnchecked,
+        newBatch: unused,
+        write: unused,
+        compactAll: unused,
         fileUse: async () => ({ sstBytes: records.length * MIB, blobs: model.blobs, unfinishedBytes: 0 }),
       },
     });
@@ -66,7 +70,10 @@ async function startNode() {
   let reclaimer = await start();
   onTestFinished(() => reclaimer.stop());
   return {
-    ...{ disk, model, steps, warn },
+    disk,
+    model,
+    steps,
+    warn,
     request: () => reclaimer.request(),
     restart: async (peaksFile?: string) => {
       await reclaimer.stop();

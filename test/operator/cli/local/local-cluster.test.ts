@@ -256,7 +256,11 @@ describe("LocalCluster", () => {
     const inForce = { maxBytes: 2000, evictionPolicy: "allkeys-lru" } as const;
     const spec = { consistency: "Asynchronous", clientRouting: "Forward", slots: 4, replicas: 1 } as const;
     const tableWith = (quota: TableQuota) => ({
-      ...{ ...SIZE, name: "orders", owner: "", generation: 0, bytes: 1000 },
+      ...SIZE,
+      name: "orders",
+      owner: "",
+      generation: 0,
+      bytes: 1000,
       spec: { ...spec, passwordHashes: [], quota },
     });
     const clock = new VirtualClock();

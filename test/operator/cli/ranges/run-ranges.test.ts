@@ -9,7 +9,13 @@ import { tableReply } from "../../../console/server/core/snapshots.ts";
 import { VirtualClock } from "../../../support/clocks/virtual-clock.ts";
 
 const SILENT: ProposalReply = {
-  ...{ table: "t1", count: 2, by: "bytes", splitKeys: [], shares: [], sampledKeys: 0, totalKeys: 0 },
+  table: "t1",
+  count: 2,
+  by: "bytes",
+  splitKeys: [],
+  shares: [],
+  sampledKeys: 0,
+  totalKeys: 0,
   notes: ["no node gave a sample"],
   missing: [{ node: "n1", reason: "silent" }],
 };

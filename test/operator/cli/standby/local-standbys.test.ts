@@ -42,11 +42,15 @@ function setUp() {
       launched.push(spec);
       return { pid: 1, exited, kill: () => resolve({ code: 0, signal: null }) };
     },
-    ...{ clock, random: () => 0, events: { onStart: () => {}, onExit: () => {} } },
+    clock,
+    random: () => 0,
+    events: { onStart: () => {}, onExit: () => {} },
   });
   const world = { plan: planWith(), tables: [knownAs({ state: "Waiting" })] };
   const standbys = new LocalStandbys({
-    ...{ supervisor, clock, state: new StateDirectory(directory, "demo") },
+    supervisor,
+    clock,
+    state: new StateDirectory(directory, "demo"),
     manager: { tables: async () => world.tables },
     plan: () => world.plan,
   });

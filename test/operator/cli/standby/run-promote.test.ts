@@ -13,7 +13,9 @@ const PROMOTED: StandbyStatus = { state: "Promoted", reachedMs: 5000 };
 function setUp({ promote, owner = "local/demo" }: { promote?: Promotion; owner?: string } = {}) {
   const replicaOf = { url: "s3://east", table: "orders", delaySeconds: 0, promote };
   const table = {
-    ...{ owner, generation: 4, spec: { ...tableSpec(), replicaOf } },
+    owner,
+    generation: 4,
+    spec: { ...tableSpec(), replicaOf },
     standby: { state: "Following", reachedMs: 1000 } as StandbyStatus | undefined,
   };
   const node = { name: "a", state: "active" as const, isAlive: true, knownEpoch: 7 };

@@ -62,7 +62,9 @@ async function run(scene: Scene) {
     listPage: async (_: unknown, query: { parameters: { labelSelector: string } }) => ({
       items: machines.filter((one) => one === query.parameters.labelSelector),
     }),
-    ...{ merge: write("patch"), delete: write("delete"), evict: write("evict") },
+    merge: write("patch"),
+    delete: write("delete"),
+    evict: write("evict"),
   };
   let nowMs = 0;
   const runtime = { isLeading: true, client, events: { record() {} } };

@@ -68,7 +68,10 @@ test("the status of a table says what managers of 0.2.0 cannot show", async () =
     table: async (name: string) => (await play.get(`/v1/tables/${name}`)) as TableReply,
     status: async () => (await play.get("/v1/status")) as StatusReply,
     nodes: async () => ((await play.get("/v1/nodes")) as { nodes: NodeReply[] }).nodes,
-    ...{ live: refuse, tableSlots: refuse, tableKeys: refuse, slowCommands: refuse },
+    live: refuse,
+    tableSlots: refuse,
+    tableKeys: refuse,
+    slowCommands: refuse,
   };
   let text = "";
   await runTableStatus(

@@ -152,7 +152,10 @@ describe("the ordered index", () => {
     await put(cluster, "t", { orderedKeys: true });
     expect(cluster.sent().orderedKeys).toBe(true);
     expect(report(cluster, 0, [1, 1])).toEqual({
-      ...{ isReady: false, percent: 50, readyReplicas: 2, replicas: 4 },
+      isReady: false,
+      percent: 50,
+      readyReplicas: 2,
+      replicas: 4,
       silentNodes: ["demo-nodes-1"],
     });
     expect([cluster.table().isReady, cluster.status.isReady]).toEqual([true, true]);

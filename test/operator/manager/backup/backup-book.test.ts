@@ -72,8 +72,15 @@ test("a backup starts, is healthy, falls behind and goes silent, and the cluster
   const { fromMs, untilMs } = table.windows[0] ?? {};
   expect(await cluster.report()).toEqual({ epoch: cluster.play.state.epoch, wanted: [] });
   expect(cluster.status.backup).toEqual({
-    ...{ health: "healthy", url: "s3://b/p", archiverCount: 1, reportedMs: untilMs, tables: [table], notes: [] },
-    ...{ restorableFromMs: fromMs, restorableUntilMs: untilMs, lastBaseCopyMs: fromMs },
+    health: "healthy",
+    url: "s3://b/p",
+    archiverCount: 1,
+    reportedMs: untilMs,
+    tables: [table],
+    notes: [],
+    restorableFromMs: fromMs,
+    restorableUntilMs: untilMs,
+    lastBaseCopyMs: fromMs,
   });
   await cluster.skip(BEHIND_MS);
   expect(healthOf(cluster)).toBe("failing ArchiverSilent");

@@ -100,7 +100,10 @@ test("named backups, base copies, a failing archive and restores", async () => {
     await play.post("/v1/restore", { table: play.state.tables.keys().next().value, action });
   const watch = new BackupWatch(play.session.insight.timeline);
   const status = (health: BackupStatus["health"], lastBaseCopyMs: number): BackupStatus => ({
-    ...{ health, problem: { reason: "ArchiverSilent", message: "no report" }, archiverCount: 1, notes: [] },
+    health,
+    problem: { reason: "ArchiverSilent", message: "no report" },
+    archiverCount: 1,
+    notes: [],
     tables: [{ id: tableId(1), name: "t", windows: [], lastBaseCopyMs }],
   });
   for (const one of [status("healthy", 1), status("failing", 1), status("unknown", 0), status("healthy", 2)])

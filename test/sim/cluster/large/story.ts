@@ -47,7 +47,13 @@ export function setLargeStage(
     throw new Error(`there is no step ${unknown}; the steps are ${Object.keys(STEPS).join(", ")}`);
   const names = Object.keys(STEPS).filter((name) => run.steps?.includes(name) ?? true);
   const shape: Shape = {
-    ...{ slots, detectionMs, maxConcurrentMoves, auditEvery, replicas: 3, zones: 3, minInSyncReplicas: 0 },
+    slots,
+    detectionMs,
+    maxConcurrentMoves,
+    auditEvery,
+    replicas: 3,
+    zones: 3,
+    minInSyncReplicas: 0,
     nodes: names.includes("growth") ? Math.ceil(nodes / 2) : nodes,
     fsync: "always",
     leaders: "Spread",

@@ -75,8 +75,13 @@ export class OrderedCluster extends Cluster implements Testbed {
     const idsFrom = 1_000_000 * this.machines.indexOf(machine);
     const options = { host: machine.host, port: 1, maxClients: 100, idleSeconds: 0, slowLogMicros: -1, idsFrom };
     const node = {
-      ...{ infoLines: () => ({}), setActiveExpiry() {}, resetStatistics() {}, onShutdown() {} },
-      ...{ saveTarget: plane, parameters: [], fatal() {} },
+      infoLines: () => ({}),
+      setActiveExpiry() {},
+      resetStatistics() {},
+      onShutdown() {},
+      saveTarget: plane,
+      parameters: [],
+      fatal() {},
     };
     const deps = { clock, log: this.world.loggerOf(machine.host), calls: present(calls, "the node's calls"), node };
     await new ClientServer({ ...options, cacheBytes: this.shape.cacheBytes }, deps).start();

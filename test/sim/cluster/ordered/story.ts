@@ -28,7 +28,11 @@ function chooseShape(world: SimulatedWorld, seed: number): OrderedShape {
   const isConsistent = (seed & 4) > 0;
   const replicas = isConsistent ? 3 : world.pick(seed & 8 ? [1, 2] : [2]);
   return {
-    ...{ nodes: replicas + 1, replicas, minInSyncReplicas: 0, fsync: "always", splitKeys },
+    nodes: replicas + 1,
+    replicas,
+    minInSyncReplicas: 0,
+    fsync: "always",
+    splitKeys,
     slots: splitKeys ? splitKeys.length + 1 : world.pick([1, 2, 4, 8]),
     leaders: seed & 2 ? "Together" : "Spread",
     consistency: isConsistent ? "Consistent" : "Asynchronous",

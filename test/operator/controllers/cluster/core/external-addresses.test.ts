@@ -61,7 +61,11 @@ function look(spec: object, over: Partial<ClusterObservation> = {}, programVersi
   const ofKind = (kind: string) =>
     plan.children.filter(({ resource }) => resource.kind === kind).map(({ object }) => object);
   return {
-    ...{ observation, plan, status, unfinished, ofKind },
+    observation,
+    plan,
+    status,
+    unfinished,
+    ofKind,
     addresses: plan.desired?.spec.external?.addresses,
     nodeServices: ofKind("Service").filter(({ metadata }) => metadata.labels?.["pika.io/node"]),
     condition: (type: string) => status.conditions?.find((condition) => condition.type === type),
@@ -83,7 +87,9 @@ describe("Services", () => {
     expect(nodeServices[1]).toMatchObject({
       metadata: { annotations: { dns: "demo-nodes-1.team.example.com", json: '{"n": "1"}' } },
       spec: {
-        ...{ ...BALANCED, ...passed, publishNotReadyAddresses: true },
+        ...BALANCED,
+        ...passed,
+        publishNotReadyAddresses: true,
         selector: { "statefulset.kubernetes.io/pod-name": "demo-nodes-1" },
         ports: [{ port: 6379, targetPort: 9224 }],
       },
@@ -187,7 +193,8 @@ describe("the status", () => {
     const manager = managerWith({ "demo-nodes-0": { host: "203.0.113.0", port: 6379 } });
     const { condition, status } = look(announcing(BALANCED), { services, manager });
     expect(condition("AddressesAnnounced")).toMatchObject({
-      ...{ status: "False", reason: "LoadBalancerPending" },
+      status: "False",
+      reason: "LoadBalancerPending",
       message: expect.stringContaining("for demo-nodes-1, demo-nodes-2: kubectl describe service demo-nodes-1"),
     });
     expect(status.externalAddresses).toEqual([{ node: "demo-nodes-0", host: "203.0.113.0", port: 6379 }]);

@@ -127,7 +127,9 @@ test("tables go by the accepted spec once the operator has judged the edit", () 
 test("a cluster whose first spec was refused starts like any new one", () => {
   const settled = settle({ nodes: {} }, undefined);
   const conditions = ["Ready", "Stalled"].map((type) => ({
-    ...{ type, reason: "InvalidSpec", message: "" },
+    type,
+    reason: "InvalidSpec",
+    message: "",
     status: type === "Ready" ? ("False" as const) : ("True" as const),
   }));
   const live = { ...settled.live, status: { clusterID: scenes.CLUSTER_ID, conditions } };

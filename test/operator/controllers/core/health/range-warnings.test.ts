@@ -11,7 +11,8 @@ import { leads } from "../../../../support/operator/cluster-observations.ts";
 
 test("an uneven range is one warning, also over an outage and an election of the managers", () => {
   const uneven = (["RangeTooLarge", "RangeTooHot"] as const).map((kind) => ({
-    ...{ kind, slot: 3 },
+    kind,
+    slot: 3,
     message: describeUneven(kind, "t1", 3),
   }));
   const replies: (TableReply | undefined)[] = [

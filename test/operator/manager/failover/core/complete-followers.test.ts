@@ -42,7 +42,11 @@ function setUp({ table, evidence, suspect, down, isSettled = true, change = (sta
       slots.flatMap((slot) => slot.replicas.flatMap((one) => (one.node === node ? one.id : []))),
     );
     const report = {
-      ...{ lastHeardMs: 0, readySinceMs: 0, peers: [], keptEpoch: state.epoch, promises: new Map() },
+      lastHeardMs: 0,
+      readySinceMs: 0,
+      peers: [],
+      keptEpoch: state.epoch,
+      promises: new Map(),
       ...(evidence === "record" && { stopRecords: new Map([[ABSENT, { startId: "5".repeat(32), replicas }]]) }),
       ...(evidence === "intact" && { intactReplicas: replicas }),
       ...(node === nodeIdOf(suspect ?? 0) && { suspectReplicas: replicas }),
@@ -50,7 +54,12 @@ function setUp({ table, evidence, suspect, down, isSettled = true, change = (sta
     return isAlive(node) ? report : undefined;
   };
   const view: LossView = {
-    ...{ nowMs: 0, isSettled, isAlive, reportOf, isAbsent: (node) => !isAlive(node), grantedUntilMs: () => 0 },
+    nowMs: 0,
+    isSettled,
+    isAlive,
+    reportOf,
+    isAbsent: (node) => !isAlive(node),
+    grantedUntilMs: () => 0,
     goneSinceMs: () => undefined,
     historyOf: () => undefined,
     positionOf: (id) => {

@@ -63,7 +63,8 @@ test("any keys give valid split keys, no empty range, and the shares that the ra
 
 test("ranges are even, and the keys of one user stay together", () => {
   const users = fc.uniqueArray(fc.tuple(fc.nat(9999), fc.integer({ min: 1, max: 5 })), {
-    ...{ minLength: 300, maxLength: 400 },
+    minLength: 300,
+    maxLength: 400,
     selector: ([id]) => id,
   });
   const property = fc.property(users, fc.integer({ min: 2, max: 8 }), (ids, count) => {
