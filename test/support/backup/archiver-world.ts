@@ -18,6 +18,7 @@ import { backupReportSchema, type TableBackup, type WantedBackup } from "../../.
 import { replicaId } from "../../../node/meta/ids.ts";
 import type { Topology, TopologyTable } from "../../../node/meta/topology/topology.ts";
 import { ArchiveSource } from "../../../node/replication/archive-source.ts";
+import type { Channel } from "../../../node/replication/channel.ts";
 import { previousCrcOf } from "../../../node/replication/log-view.ts";
 import { ArchiveEnds } from "../../../node/replication/stop/archive-ends.ts";
 import type { LogPosition } from "../../../node/wire/replication/binlog-sync.ts";
@@ -370,9 +371,9 @@ export class ArchiverWorld {
     const side = (id: number, part: Omit<NetworkSide, "node">) => ({
       node: nodeIdOf(id),
       handlers: part.handlers,
-      onOpen: part.onOpen?.bind(part),
+      onOpen: (channel: Channel) => part.onOpen?.(channel),
       onClose: part.onClose.bind(part),
-      onDrain: part.onDrain?.bind(part),
+      onDrain: (channel: Channel) => part.onDrain?.(channel),
     });
     const [source, ends] = [side(node + 1, this.#sources[node] as ArchiveSource), this.endsOf(node)];
     const onClose: ArchiveSource["onClose"] = (channel) => {
