@@ -119,6 +119,13 @@ export class LocalClusterProcess extends LocalProcesses {
   get #host(): string {
     return this.findRecord()?.host ?? "127.0.0.1";
   }
+
+  /** Waits for a ready cluster, and kills the leader of the table's first slot as `kill` does. */
+  async killLeader(table: string): Promise<void> {
+    await this.ready(120_000);
+    const [[leader] = []] = await this.holdersOf(table);
+    await this.kill(`node-${leader}`);
+  }
 }
 
 export async function findPortBase(nodeCount: number): Promise<number> {

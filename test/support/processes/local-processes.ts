@@ -85,13 +85,6 @@ export class LocalProcesses {
     await waitFor(() => this.pidOf(name) !== undefined && this.pidOf(name) !== pid, { what: `${name} to run again` });
   }
 
-  /** Waits for a ready cluster, and kills the leader of the table's first slot as `kill` does. */
-  async killLeader(table: string): Promise<void> {
-    await this.ready(120_000);
-    const [[leader] = []] = await this.holdersOf(table);
-    await this.kill(`node-${leader}`);
-  }
-
   /**
    * Pauses processes with SIGSTOP, and returns the function that continues them. While `supervisor` is paused, a process
    * that ends stays down.
