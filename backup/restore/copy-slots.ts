@@ -5,13 +5,15 @@ import type { SnapshotEntry } from "../../node/shard/replica/replica-log.ts";
 import { type ImportDeps, Patience } from "../../operator/redis/patience.ts";
 import type { RoutedServer } from "../../operator/redis/routed-server.ts";
 import type { ArchiveReader, RestorePlan } from "./archive-reader.ts";
+import { suitsCopies } from "./copies/offer-seed.ts";
+import { SlotCopier } from "./copies/slot-copier.ts";
 import { estimateLeftMs } from "./core/expiries.ts";
 import type { Journal } from "./journal.ts";
 import { addMissing } from "./missing-keys.ts";
 import type { RestoreStatus } from "./restore-status.ts";
 import { createScratchDirectory, removeScratch } from "./scratch-directory.ts";
 import { checkScratchSpace } from "./scratch-space.ts";
-import { SlotRestorer } from "./slot-restorer.ts";
+import { type SlotJob, SlotRestorer } from "./slot-restorer.ts";
 import { type SortedLog, sizeOf, sortLog } from "./sort-log.ts";
 import { WriteQueue } from "./write-queue.ts";
 
@@ -45,14 +47,21 @@ export async function copySlots(job: CopyJob, deps: ImportDeps): Promise<void> {
     if (warning !== undefined) deps.output.line(warning);
     const log = await sortLog({ ...job, directory, isNeeded: (slot) => slot >= doneSlots }, deps);
     job.onSlots();
-    await writeSlots(job, log, deps);
+    // A rest takes scratch space that writing key by key may not need.
+    const sendsCopies = warning === undefined && job.target.isGated && suitsCopies(plan, job.expiries);
+    await writeSlots({ ...job, sendsCopies }, log, deps);
   } finally {
     removeScratch(directory);
   }
 }
 
-async function writeSlots(job: CopyJob, { cut, directory, spool }: SortedLog, deps: ImportDeps): Promise<void> {
+async function writeSlots(
+  job: CopyJob & { readonly sendsCopies: boolean },
+  log: SortedLog,
+  deps: ImportDeps,
+): Promise<void> {
   const { archive, plan, journal, target, status, fail } = job;
+  const { cut, directory, spool } = log;
   const writer = new WriteQueue({
     target,
     patience: new Patience(job.patience, deps),
@@ -77,25 +86,35 @@ async function writeSlots(job: CopyJob, { cut, directory, spool }: SortedLog, de
     timeMs: plan.moment.timeMs,
     nowMs: () => target.nowMs(),
   });
-  const firstSlot = journal.tally.doneSlots;
-  const parts = archive.readParts(plan.slots.slice(firstSlot));
+  let parts: ReturnType<ArchiveReader["readParts"]> | undefined;
   async function* takeParts(count: number): AsyncGenerator<Iterable<SnapshotEntry>> {
-    for (let left = count; left > 0; left--) yield (await parts.next()).value ?? [];
+    for (let left = count; left > 0; left--) yield (await parts?.next())?.value ?? [];
   }
   let recorded = Promise.resolve();
+  const finish = async (slotJob: SlotJob): Promise<void> => {
+    await restorer.restore(slotJob);
+    const tally = { ...restorer.tally };
+    recorded = Promise.all([recorded, writer.endSlot()]).then(([, missing]) => {
+      journal.tally = { ...tally, missing: addMissing(journal.tally.missing, missing) };
+      status.doneSlots = tally.doneSlots;
+    });
+    recorded.catch(fail);
+  };
   status.progress.restart();
   try {
+    if (job.sendsCopies) await new SlotCopier({ ...job, ...deps, log, writer, tally: restorer.tally, finish }).run();
+    const firstSlot = restorer.tally.doneSlots;
+    parts = archive.readParts(plan.slots.slice(firstSlot));
     for (const [slot, planned] of plan.slots.entries()) {
       if (slot < firstSlot) continue;
       const { base } = planned;
-      const sizeBytes = sizeOf(planned);
-      await restorer.restore({ slot, base, parts: takeParts(base.partCount), endIndex: cut.endOf(slot), sizeBytes });
-      const tally = { ...restorer.tally };
-      recorded = Promise.all([recorded, writer.endSlot()]).then(([, missing]) => {
-        journal.tally = { ...tally, missing: addMissing(journal.tally.missing, missing) };
-        status.doneSlots = tally.doneSlots;
+      await finish({
+        slot,
+        base,
+        parts: takeParts(base.partCount),
+        endIndex: cut.endOf(slot),
+        sizeBytes: sizeOf(planned),
       });
-      recorded.catch(fail);
     }
     await recorded;
   } catch (error) {
@@ -103,7 +122,7 @@ async function writeSlots(job: CopyJob, { cut, directory, spool }: SortedLog, de
     fail(error);
     throw error;
   } finally {
-    await parts.return();
+    await parts?.return();
     await restorer.close();
   }
 }

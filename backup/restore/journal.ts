@@ -14,6 +14,7 @@ import { delay } from "../../node/base/clock.ts";
 import { decodeJson } from "../../node/base/decode.ts";
 import { OperatingError } from "../../node/base/errors.ts";
 import { inlineStringOf, type StoredRecord } from "../../node/commands/keys/stored-key.ts";
+import { RECORD_STRING } from "../../node/engine/format/record-format.ts";
 import { countSchema } from "../../node/meta/schemas.ts";
 import type { Command } from "../../operator/redis/connection.ts";
 import { interrupted } from "../../operator/redis/link.ts";
@@ -155,6 +156,14 @@ export class Journal {
 
   async remove(lane: Lane): Promise<void> {
     await this.#replace(lane, ["DEL", JOURNAL_KEY]);
+  }
+
+  /** The journal as a stored record, for the copy that replaces its slot. That may take it back by a `save`, as a failover can. */
+  toRecord(): StoredRecord {
+    return {
+      key: JOURNAL_KEY,
+      value: Buffer.concat([Buffer.of(RECORD_STRING), Buffer.from(this.#encode(this.#owner))]),
+    };
   }
 
   #encode(owner: string): string {

@@ -18,6 +18,7 @@ import { type Lane, RoutedServer } from "../../operator/redis/routed-server.ts";
 import { formatKeys } from "../../operator/redis/writer/progress.ts";
 import { describeEvictionRisk, describeFull, parseRoom } from "../../operator/redis/writer/target-room.ts";
 import type { FixedMoment } from "../archive/moments.ts";
+import { offerSeed, suitsCopies } from "./copies/offer-seed.ts";
 import { copySlots } from "./copy-slots.ts";
 import { describeExpired, describeLateOpening, MAX_SHIFT_LOSS_MS } from "./core/expiries.ts";
 import { describeMissingUsers } from "./core/notices.ts";
@@ -107,6 +108,9 @@ class Restore {
       const source = await this.#plan(found);
       const { moment } = source.plan;
       if (lane === undefined || this.#request.dryRun) return output.line("dry run: nothing was written");
+      if (found === undefined && lane.target.isGated && suitsCopies(source.plan, this.#request.expiries)) {
+        await offerSeed(lane, source.plan, new Patience(this.#request.patience, this.#deps));
+      }
       const journal = await this.#claim(lane, moment, found);
       this.#chooseStart(journal, lane.target.nowMs());
       await this.#copy(lane, source, journal);

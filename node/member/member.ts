@@ -26,10 +26,11 @@ import type { NodeOptions } from "../options/node-options.ts";
 import { createStallProbe } from "../peers/busy-peers.ts";
 import type { Quotas } from "../quota/quotas.ts";
 import { ElectedTopology } from "../replication/consensus/elected-topology.ts";
+import { LedRestoredSlots } from "../replication/standby/restored-slots.ts";
 import { HeldReplicas } from "./held-replicas.ts";
 import { InsightAgent } from "./insight/insight-agent.ts";
 import { NodeAnswers } from "./insight/node-answers.ts";
-import { topologyOf } from "./known-topology.ts";
+import { hashKeyOf, topologyOf } from "./known-topology.ts";
 import { LeadershipCalls } from "./leadership-calls.ts";
 import { LiveOptions } from "./live-options.ts";
 import { ManagerAgent } from "./manager-agent.ts";
@@ -190,9 +191,7 @@ export class Member {
     );
     this.#peering = peering;
     const server = this.#node.createServer({ plane, source: routes, calls });
-    server.restoreGate.useManagers((body) =>
-      agent.ask("POST", "/v1/restore", { schema: restoreStepReplySchema, body, timeoutMs: RESTORE_STEP_TIMEOUT_MS }),
-    );
+    this.#connectRestores(server, { agent, plane, peering });
     const users = new RelayedUsers({ agent, clock: this.#node.clock, log: this.#node.log });
     await this.#node.run(users);
     server.useUserStore(users.store);
@@ -225,6 +224,25 @@ export class Member {
     });
     const { signal } = this.#node;
     await this.#node.wait.until(() => held.missing() ?? "its replicas", held.back(REPLICAS_WAIT_MS, signal));
+  }
+
+  #connectRestores(
+    { restoreGate }: ClientServer,
+    parts: { agent: ManagerAgent; plane: DataPlane; peering: Peering },
+  ): void {
+    const { agent, plane, peering } = parts;
+    restoreGate.useManagers((body) =>
+      agent.ask("POST", "/v1/restore", { schema: restoreStepReplySchema, body, timeoutMs: RESTORE_STEP_TIMEOUT_MS }),
+    );
+    restoreGate.useSlots(
+      new LedRestoredSlots({
+        clock: this.#node.clock,
+        host: plane.replicas,
+        leader: peering.replication.leader,
+        topology: () => agent.current(),
+        hashKeyOf: (table) => hashKeyOf(agent.current(), table),
+      }),
+    );
   }
 
   #createInsight(agent: ManagerAgent, parts: { plane: DataPlane; calls: Calls; server: ClientServer }): InsightAgent {

@@ -86,6 +86,11 @@ export class RoutedServer extends Server {
     return this.#leaders[this.ranges?.slotOf(key, 0, key.length) ?? redisSlotOf(key, 0, key.length)] ?? this.entry;
   }
 
+  /** As `leaderOf`, in a table that hashes its keys. */
+  leaderOfRedisSlot(redisSlot: number): ClusterNode {
+    return this.#leaders[redisSlot] ?? this.entry;
+  }
+
   /** Reads the leaders and the clock, if something has failed since the last time, or that was long ago. */
   survey(lane: Lane): Promise<void> {
     if (this.clock.monotonicMs() - this.#surveyedMs > SURVEY_MS) this.#survey = undefined;

@@ -7,15 +7,18 @@
  * Only a restore that the table's spec declares is exempt from the quota, and the gate asks the managers about that.
  */
 
+import { present } from "../../base/assert.ts";
 import { type Clock, delay } from "../../base/clock.ts";
 import { codeOf, messageOf, OperatingError } from "../../base/errors.ts";
 import { noTableText } from "../../calls/replies/refusals.ts";
 import type { Tables, TableView } from "../../calls/tables.ts";
 import { BACKUP_LEVEL, type RestoreStep, type RestoreStepReply } from "../../meta/api/backup-api.ts";
+import type { RestoredSlots } from "../../shard/standby/restored-copy.ts";
 import type { ClientList } from "../admin/client-list.ts";
 import type { SessionRestore } from "../commands/restore-port.ts";
 import type { ClientSession } from "../state/session.ts";
 import type { CommandPlan } from "./command-plan.ts";
+import { CopyGate } from "./copy-gate.ts";
 
 /** Sends a step to the managers. @throws OperatingError with their code, and their message as `data.refusal`. */
 export type RelayRestoreStep = (step: RestoreStep) => Promise<RestoreStepReply>;
@@ -29,6 +32,7 @@ export interface RestoreGateDeps {
 /** A step is sent so often before the client gets TRYAGAIN. */
 const MAX_ATTEMPTS = 3;
 const RETRY_MS = 100;
+const NOT_APPLIED = "not all nodes have the table's new state yet";
 /** The manager's refusals that a retry does not change. */
 const FINAL_CODES: ReadonlySet<unknown> = new Set(["RestoreRefused", "NotFound", "BadRequest"]);
 
@@ -47,6 +51,7 @@ export function usesData({ transaction }: ClientSession, plan: CommandPlan): boo
 export class RestoreGate {
   readonly #deps: RestoreGateDeps;
   #relay: RelayRestoreStep | undefined;
+  #copies: CopyGate | undefined;
   #closed: ReadonlySet<TableView> = new Set();
   /** Tables that this node has asked to close, and that other nodes may still serve. */
   readonly #unconfirmed = new WeakSet<TableView>();
@@ -66,8 +71,44 @@ export class RestoreGate {
     this.#relay = relay;
   }
 
+  /** It follows `useManagers`. */
+  useSlots(slots: RestoredSlots): void {
+    const isDeclared = async ({ id }: TableView): Promise<boolean> =>
+      (await this.#demand({ table: id, action: "state" })).isDeclared === true;
+    this.#copies = new CopyGate({ slots, isDeclared });
+  }
+
   viewOf(session: ClientSession): SessionRestore {
-    return { run: (action, progress) => this.#run(session, { table: session.access.table.id, action, progress }) };
+    return {
+      run: (action, progress) => this.#run(session, { table: session.access.table.id, action, progress }),
+      takeSeed: async (source) => {
+        this.#checkEntered(session);
+        await this.#demand({ table: session.access.table.id, action: "seed", source });
+      },
+      copies: () => this.#checkEntered(session).viewOf(session),
+    };
+  }
+
+  #checkEntered({ restoredTable, access: { table } }: ClientSession): CopyGate {
+    if (this.#copies === undefined) throw new OperatingError("NotSupported", "this node takes no copies");
+    if (table.isRestoring && restoredTable === table) return this.#copies;
+    // A connection follows its table to a new id without being let in there.
+    const code = table.isRestoring && restoredTable !== undefined ? "Interrupted" : "OutOfStep";
+    throw new OperatingError(code, "PKRESTORE BEGIN has not let this connection into a closed table");
+  }
+
+  /** Sends a step once. @throws OperatingError, `Interrupted` unless the managers have refused it for good. */
+  async #demand(step: RestoreStep): Promise<RestoreStepReply> {
+    const reply = await present(
+      this.#relay,
+      "the managers of a node that takes copies",
+    )(step).catch((error: unknown) => {
+      const refusal = error instanceof OperatingError ? error.data.refusal : undefined;
+      const code = codeOf(error) === "RestoreRefused" ? "RestoreRefused" : "Interrupted";
+      throw new OperatingError(code, String(refusal ?? `no manager answered: ${messageOf(error)}`), { cause: error });
+    });
+    if (!reply.isApplied) throw new OperatingError("Interrupted", NOT_APPLIED);
+    return reply;
   }
 
   async #run(session: ClientSession, step: RestoreStep): ReturnType<SessionRestore["run"]> {
@@ -106,7 +147,7 @@ export class RestoreGate {
     // A report is best effort, and must not hold up the restore's connection.
     const attempts = step.action === "report" ? 1 : MAX_ATTEMPTS;
     for (let attempt = 1; ; attempt++) {
-      let reason = "not all nodes have the table's new state yet";
+      let reason = NOT_APPLIED;
       try {
         const { state, isApplied } = await relay(step);
         if (isApplied) return { state };

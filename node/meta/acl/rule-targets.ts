@@ -12,7 +12,12 @@ const ABSENT = "failover migrate pfdebug pfselftest psync replconf restore-askin
 /** In Redis DEBUG has no subcommands, so a rule may allow any first argument of it. */
 const OPEN_CONTAINER = "debug";
 
-const NAMES: ReadonlySet<string> = new Set([...COMMAND_NAMES.trim().split(/\s+/), ...ABSENT]);
+/** No user may send it, and 0.4.0 would refuse a rule with its name. */
+const UNNAMED = "pkrestore|copy";
+
+const NAMES: ReadonlySet<string> = new Set(
+  [...COMMAND_NAMES.trim().split(/\s+/), ...ABSENT].filter((name) => name !== UNNAMED),
+);
 const CONTAINERS: ReadonlySet<string> = new Set(
   [...NAMES].filter((name) => name.includes("|")).map((name) => name.slice(0, name.indexOf("|"))),
 );

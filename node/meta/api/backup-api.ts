@@ -252,12 +252,23 @@ export const restoreStatusSchema = z.object({
 });
 export type RestoreStatus = z.infer<typeof restoreStatusSchema>;
 
+/** The archived table whose hash seed a restore offers to its target. */
+export const seedSourceSchema = z.object({
+  clusterId: clusterIdSchema,
+  id: tableIdSchema,
+  slots: countSchema,
+  hashSeed: z.string().regex(/^[0-9a-f]{16}$/),
+});
+export type SeedSource = z.infer<typeof seedSourceSchema>;
+
 /** A PKRESTORE command as a node relays it. */
 export const restoreStepSchema = z.object({
   table: tableIdSchema,
-  action: z.enum(["begin", "report", "end", "abort", "state"]),
+  action: z.enum(["begin", "report", "end", "abort", "state", "seed"]),
   /** With `report` and `end`. */
   progress: restoreProgressSchema.optional(),
+  /** With `seed`, from feature level 5 on. */
+  source: seedSourceSchema.optional(),
 });
 export type RestoreStep = z.infer<typeof restoreStepSchema>;
 

@@ -8,11 +8,9 @@
  * 4. A link that has far more in flight than a replicator may send is closed.
  */
 
-import type { Clock } from "../../base/clock.ts";
 import { messageOf, OperatingError } from "../../base/errors.ts";
 import type { Logger } from "../../base/log.ts";
 import type { StandbySlotStatus } from "../../meta/tables/standby.ts";
-import type { Topology } from "../../meta/topology/topology.ts";
 import { sizeOfEntries } from "../../shard/copies/copy-ranges.ts";
 import type { ReplicaLog } from "../../shard/replica/replica-log.ts";
 import type { RetimingStatus, StandbyRefusal } from "../../shard/standby/standby-slot.ts";
@@ -34,10 +32,8 @@ import {
   type StandbyStage,
 } from "../../wire/replication/standby.ts";
 import type { Channel } from "../channel.ts";
-import { isLearnerIn } from "../core/learners.ts";
 import type { ReplicaFinder } from "../shown-replicas.ts";
-import { waitForProgress } from "../streams/follower-waits.ts";
-import type { ReplicationLeader } from "../streams/leader.ts";
+import { type ConfirmDeps, confirmFollowers } from "./confirm-followers.ts";
 import { CopyReceiver } from "./copy-receiver.ts";
 
 /** A replicator may have given up calls that still run here, so a link is allowed a multiple of its limits. */
@@ -45,12 +41,9 @@ const SLACK = 4;
 /** A replicator copies a few slots at once. */
 const MAX_OPEN_COPIES = 256;
 
-export interface StandbyCallsDeps {
-  readonly clock: Clock;
+export interface StandbyCallsDeps extends ConfirmDeps {
   readonly logger: Logger;
   readonly host: ReplicaFinder;
-  readonly topology: () => Topology | undefined;
-  readonly leader: Pick<ReplicationLeader, "followersOf" | "isLinked" | "onProgress">;
 }
 
 /** What one replicator has in flight. */
@@ -161,25 +154,8 @@ export class StandbyCalls {
     return copy.begin();
   }
 
-  /** A follower counts only while it streams. One that takes a snapshot shows the snapshot's index before it has the data. */
   async #confirm(ask: StandbyConfirm): Promise<StandbyConfirmed> {
-    const { leader, clock, topology } = this.#deps;
-    const log = this.#find(ask);
-    const { term, last } = log;
-    const countBehind = (): number | undefined => {
-      const followers = log.isServing && log.term === term ? leader.followersOf(log) : undefined;
-      if (followers === undefined) return undefined;
-      let count = 0;
-      for (const { replica, node, track } of followers.values()) {
-        if (track.mode === "streaming" && track.appendedIndex >= last.index) continue;
-        if (leader.isLinked(node) && !isLearnerIn(topology(), { ...ask, replica })) count++;
-      }
-      return count;
-    };
-    if (ask.timeoutMs > 0) await waitForProgress(() => !countBehind(), ask, { source: leader, clock });
-    const behindCount = countBehind();
-    if (behindCount === undefined) throw refusal("NotLeading", `this node does not serve slot ${ask.slot} now`);
-    return { behindCount };
+    return { behindCount: await confirmFollowers(this.#find(ask), ask.timeoutMs, this.#deps) };
   }
 }
 

@@ -1,5 +1,5 @@
 /**
- * A copy of the source's slot that a standby's leader holds beside its data, and the switch to it
+ * A copy of the source's slot that the leader of a standby or of a restored table holds beside its data, and the switch to it
  * (docs/formats/standby.md, "Copies"). It takes one call at a time. The caller checks claims and cuts.
  *
  * Invariants
@@ -16,7 +16,7 @@ import { MAX_TERM_ENDS, type SlotRecord } from "../../engine/format/slot-record.
 import { type SlotCopiesDeps, switchSlot } from "../copies/slot-switch.ts";
 import type { SnapshotEntry, SnapshotState } from "../replica/replica-log.ts";
 import type { SlotShard } from "../slot-shard.ts";
-import { CopyGeneration } from "./copy-generation.ts";
+import { CopyGeneration, type GenerationContents } from "./copy-generation.ts";
 import { refusal } from "./refusal.ts";
 import type { StagedCopy } from "./staged-copy.ts";
 
@@ -31,6 +31,8 @@ export interface CopyTarget {
   /** The log now begins after this index, which is durable. */
   noteSwitched(index: number): void;
 }
+
+export type CopyCounts = Pick<SlotRecord, "keyCount" | "expiringCount" | "sizeBytes" | "databases">;
 
 export class CopyAtLeader implements StagedCopy {
   readonly #target: CopyTarget;
@@ -73,14 +75,22 @@ export class CopyAtLeader implements StagedCopy {
     assert(this.#stage === "finished", "only a finished copy is applied");
     await this.#asLeader(async () => {
       const contents = await this.#generation.addStrings(strings);
-      const place = this.#deps.node.draftQueues.enter(SWITCH_QUEUE);
-      try {
-        await place.before;
-        await this.#switch({ ...contents, ...this.#planPosition() });
-      } finally {
-        place.leave();
-      }
+      await this.#switchInTurn(() => contents);
     });
+  }
+
+  /**
+   * As `apply`, for a restore. Its counts are known only now, and the slot keeps its time.
+   * @param check is called just before the switch, which it prevents by throwing.
+   */
+  async applyCounted(counts: CopyCounts, check: () => void): Promise<void> {
+    assert(this.#stage === "finished", "only a finished copy is applied");
+    await this.#asLeader(() =>
+      this.#switchInTurn(() => {
+        check();
+        return { ...this.#generation.numbers, ...counts, nowMs: this.#target.shard.state.nowMs };
+      }),
+    );
   }
 
   /** It does nothing after `apply` has succeeded, and never rejects. */
@@ -89,6 +99,16 @@ export class CopyAtLeader implements StagedCopy {
     this.#stage = "ended";
     // What the database refuses now is discarded before the next copy, or at the next start.
     await this.#generation.discard().catch(() => undefined);
+  }
+
+  async #switchInTurn(describe: () => GenerationContents): Promise<void> {
+    const place = this.#deps.node.draftQueues.enter(SWITCH_QUEUE);
+    try {
+      await place.before;
+      await this.#switch({ ...describe(), ...this.#planPosition() });
+    } finally {
+      place.leave();
+    }
   }
 
   #planPosition(): Pick<SlotRecord, "replica" | "applied" | "termEnds"> {

@@ -62,10 +62,16 @@ export class CopyGeneration {
     await (await this.#writeGathered()).finish();
   }
 
+  /** Of the finished copy. */
+  get numbers(): Pick<SlotRecord, "generation" | "nextTreeId"> {
+    const { generation, nextTreeId } = present(this.#copy, "the generation of a finished copy");
+    return { generation, nextTreeId };
+  }
+
   /** Adds small strings to the internal database of the finished copy, durably. It may be called again with the same keys. */
   async addStrings(strings: readonly SnapshotEntry[]): Promise<GenerationContents> {
     const { engine, store } = this.#deps;
-    const { generation, nextTreeId } = present(this.#copy, "the generation of a finished copy");
+    const { generation, nextTreeId } = this.numbers;
     const { nowMs, keyCount, expiringCount, databases } = this.#state;
     const { hashKey } = spaceOf(engine, this.#shard);
     const map = databases ? new DatabaseMap(databases) : DatabaseMap.first(this.#state);

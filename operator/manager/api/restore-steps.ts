@@ -1,7 +1,12 @@
 /** The PKRESTORE commands that nodes relay (node/meta/api/backup-api.ts). Each may be repeated. */
 
 import { delay } from "../../../node/base/clock.ts";
-import { BACKUP_LEVEL, type RestoreStep, type RestoreStepReply } from "../../../node/meta/api/backup-api.ts";
+import {
+  BACKUP_LEVEL,
+  type RestoreStep,
+  type RestoreStepReply,
+  type SeedSource,
+} from "../../../node/meta/api/backup-api.ts";
 import {
   abortRestore,
   awaitsRestore,
@@ -11,7 +16,8 @@ import {
   restoreStateOf,
   withRestoreStep,
 } from "../backup/core/marks.ts";
-import { memberIds, type TableRecord } from "../core/cluster-state.ts";
+import { findSeedBlocker, takeSeed } from "../backup/core/take-seed.ts";
+import { findTable, memberIds, type TableRecord } from "../core/cluster-state.ts";
 import { countSlots } from "../core/status.ts";
 import type { NodeObservation } from "../heartbeats.ts";
 import type { Question } from "./answers.ts";
@@ -29,6 +35,7 @@ export async function answerRestoreStep(call: WaitingCall, step: RestoreStep): P
   if (record === undefined) return fault("NotFound", "the table was deleted");
   if (state.settings.featureLevel < BACKUP_LEVEL)
     return fault("NotSupported", `closing a table for a restore needs feature level ${BACKUP_LEVEL}`);
+  if (step.action === "seed") return await answerSeed(call, record, step.source);
   const refusal = await findRefusal(call, record, step);
   if (refusal !== undefined) return refusal;
   if (step.action === "report" && step.progress) session.backups.noteRestore(record, step.progress);
@@ -42,6 +49,26 @@ export async function answerRestoreStep(call: WaitingCall, step: RestoreStep): P
   const isApplied = !isSeenByNodes || (await waitForNodes(call, ({ knownEpoch }) => knownEpoch >= next.epoch));
   const reply: RestoreStepReply = { state: restoreStateOf(changed), isApplied };
   return answer(awaitsRestore(changed) ? { ...reply, isDeclared: true } : reply);
+}
+
+/** The table gets a new id, so the step is repeated under that. It then only waits for the nodes. */
+async function answerSeed(call: WaitingCall, record: TableRecord, source: SeedSource | undefined): Promise<ApiReply> {
+  const { session, state } = call;
+  const { id, name, hashSeed } = record.table;
+  if (source === undefined) return fault("BadRequest", "the step seed needs a source");
+  const isNew = hashSeed !== source.hashSeed;
+  const hasKeys = isNew && (session.loads().get(id)?.keys ?? 0) > 0;
+  const blocker = findSeedBlocker(state, record, source) ?? (hasKeys ? "has keys" : undefined);
+  if (blocker !== undefined) return fault("RestoreRefused", `table ${name} ${blocker}`);
+  if (session.settlingReason !== undefined) return fault("ManagerSettling", session.settlingReason);
+  await session.change((current) => takeSeed(current, id, source));
+  await session.plan();
+  const next = session.state ?? state;
+  const table = findTable(next, name)?.table;
+  const isPlaced = table?.hashSeed === source.hashSeed && next.assignments.has(table.id);
+  const isApplied = isPlaced && (await waitForNodes(call, ({ knownEpoch }) => knownEpoch >= next.epoch));
+  const reply: RestoreStepReply = { state: "restoring", isApplied, isDeclared: true };
+  return answer(reply);
 }
 
 function changeOf(
@@ -58,6 +85,7 @@ function changeOf(
     case "abort":
       return abortRestore;
     case "state":
+    case "seed":
       return undefined;
   }
 }

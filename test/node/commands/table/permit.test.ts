@@ -44,7 +44,9 @@ it("keeps only the beginning of a long key for ACL LOG", () => {
 it("no rule gives a command that needs the administrator", () => {
   const everything = callerWith(`on ~* &* +@all ${registry.all.map(({ name }) => `+${name}`).join(" ")}`);
   const denied = registry.all.filter((command) => permit(everything, command, Argv.of("x", "0", "0", "0")));
-  const expected = registry.all.filter(({ isAdmin, name }) => isAdmin || /^acl\|(set|del)user$/.test(name));
+  const expected = registry.all.filter(
+    ({ isAdmin, name }) => isAdmin || /^(acl\|(set|del)user|pkrestore\|copy)$/.test(name),
+  );
   expect(denied.map(({ name }) => name)).toEqual(expected.map(({ name }) => name));
 });
 

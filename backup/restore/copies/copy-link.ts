@@ -1,0 +1,123 @@
+/**
+ * The restore's side of PKRESTORE COPY (docs/formats/standby.md, "Copies in a restore"), for one copy at a time.
+ * Nothing is sent again here. Every failure of the target is a CopyFailure, after which the slot is restored again.
+ */
+
+import { present } from "../../../node/base/assert.ts";
+import { ByteWriter } from "../../../node/base/bytes/byte-writer.ts";
+import { writeEntry } from "../../../node/base/bytes/entry-view.ts";
+import { codeOf, messageOf } from "../../../node/base/errors.ts";
+import { redisSlotRange } from "../../../node/meta/slot.ts";
+import type { CopyShape } from "../../../node/meta/tables/restore-copies.ts";
+import type { SnapshotEntry } from "../../../node/shard/replica/replica-log.ts";
+import type { ClusterNode } from "../../../operator/redis/link.ts";
+import type { Lane } from "../../../operator/redis/routed-server.ts";
+
+/** As a standby's chunks. */
+const CHUNK_BYTES = 96 * 1024;
+const WINDOW_CHUNKS = 32;
+
+export class CopyFailure extends Error {
+  /** Whether another try may succeed. */
+  readonly mayPass: boolean;
+
+  constructor(cause: unknown) {
+    super(messageOf(cause), { cause });
+    this.mayPass = codeOf(cause) === "Interrupted";
+  }
+}
+
+/** The leader that has taken a copy. */
+export interface CopyPlace {
+  readonly slot: number;
+  readonly node: ClusterNode;
+  readonly term: number;
+}
+
+export class CopyLink {
+  readonly #lane: Lane;
+  readonly #shape: CopyShape;
+  #place: CopyPlace | undefined;
+  #chunk = newChunk();
+  #full: Buffer[] = [];
+  /** Oldest first. */
+  #inFlight: Promise<unknown>[] = [];
+
+  constructor(lane: Lane, { slots, hashSeed }: CopyShape) {
+    this.#lane = lane;
+    this.#shape = { slots, hashSeed };
+  }
+
+  /** @param sizeBytes an estimate, for which the leader must have room. */
+  async begin(slot: number, sizeBytes: number): Promise<void> {
+    const lane = this.#lane;
+    const request = JSON.stringify({ ...this.#shape, slot, sizeBytes });
+    this.#chunk = newChunk();
+    this.#full = [];
+    this.#inFlight = [];
+    await lane.attempt(async () => {}).catch(failCopy);
+    const node = lane.target.leaderOfRedisSlot(redisSlotRange(slot, this.#shape.slots).first);
+    this.#place = { slot, node, term: await this.#call(node, "BEGIN", request) };
+  }
+
+  add(tag: number, item: SnapshotEntry): void {
+    this.#chunk.u8(tag);
+    writeEntry(this.#chunk, item);
+    if (this.#chunk.length < CHUNK_BYTES) return;
+    this.#full.push(this.#chunk.written());
+    this.#chunk = newChunk();
+  }
+
+  get hasFullChunk(): boolean {
+    return this.#full.length > 0;
+  }
+
+  /** Resolves once the full chunks are in flight. */
+  async send(): Promise<void> {
+    const { node } = present(this.#place, "a copy that has begun");
+    for (const chunk of this.#full.splice(0)) {
+      if (this.#inFlight.length >= WINDOW_CHUNKS) await this.#inFlight.shift();
+      const sent = this.#call(node, "CHUNK", chunk);
+      sent.catch(() => {});
+      this.#inFlight.push(sent);
+    }
+  }
+
+  /** Resolves once the leader has all full chunks. */
+  async drain(): Promise<void> {
+    await this.send();
+    for (const sent of this.#inFlight.splice(0)) await sent;
+  }
+
+  /** Sends the last chunk, and resolves when the slot has the copy in place of its data. */
+  async apply(): Promise<CopyPlace> {
+    const place = present(this.#place, "a copy that has begun");
+    await this.drain();
+    await this.#call(place.node, "APPLY", this.#chunk.written());
+    this.#place = undefined;
+    return place;
+  }
+
+  /** Waits for up to a second. Resolves with whether the followers have the copy. It fails if the slot has changed its leader. */
+  async confirm({ slot, node, term }: CopyPlace): Promise<boolean> {
+    return (await this.#call(node, "CONFIRM", JSON.stringify({ slot, term }))) === 0;
+  }
+
+  /** The leader drops a copy that was not applied. The next one asks for the leaders again. */
+  disconnect(): void {
+    this.#lane.disconnect();
+    this.#lane.target.noteFailure();
+  }
+
+  #call(node: ClusterNode, step: string, argument: string | Buffer): Promise<number> {
+    return this.#lane.call(node, ["PKRESTORE", "COPY", step, argument]).then(Number, failCopy);
+  }
+}
+
+function newChunk(): ByteWriter {
+  return new ByteWriter(CHUNK_BYTES + CHUNK_BYTES / 4);
+}
+
+function failCopy(error: unknown): never {
+  throw new CopyFailure(error);
+}

@@ -1,0 +1,217 @@
+/**
+ * Restores slots by sending copies to their leaders, for as long as the target takes them. The caller writes the slots that are left.
+ *
+ * Invariants
+ * 1. A copy replaces all data of its slot. So it carries the journal if that lies there, and the slot's rest is written after it.
+ * 2. A slot is finished only after its followers have had time for the copy, under the leader that took it.
+ *    They take it while the next copy is sent.
+ * 3. Slots are finished in their order. A failed copy leaves nothing that restoring its slot again does not replace.
+ */
+
+import { assert } from "../../../node/base/assert.ts";
+import { delay } from "../../../node/base/clock.ts";
+import { codeOf } from "../../../node/base/errors.ts";
+import type { StoredRecord } from "../../../node/commands/keys/stored-key.ts";
+import { DatabaseMap } from "../../../node/engine/format/database-map.ts";
+import { hashLayout, slotOf } from "../../../node/meta/slot.ts";
+import type { SnapshotEntry } from "../../../node/shard/replica/replica-log.ts";
+import type { ImportDeps } from "../../../operator/redis/patience.ts";
+import type { RoutedServer } from "../../../operator/redis/routed-server.ts";
+import type { BaseCopy } from "../../archive/objects.ts";
+import type { ArchiveReader, PlannedSlot, RestorePlan } from "../archive-reader.ts";
+import { Overwrites } from "../core/overwrites.ts";
+import { hasJournalName, JOURNAL_KEY, type Journal, type Tally } from "../journal.ts";
+import type { KeySink } from "../key-sink.ts";
+import type { RestoreStatus } from "../restore-status.ts";
+import { hashKeyOf, type SlotJob } from "../slot-restorer.ts";
+import { type SortedLog, sizeOf } from "../sort-log.ts";
+import { CopyFailure, CopyLink, type CopyPlace } from "./copy-link.ts";
+import { SlotLog } from "./slot-log.ts";
+import { SlotRest } from "./slot-rest.ts";
+import { SlotSplitter } from "./slot-splitter.ts";
+
+/** The pauses before the further tries of one slot. They outlast a hand-over, a failover and most restarts. */
+const RETRY_MS = [100, 400, 1500, 3000, 5000];
+/** A larger rest is written before the next copy begins, so that two do not take scratch space at once. */
+const MAX_WAITING_REST_BYTES = 32 * 1024 * 1024;
+/** Followers get this long for a copy, and a multiple of the time that the leader took. */
+const CONFIRM = { leastMs: 10_000, factor: 4 };
+
+export interface SlotCopierDeps extends ImportDeps {
+  readonly archive: ArchiveReader;
+  readonly plan: RestorePlan;
+  readonly journal: Journal;
+  readonly target: RoutedServer;
+  readonly status: RestoreStatus;
+  readonly log: SortedLog;
+  readonly writer: Pick<KeySink, "takes">;
+  /** That of the restorer of slots. The copies' keys are added to it. */
+  readonly tally: Tally;
+  /** Writes what the job has of a slot, and counts the slot as done. */
+  readonly finish: (job: SlotJob) => Promise<void>;
+}
+
+type Parts = AsyncIterator<Iterable<SnapshotEntry>, void>;
+
+interface AppliedCopy {
+  readonly place: CopyPlace;
+  readonly counts: SlotSplitter["counts"];
+  readonly rest: SlotRest;
+  readonly job: SlotJob;
+  /** Monotonic. */
+  readonly confirmUntilMs: number;
+}
+
+export class SlotCopier {
+  readonly #deps: SlotCopierDeps;
+  readonly #link: CopyLink;
+  /** Those that may have a file. */
+  readonly #rests = new Set<SlotRest>();
+  #hasBegun = false;
+
+  constructor(deps: SlotCopierDeps) {
+    this.#deps = deps;
+    this.#link = new CopyLink(deps.target.openLane(), deps.plan.moment.table);
+  }
+
+  async run(): Promise<void> {
+    const { tally, clock, output, signal } = this.#deps;
+    for (let failureCount = 0; ; failureCount++) {
+      const { doneSlots } = tally;
+      const failure = await this.#tryRemaining();
+      if (failure === undefined) return;
+      signal.throwIfAborted();
+      if (tally.doneSlots > doneSlots) failureCount = 0;
+      const pauseMs = failure.mayPass ? RETRY_MS[failureCount] : undefined;
+      if (pauseMs === undefined) {
+        if (this.#hasBegun) output.line(`${failure.message}; writing the remaining slots key by key`);
+        return;
+      }
+      await delay(clock, pauseMs, signal);
+    }
+  }
+
+  async #tryRemaining(): Promise<CopyFailure | undefined> {
+    const { plan, status, tally } = this.#deps;
+    try {
+      await this.#copyRemaining();
+      return undefined;
+    } catch (error) {
+      if (!(error instanceof CopyFailure)) throw error;
+      status.doneBytes = plan.slots.slice(0, tally.doneSlots).reduce((sum, slot) => sum + sizeOf(slot), 0);
+      status.keyCount = tally.keyCount;
+      status.progress.restart();
+      return error;
+    } finally {
+      this.#link.disconnect();
+      for (const rest of this.#rests) rest.remove();
+      this.#rests.clear();
+    }
+  }
+
+  async #copyRemaining(): Promise<void> {
+    const { archive, plan, tally } = this.#deps;
+    const firstSlot = tally.doneSlots;
+    const parts = archive.readParts(plan.slots.slice(firstSlot));
+    const waiting: AppliedCopy[] = [];
+    try {
+      for (let slot = firstSlot; slot < plan.slots.length; slot++) {
+        const copy = await this.#copy(slot, parts);
+        waiting.push(copy);
+        const mayWait = slot + 1 < plan.slots.length && copy.rest.sizeBytes <= MAX_WAITING_REST_BYTES;
+        for (const due of waiting.splice(0, waiting.length - Number(mayWait))) await this.#finish(due);
+      }
+    } finally {
+      // It ends with the downloads that are under way. A store that is down must not delay the error.
+      void parts.return().catch(() => {});
+    }
+  }
+
+  async #copy(slot: number, parts: Parts): Promise<AppliedCopy> {
+    const { plan, journal, status, log, clock, output } = this.#deps;
+    const planned = plan.slots[slot] as PlannedSlot;
+    const startMs = clock.monotonicMs();
+    await this.#link.begin(slot, planned.base.sizeBytes);
+    if (!this.#hasBegun) output.line("the target has the source's shape, and takes whole slots");
+    this.#hasBegun = true;
+    const rest = new SlotRest(log.directory, slot);
+    this.#rests.add(rest);
+    const base = withDatabases(planned.base);
+    const endBytes = status.doneBytes + sizeOf(planned);
+    const { counts, isLogLeft } = await this.#split({ slot, base, parts, rest, endBytes }).catch((error: unknown) => {
+      // The rest is not compressed, so writing key by key may still fit.
+      throw codeOf(error) === "ScratchFull" ? new CopyFailure(error) : error;
+    });
+    await this.#link.drain();
+    if (slot === slotOf(JOURNAL_KEY, 0, JOURNAL_KEY.length, hashLayout(plan.slots.length))) {
+      this.#link.add(0, journal.toRecord());
+    }
+    await journal.permit();
+    const place = await this.#link.apply();
+    const endIndex = isLogLeft ? log.cut.endOf(slot) : base.position.index;
+    const job = { slot, base, parts: rest.read(), endIndex, sizeBytes: endBytes - status.doneBytes };
+    const nowMs = clock.monotonicMs();
+    return { place, counts, rest, job, confirmUntilMs: nowMs + CONFIRM.leastMs + CONFIRM.factor * (nowMs - startMs) };
+  }
+
+  /** @param slot.endBytes the progress at the slot's end. */
+  async #split(
+    slot: Pick<SlotJob, "slot" | "base"> & {
+      readonly parts: Parts;
+      readonly rest: SlotRest;
+      readonly endBytes: number;
+    },
+  ): Promise<Pick<AppliedCopy, "counts"> & { readonly isLogLeft: boolean }> {
+    const { plan, target, status, writer, signal } = this.#deps;
+    const { base, parts, rest, endBytes } = slot;
+    const link = this.#link;
+    const hashKey = hashKeyOf(plan.moment.table);
+    const entries = new SlotLog(this.#deps.log, slot.slot, signal);
+    const log = await entries.survey(hashKey);
+    const splitter = new SlotSplitter({
+      ...{ hashKey, log, keyspaces: base.databases?.states.map(({ keyspace }) => keyspace) ?? [] },
+      goneUntilMs: () => Math.max(plan.moment.timeMs, target.nowMs()),
+      isOrdinary: (database, record) => !hasJournalName(database, record.key) && writer.takes(database, record),
+      toRest: (entry) => rest.add(entry),
+      toCopy: (tag, item) => {
+        link.add(tag, item);
+        status.doneBytes = Math.min(endBytes, status.doneBytes + item.key.length + item.value.length);
+      },
+    });
+    for (let left = base.partCount; left > 0; left--) {
+      for (const entry of (await parts.next()).value ?? []) {
+        splitter.takeEntry(entry);
+        if (link.hasFullChunk) await link.send();
+      }
+      signal.throwIfAborted();
+    }
+    if (!(log instanceof Overwrites)) return { counts: splitter.counts, isLogLeft: true };
+    const take = (database: number, record: StoredRecord): void => splitter.takeOverwrite(database, record);
+    for await (const bodies of entries.read()) {
+      for (const body of bodies) log.takeEntry(body, take);
+      await link.send();
+    }
+    return { counts: splitter.counts, isLogLeft: false };
+  }
+
+  async #finish({ place, counts, rest, job, confirmUntilMs }: AppliedCopy): Promise<void> {
+    const { tally, status, clock, finish } = this.#deps;
+    assert(job.slot === tally.doneSlots, "slots are finished in their order");
+    // As with a client's writes, a follower that does not keep up stops no restore.
+    for (let isDone = false; !isDone; ) {
+      isDone = (await this.#link.confirm(place)) || clock.monotonicMs() >= confirmUntilMs;
+    }
+    tally.keyCount += counts.keyCount;
+    tally.lastingCount += counts.lastingCount;
+    status.keyCount = tally.keyCount;
+    await finish(job);
+    rest.remove();
+    this.#rests.delete(rest);
+  }
+}
+
+/** A log can write to a database that the base copy has not used. */
+function withDatabases(base: BaseCopy): BaseCopy {
+  const { nextKeyspace, states } = base.databases ?? DatabaseMap.first(base).toRecord();
+  return { ...base, databases: { nextKeyspace, states: [...states] } };
+}

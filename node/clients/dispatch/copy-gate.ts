@@ -1,0 +1,80 @@
+/**
+ * Runs PKRESTORE COPY, except for its seed: passes a restore's copies to the slots that this node leads.
+ *
+ * Invariants
+ * 1. A copy has stored pages, which no command has checked. So it begins only if the managers say that `spec.restore` asks
+ *    for the restore, and not in a table that one of its logins has closed.
+ * 2. A table has at most one open copy on this node. That ends with its connection, its first failure, or the next copy.
+ * 3. A copy gets one call at a time.
+ */
+
+import { OperatingError } from "../../base/errors.ts";
+import type { TableView } from "../../calls/tables.ts";
+import type { CopyRequest, RestoredCopy, RestoredSlots } from "../../shard/standby/restored-copy.ts";
+import type { SessionCopies } from "../commands/restore-port.ts";
+import type { ClientSession } from "../state/session.ts";
+
+export interface CopyGateDeps {
+  readonly slots: RestoredSlots;
+  /** Asks the managers. @throws if none answers. */
+  readonly isDeclared: (table: TableView) => Promise<boolean>;
+}
+
+interface OpenCopy {
+  readonly session: ClientSession;
+  readonly copy: RestoredCopy;
+  readonly ended: AbortController;
+  /** It never rejects. */
+  lastCall: Promise<unknown>;
+}
+
+export class CopyGate {
+  readonly #deps: CopyGateDeps;
+  readonly #open = new Map<TableView, OpenCopy>();
+
+  constructor(deps: CopyGateDeps) {
+    this.#deps = deps;
+  }
+
+  viewOf(session: ClientSession): SessionCopies {
+    const { table } = session.access;
+    return {
+      begin: (request) => this.#begin(session, request),
+      write: (chunk) => this.#use(session, ({ copy }) => copy.write(chunk)),
+      apply: () => this.#use(session, (open) => open.copy.apply(open.ended.signal).then(() => this.#end(table, open))),
+      confirm: (place, timeoutMs) => this.#deps.slots.confirm(table.id, place, timeoutMs),
+    };
+  }
+
+  async #begin(session: ClientSession, request: CopyRequest): Promise<number> {
+    const { leaving, access } = session;
+    const { table } = access;
+    if (!(await this.#deps.isDeclared(table))) {
+      throw new OperatingError("OutOfStep", "the table was not created with spec.restore");
+    }
+    const { copy, term } = await this.#deps.slots.open(table.id, request);
+    const open: OpenCopy = { session, copy, ended: new AbortController(), lastCall: Promise.resolve() };
+    const earlier = this.#open.get(table);
+    if (earlier !== undefined) this.#end(table, earlier);
+    this.#open.set(table, open);
+    if (leaving.aborted) this.#end(table, open);
+    leaving.addEventListener("abort", () => this.#end(table, open), { signal: open.ended.signal });
+    return term;
+  }
+
+  async #use(session: ClientSession, call: (open: OpenCopy) => Promise<void>): Promise<void> {
+    const { table } = session.access;
+    const open = this.#open.get(table);
+    if (open?.session !== session) throw new OperatingError("NotLeading", "this connection has no open copy");
+    const result = call(open);
+    open.lastCall = result.catch(() => this.#end(table, open));
+    await result;
+  }
+
+  #end(table: TableView, open: OpenCopy): void {
+    if (this.#open.get(table) !== open) return;
+    this.#open.delete(table);
+    open.ended.abort();
+    void open.lastCall.then(() => open.copy.abort());
+  }
+}

@@ -1,0 +1,39 @@
+/** Waits until the followers of a slot have what its leader's log has now, by entries or by a snapshot. */
+
+import type { Clock } from "../../base/clock.ts";
+import type { Topology } from "../../meta/topology/topology.ts";
+import type { ReplicaLog } from "../../shard/replica/replica-log.ts";
+import { refusal } from "../../shard/standby/refusal.ts";
+import { isLearnerIn } from "../core/learners.ts";
+import { waitForProgress } from "../streams/follower-waits.ts";
+import type { ReplicationLeader } from "../streams/leader.ts";
+
+export interface ConfirmDeps {
+  readonly clock: Clock;
+  readonly topology: () => Topology | undefined;
+  readonly leader: Pick<ReplicationLeader, "followersOf" | "isLinked" | "onProgress">;
+}
+
+/**
+ * Resolves with the number of followers that still lack it, of those that are linked and not learners.
+ * A follower counts only while it streams. One that takes a snapshot shows the snapshot's index before it has the data.
+ * @throws OperatingError NotLeading
+ */
+export async function confirmFollowers(log: ReplicaLog, timeoutMs: number, deps: ConfirmDeps): Promise<number> {
+  const { leader, clock, topology } = deps;
+  const { table, slot, term, last } = log;
+  const countBehind = (): number | undefined => {
+    const followers = log.isServing && log.term === term ? leader.followersOf(log) : undefined;
+    if (followers === undefined) return undefined;
+    let count = 0;
+    for (const { replica, node, track } of followers.values()) {
+      if (track.mode === "streaming" && track.appendedIndex >= last.index) continue;
+      if (leader.isLinked(node) && !isLearnerIn(topology(), { table, slot, replica })) count++;
+    }
+    return count;
+  };
+  if (timeoutMs > 0) await waitForProgress(() => !countBehind(), { timeoutMs }, { source: leader, clock });
+  const behindCount = countBehind();
+  if (behindCount === undefined) throw refusal("NotLeading", `this node does not serve slot ${slot} now`);
+  return behindCount;
+}

@@ -1,0 +1,123 @@
+/**
+ * The copy that a restore sends to the leader of a closed table's slot (docs/formats/standby.md, "Copies in a restore").
+ * It has only records and pages. The leader derives their keys, expiry entries and counts. It takes one call at a time.
+ *
+ * Invariants
+ * 1. Every record belongs to the slot, and to a database that clients see. Database n gets key space n.
+ * 2. The slot keeps its own time, so the source's clock leaves no trace.
+ */
+
+import { ByteReader } from "../../base/bytes/byte-reader.ts";
+import { type EntryView, readEntry } from "../../base/bytes/entry-view.ts";
+import { type HashKey, hash32 } from "../../base/bytes/hash.ts";
+import { DatabaseMap } from "../../engine/format/database-map.ts";
+import { expiryKey, isDataKey, KIND_PAGE, recordKey } from "../../engine/format/key-codec.ts";
+import { saltOf } from "../../engine/format/keyspace-salt.ts";
+import { hasRecordExpiry, recordDueMs, recordPayloadStart } from "../../engine/format/record-format.ts";
+import type { TableId } from "../../meta/ids.ts";
+import { hashLayout, type SlotLayout, slotOf } from "../../meta/slot.ts";
+import { DATABASE_COUNT } from "../../meta/tables/databases.ts";
+import { type CopyShape, PAGE_TAG } from "../../meta/tables/restore-copies.ts";
+import type { SnapshotEntry } from "../replica/replica-log.ts";
+import type { CopyAtLeader } from "./copy-at-leader.ts";
+import { refusal } from "./refusal.ts";
+
+const GENERATION_BYTES = 8;
+const NO_VALUE = Buffer.alloc(0);
+
+export interface CopyRequest extends CopyShape {
+  readonly slot: number;
+  /** An estimate, for which the disk must have room. */
+  readonly sizeBytes: number;
+}
+
+/** Calls fail with the codes of standby-slot.ts. Implemented by replication/standby/restored-slots.ts. */
+export interface RestoredSlots {
+  /** Begins a copy beside the data of a slot that this node leads, in `term`. */
+  open(table: TableId, request: CopyRequest): Promise<{ readonly copy: RestoredCopy; readonly term: number }>;
+  /** As `StandbySlot.confirm`. It fails if the slot has left that term, since a later leader may lack the copy. */
+  confirm(table: TableId, place: { readonly slot: number; readonly term: number }, timeoutMs: number): Promise<number>;
+}
+
+export interface RestoredSlot {
+  readonly slot: number;
+  readonly slots: number;
+  readonly hashKey: HashKey;
+  /** Called just before the switch, which it prevents by throwing. */
+  readonly check: () => void;
+}
+
+export class RestoredCopy {
+  readonly #copy: CopyAtLeader;
+  readonly #place: RestoredSlot;
+  readonly #layout: SlotLayout;
+  readonly #databases = DatabaseMap.first({ keyCount: 0, expiringCount: 0 });
+  #sizeBytes = 0;
+
+  constructor(copy: CopyAtLeader, place: RestoredSlot) {
+    this.#copy = copy;
+    this.#place = place;
+    this.#layout = hashLayout(place.slots);
+  }
+
+  /** It keeps the chunk for a while. @throws OperatingError BadEntries, NoRoom or NotLeading. Only `abort` may follow. */
+  async write(chunk: Buffer): Promise<void> {
+    const input = new ByteReader((problem) => this.#refuse(problem), chunk);
+    const entries: SnapshotEntry[] = [];
+    while (input.remaining > 0) {
+      const tag = input.u8();
+      if (tag === PAGE_TAG) this.#addPage(readEntry(input), entries);
+      else this.#addRecord(tag, readEntry(input), entries);
+    }
+    await this.#copy.write(entries);
+  }
+
+  /**
+   * Replaces the slot's data with the copy, durably. @throws OperatingError as `write`.
+   * @param signal aborts when the restore has given the copy up. A late switch would erase what it has written since.
+   */
+  async apply(signal: AbortSignal): Promise<void> {
+    await this.#copy.finish();
+    const { keyCounts, expiringCounts, keptCount: keyCount } = this.#databases;
+    const expiringCount = expiringCounts.reduce((sum, count) => sum + count, 0);
+    const map = keyCount > (keyCounts[0] as number) && { databases: this.#databases.toRecord() };
+    await this.#copy.applyCounted({ keyCount, expiringCount, sizeBytes: this.#sizeBytes, ...map }, () => {
+      if (signal.aborted) throw refusal("NotLeading", `the copy of slot ${this.#place.slot} was given up`);
+      this.#place.check();
+    });
+  }
+
+  /** It does nothing after `apply` has succeeded, and never rejects. */
+  abort(): Promise<void> {
+    return this.#copy.abort();
+  }
+
+  #addPage(page: EntryView, entries: SnapshotEntry[]): void {
+    const { buf, keyStart, keyEnd, valueStart, valueEnd } = page;
+    if (buf[keyStart] !== KIND_PAGE || !isDataKey(KIND_PAGE, keyEnd - keyStart)) throw this.#refuse("a bad page key");
+    // A slot's size leaves out the kinds of its keys.
+    this.#sizeBytes += keyEnd - keyStart - 1 + valueEnd - valueStart;
+    entries.push(page);
+  }
+
+  #addRecord(database: number, { buf, keyStart, keyEnd, value }: EntryView, entries: SnapshotEntry[]): void {
+    const { slot, hashKey } = this.#place;
+    if (database >= DATABASE_COUNT) throw this.#refuse(`a record of database ${database}`);
+    if (slotOf(buf, keyStart, keyEnd, this.#layout) !== slot) throw this.#refuse("a key of another slot");
+    if (value.length < recordPayloadStart(value, 0)) throw this.#refuse("a record without its header");
+    const name = { buf, start: keyStart, end: keyEnd };
+    const hash = hash32(hashKey, buf, keyStart, keyEnd);
+    const key = recordKey({ generation: 0, keyspace: database }, hash, name);
+    entries.push({ key: key.subarray(GENERATION_BYTES), value });
+    this.#databases.count(database, 1, Number(hasRecordExpiry(value, 0)));
+    this.#sizeBytes += keyEnd - keyStart + value.length;
+    const expireAtMs = recordDueMs(value, 0);
+    if (expireAtMs === 0) return;
+    const due = expiryKey(0, { expireAtMs, hash: (hash ^ saltOf(database)) >>> 0 }, name);
+    entries.push({ key: due.subarray(GENERATION_BYTES), value: NO_VALUE });
+  }
+
+  #refuse(problem: string): Error {
+    return refusal("BadEntries", `the copy of slot ${this.#place.slot} has ${problem}`);
+  }
+}

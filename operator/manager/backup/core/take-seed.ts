@@ -1,0 +1,41 @@
+/**
+ * Gives a table that waits for its `spec.restore` the hash seed of its source. Pure.
+ * Invariant: an id never gets another seed, because both together are a table's identity. So the table gets a new id, and
+ * nodes drop its empty replicas. Its spec, users and restore stay.
+ */
+
+import type { SeedSource } from "../../../../node/meta/api/backup-api.ts";
+import { type TableId, tableId } from "../../../../node/meta/ids.ts";
+import { findCopyBlocker, RESTORE_COPY_LEVEL } from "../../../../node/meta/tables/restore-copies.ts";
+import { type ClusterState, type TableRecord, withEntry, withoutTable } from "../../core/cluster-state.ts";
+import { awaitsRestore } from "./marks.ts";
+
+/** Why the table cannot be filled with copies of that source, even with its seed. The text completes "the table". */
+export function findSeedBlocker(state: ClusterState, record: TableRecord, source: SeedSource): string | undefined {
+  if (state.settings.featureLevel < RESTORE_COPY_LEVEL) return `needs feature level ${RESTORE_COPY_LEVEL} for copies`;
+  if (!awaitsRestore(record)) return "does not wait for a restore of spec.restore";
+  // Restored metadata can give the source's id again, and both tables would then share a folder of the archive.
+  if (source.clusterId === state.clusterId && source.id >= state.counters.nextTableId)
+    return "is older than its source";
+  return findCopyBlocker({ ...record.table, hashSeed: source.hashSeed }, source);
+}
+
+/** The same state if the table is gone, has the seed, or cannot take it. */
+export function takeSeed(state: ClusterState, id: TableId, source: SeedSource): ClusterState {
+  const record = state.tables.get(id);
+  const { hashSeed } = source;
+  if (record === undefined || record.table.hashSeed === hashSeed || findSeedBlocker(state, record, source))
+    return state;
+  const table = { ...record.table, id: tableId(state.counters.nextTableId), hashSeed };
+  const rest = withoutTable(state, id);
+  return {
+    ...rest,
+    counters: { ...state.counters, nextTableId: table.id + 1 },
+    tables: withEntry(rest.tables, table.id, { ...record, table }),
+  };
+}
+
+/** Whether `takeSeed` has made the second record from the first. A table that is created again has another `createdMs`. */
+export function hasTakenSeed(before: TableRecord, after: TableRecord): boolean {
+  return awaitsRestore(before) && before.table.name === after.table.name && before.createdMs === after.createdMs;
+}
