@@ -1,11 +1,10 @@
 /** One pass of a whole restore: sorts the log, and writes the slots that the journal lacks. */
 
-import type { ExpiryMode } from "../../node/meta/tables/expiry-modes.ts";
 import type { SnapshotEntry } from "../../node/shard/replica/replica-log.ts";
 import { type ImportDeps, Patience } from "../../operator/redis/patience.ts";
 import type { RoutedServer } from "../../operator/redis/routed-server.ts";
 import type { ArchiveReader, RestorePlan } from "./archive-reader.ts";
-import { suitsCopies } from "./copies/offer-seed.ts";
+import { type CopyOptions, suitsCopies } from "./copies/offer-seed.ts";
 import { SlotCopier } from "./copies/slot-copier.ts";
 import { estimateLeftMs } from "./core/expiries.ts";
 import type { Journal } from "./journal.ts";
@@ -17,7 +16,7 @@ import { type SlotJob, SlotRestorer } from "./slot-restorer.ts";
 import { type SortedLog, sizeOf, sortLog } from "./sort-log.ts";
 import { WriteQueue } from "./write-queue.ts";
 
-export interface CopyJob {
+export interface CopyJob extends CopyOptions {
   readonly archive: ArchiveReader;
   readonly plan: RestorePlan;
   readonly journal: Journal;
@@ -27,8 +26,6 @@ export interface CopyJob {
   readonly scratchBytes?: number | undefined;
   /** Seconds. */
   readonly patience: number;
-  /** Absent: keep. */
-  readonly expiries?: ExpiryMode | undefined;
   /** Called before the first key is written. */
   readonly onSlots: () => void;
   /** Aborts the signal. */
@@ -48,7 +45,7 @@ export async function copySlots(job: CopyJob, deps: ImportDeps): Promise<void> {
     const log = await sortLog({ ...job, directory, isNeeded: (slot) => slot >= doneSlots }, deps);
     job.onSlots();
     // A rest takes scratch space that writing key by key may not need.
-    const sendsCopies = warning === undefined && job.target.isGated && suitsCopies(plan, job.expiries);
+    const sendsCopies = warning === undefined && job.target.isGated && suitsCopies(plan, job);
     await writeSlots({ ...job, sendsCopies }, log, deps);
   } finally {
     removeScratch(directory);

@@ -108,8 +108,9 @@ class Restore {
       const source = await this.#plan(found);
       const { moment } = source.plan;
       if (lane === undefined || this.#request.dryRun) return output.line("dry run: nothing was written");
-      if (found === undefined && lane.target.isGated && suitsCopies(source.plan, this.#request.expiries)) {
-        await offerSeed(lane, source.plan, new Patience(this.#request.patience, this.#deps));
+      if (found === undefined && lane.target.isGated && suitsCopies(source.plan, this.#request)) {
+        const offer = { moment, token: this.#request.restoreToken };
+        await offerSeed(lane, offer, new Patience(this.#request.patience, this.#deps));
       }
       const journal = await this.#claim(lane, moment, found);
       this.#chooseStart(journal, lane.target.nowMs());

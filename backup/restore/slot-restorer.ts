@@ -6,7 +6,7 @@
 
 import { join } from "node:path";
 import type { HashKey } from "../../node/base/bytes/hash.ts";
-import { type Clock, nextTurn } from "../../node/base/clock.ts";
+import type { Clock } from "../../node/base/clock.ts";
 import { readU64, viewOf } from "../../node/binlog/entry.ts";
 import type { PageSource, StoredRecord } from "../../node/commands/keys/stored-key.ts";
 import { isIndexKind, pageKey, recordKeyOffset } from "../../node/engine/format/key-codec.ts";
@@ -33,30 +33,23 @@ import type { KeySink } from "./key-sink.ts";
 import type { LogSpool } from "./log-spool.ts";
 import type { RestoreStatus } from "./restore-status.ts";
 import type { ScratchPlane, ScratchSlot } from "./scratch-plane.ts";
-import { countExpiringFields, readLibraries, readValue, WHOLE_BYTES } from "./stored-value.ts";
+import { readSlotLog, type SlotLog, surveySlotLog } from "./slot-log.ts";
+import { countExpiringFields, readLibraries, readValue } from "./stored-value.ts";
 
 const MIB = 1024 * 1024;
 /** Opening a plane is slow, so small slots share one until it holds this much. */
 const PLANE_BYTES = 32 * MIB;
 const SLOT_OVERHEAD_BYTES = 64 * 1024;
-const OVERWRITE_LIMITS = { valueBytes: WHOLE_BYTES, memoryBytes: 32 * MIB };
 const READ_RECORDS = 1000;
 const READ_BYTES = MIB / 2;
 /** The first byte of a snapshot entry's key (docs/formats/keys.md). */
 export const KIND = { record: 1, expiry: 3, keyspaceRecord: 5 } as const;
-/** Where a log entry has its index. */
-const INDEX_AT = 16;
 
-export interface SlotJob {
-  readonly slot: number;
+export interface SlotJob extends SlotLog {
   readonly base: BaseCopy;
   readonly parts: AsyncIterable<Iterable<SnapshotEntry>>;
-  /** The index of the last log entry to replay. */
-  readonly endIndex: number;
   /** The slot's share of the progress. */
   readonly sizeBytes: number;
-  /** Selects the log entries to read. Absent: all. A replay needs all. */
-  readonly isRelevant?: (body: Buffer) => boolean;
 }
 
 /** The part of a slot that a partial restore needs, if the relevant log entries need no replay. */
@@ -111,7 +104,7 @@ export class SlotRestorer {
     const { spool, status } = this.#deps;
     this.#slotEndBytes = status.doneBytes + whole.sizeBytes;
     const narrow = { ...whole, ...shortcut };
-    const log = (await this.#findOverwrites(narrow)) ?? (await this.#findTouched(whole));
+    const log = await surveySlotLog(narrow, this.#deps, this.#hashKey);
     const job = log instanceof Overwrites ? narrow : whole;
     let scratch = log instanceof Overwrites ? undefined : await this.#beginScratch(job);
     for await (const entries of job.parts) {
@@ -137,34 +130,6 @@ export class SlotRestorer {
     this.#plane = undefined;
     this.#planeBytes = 0;
     await plane?.close();
-  }
-
-  async *#readLog({ slot, endIndex, isRelevant }: SlotJob): AsyncGenerator<Buffer[]> {
-    const isKept = (body: Buffer) => readU64(viewOf(body), INDEX_AT) <= endIndex;
-    for (const bodies of this.#deps.spool.read(slot)) {
-      // Timers must run meanwhile, or the journal's lease would lapse.
-      await nextTurn();
-      this.#deps.signal.throwIfAborted();
-      const kept = isKept(bodies.at(-1) as Buffer) ? bodies : bodies.filter(isKept);
-      if (kept.length === 0) return;
-      yield isRelevant === undefined ? kept : kept.filter(isRelevant);
-    }
-  }
-
-  /** Undefined if the log must be replayed. */
-  async #findOverwrites(job: SlotJob): Promise<Overwrites | undefined> {
-    const overwrites = new Overwrites(OVERWRITE_LIMITS);
-    for await (const bodies of this.#readLog(job)) {
-      if (!bodies.every((body) => overwrites.noteEntry(body))) return undefined;
-    }
-    return overwrites;
-  }
-
-  async #findTouched(job: SlotJob): Promise<TouchedKeys> {
-    const { TouchedKeys } = await import("./core/touched-keys.ts");
-    const touched = new TouchedKeys(this.#hashKey, this.#deps.spool.sizeOf(job.slot));
-    for await (const bodies of this.#readLog(job)) for (const body of bodies) touched.noteEntry(body);
-    return touched;
   }
 
   async #beginScratch({ slot, base }: SlotJob): Promise<ScratchSlot> {
@@ -210,7 +175,7 @@ export class SlotRestorer {
   }
 
   async #writeOverwrites(job: SlotJob, overwrites: Overwrites): Promise<void> {
-    for await (const bodies of this.#readLog(job)) {
+    for await (const bodies of readSlotLog(job, this.#deps)) {
       const byDatabase: RecordsByDatabase = new Map();
       const add = (database: number, record: StoredRecord) => addRecord(byDatabase, database, record);
       for (const body of bodies) overwrites.takeEntry(body, add);
@@ -224,7 +189,7 @@ export class SlotRestorer {
   }
 
   async #replay(job: SlotJob, scratch: ScratchSlot): Promise<void> {
-    for await (const bodies of this.#readLog(job)) {
+    for await (const bodies of readSlotLog(job, this.#deps)) {
       await scratch.replay(bodies);
       this.#noteScratch(bodies.reduce((sum, body) => sum + body.length, 0));
     }

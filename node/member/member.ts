@@ -191,7 +191,7 @@ export class Member {
     );
     this.#peering = peering;
     const server = this.#node.createServer({ plane, source: routes, calls });
-    this.#connectRestores(server, { agent, plane, peering });
+    this.#connectRestores(server, { agent, plane, peering, secret });
     const users = new RelayedUsers({ agent, clock: this.#node.clock, log: this.#node.log });
     await this.#node.run(users);
     server.useUserStore(users.store);
@@ -228,9 +228,9 @@ export class Member {
 
   #connectRestores(
     { restoreGate }: ClientServer,
-    parts: { agent: ManagerAgent; plane: DataPlane; peering: Peering },
+    parts: { agent: ManagerAgent; plane: DataPlane; peering: Peering; secret: SecretSource },
   ): void {
-    const { agent, plane, peering } = parts;
+    const { agent, plane, peering, secret } = parts;
     restoreGate.useManagers((body) =>
       agent.ask("POST", "/v1/restore", { schema: restoreStepReplySchema, body, timeoutMs: RESTORE_STEP_TIMEOUT_MS }),
     );
@@ -242,6 +242,7 @@ export class Member {
         topology: () => agent.current(),
         hashKeyOf: (table) => hashKeyOf(agent.current(), table),
       }),
+      secret,
     );
   }
 

@@ -50,7 +50,7 @@ export function withArchive(
     annotations: { [CREDENTIALS_HASH]: credentialsHash },
     // Kubernetes would replace $(NAME) in a user's text with that variable, which may be a credential.
     args: [...parts.args, ...asArguments(flags)].map((text) => text.replaceAll("$", () => "$$")),
-    env: [...env, ...proxyVariables],
+    env: [...(parts.env ?? []), ...env, ...proxyVariables],
     mounts,
     volumes,
   };

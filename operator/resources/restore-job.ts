@@ -1,9 +1,10 @@
 /**
- * The Job that runs `pika restore` for a PikaTable. It is an ordinary client with the table's password, and gets none of
+ * The Job that runs `pika restore` for a PikaTable. It is a client with the table's password and its restore token, and gets none of
  * the cluster's credentials. Its container is restarted until it succeeds, and resumes each time. Pure.
  */
 
 import { createHash } from "node:crypto";
+import { RESTORE_TOKEN_VARIABLE } from "../../node/base/auth/restore-token.ts";
 import { flagsOfRestore, type RestoreSpec } from "../api/v1alpha1/backup.ts";
 import { canonicalJson } from "../kube/core/intent.ts";
 import { nanosOf } from "../kube/core/quantity.ts";
@@ -30,9 +31,12 @@ export interface RestoreBlueprint extends ArchiveAccess {
   readonly clusterId?: string | undefined;
   readonly password: { readonly name: string; readonly key: string } | undefined;
   readonly tls: TargetTls | undefined;
+  /** See restore-token.ts. */
+  readonly token?: string | undefined;
 }
 
 const OWN_CLUSTER_SINCE = "0.5.0";
+const TOKEN_SINCE = "0.5.0";
 const PASSWORD_FOLDER = "/etc/pika/target-password";
 const CA_FOLDER = "/etc/pika/target-ca";
 const CERTIFICATE_FOLDER = "/etc/pika/target-certificate";
@@ -63,7 +67,7 @@ export function restoreJob(place: PodPlace, blueprint: RestoreBlueprint): ChildI
 }
 
 function partsOf(place: PodPlace, blueprint: RestoreBlueprint): PodParts {
-  const { objectName, tableName, restore, password, tls } = blueprint;
+  const { objectName, tableName, restore, password, tls, token } = blueprint;
   const certificate = tls && restore.clientCertificateSecretRef;
   const template = tableTemplateOf(place, restore, blueprint.location);
   const isCurrent = handlesDisruptions(place);
@@ -108,12 +112,14 @@ function partsOf(place: PodPlace, blueprint: RestoreBlueprint): PodParts {
     mounts.push({ name: "target-certificate", mountPath: CERTIFICATE_FOLDER, readOnly: true });
     volumes.push(secretVolume("target-certificate", certificate.name));
   }
+  const takesToken = token !== undefined && version !== undefined && runsAtLeast({ version }, TOKEN_SINCE);
   return {
     role: "restore",
     template: isCurrent ? withQuickReplacement(restore.scratch ? template : withScratchRequest(template)) : template,
     labels: { [TABLE_LABEL]: objectName },
     image: place.image,
     args: ["restore", target, "--once", ...asArguments(flags)],
+    env: takesToken ? [{ name: RESTORE_TOKEN_VARIABLE, value: token }] : [],
     mounts,
     volumes,
     graceSeconds: 30,

@@ -6,6 +6,8 @@ import { fileURLToPath } from "node:url";
 import type { Redis } from "ioredis";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { present } from "../../node/base/assert.ts";
+import { readSecrets } from "../../node/base/auth/cluster-secret.ts";
+import { restoreTokenOf } from "../../node/base/auth/restore-token.ts";
 import { hashLayout, slotOf } from "../../node/meta/slot.ts";
 import { LocalClusterProcess } from "../support/processes/local-cluster.ts";
 import { eventually, waitFor } from "../support/wait-for.ts";
@@ -59,6 +61,10 @@ function writeManifest(isArchived = true): string {
     ),
   ];
   return cluster.writeManifest(documents.join("\n---\n"));
+}
+
+function tokenOf(table: string): string {
+  return restoreTokenOf(readSecrets(cluster.secretFile)[0] ?? "", table);
 }
 
 function connect(table: string, db = 0, node = 0): Redis {
@@ -225,9 +231,16 @@ test("a leader refuses bad copies, and a table that gets a quota resumes key by 
   const copy = (step: string, argument: string | Buffer) =>
     redis.call("PKRESTORE", "COPY", step, argument).catch((error: Error) => error.message);
   const begin = (over: object = {}) =>
-    copy("BEGIN", JSON.stringify({ slots: SLOTS, hashSeed, slot: 3, sizeBytes: 1, ...over }));
+    copy(
+      "BEGIN",
+      JSON.stringify({ slots: SLOTS, hashSeed, slot: 3, sizeBytes: 1, token: tokenOf("limited"), ...over }),
+    );
   expect(await begin()).toMatch(/^ERR PKRESTORE BEGIN has not let this connection in/);
   await redis.call("PKRESTORE", "BEGIN");
+  for (const token of [undefined, tokenOf("orders")]) {
+    expect(await begin({ token })).toMatch(/^ERR the restore token is not/);
+    expect(await copy("SEED", JSON.stringify({ token }))).toMatch(/^ERR the restore token is not/);
+  }
   expect(await begin({ hashSeed: "0".repeat(16) })).toMatch(/^ERR the table has another hash seed/);
   expect(await begin({ slot: SLOTS })).toMatch(/^TRYAGAIN this node does not serve slot 4/);
   const record = (tag: number, key: string, value: string) =>
@@ -257,7 +270,8 @@ test("a table that one of its logins has closed takes neither a seed nor a copy"
   const redis = connect("plain");
   await waitFor(() => redis.call("PKRESTORE", "BEGIN").catch(() => undefined));
   const source = { clusterId: "f".repeat(32), id: 1, slots: SLOTS, hashSeed: "0".repeat(16), slot: 0, sizeBytes: 1 };
-  const copy = (step: string) => redis.call("PKRESTORE", "COPY", step, JSON.stringify(source));
+  const copy = (step: string) =>
+    redis.call("PKRESTORE", "COPY", step, JSON.stringify({ ...source, token: tokenOf("plain") }));
   await expect(copy("SEED")).rejects.toThrow("does not wait for a restore of spec.restore");
   await expect(copy("BEGIN")).rejects.toThrow("was not created with spec.restore");
 });

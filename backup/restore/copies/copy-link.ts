@@ -36,16 +36,16 @@ export interface CopyPlace {
 
 export class CopyLink {
   readonly #lane: Lane;
-  readonly #shape: CopyShape;
+  readonly #shape: CopyShape & { readonly token: string | undefined };
   #place: CopyPlace | undefined;
   #chunk = newChunk();
   #full: Buffer[] = [];
   /** Oldest first. */
   #inFlight: Promise<unknown>[] = [];
 
-  constructor(lane: Lane, { slots, hashSeed }: CopyShape) {
+  constructor(lane: Lane, { slots, hashSeed }: CopyShape, token: string | undefined) {
     this.#lane = lane;
-    this.#shape = { slots, hashSeed };
+    this.#shape = { slots, hashSeed, token };
   }
 
   /** @param sizeBytes an estimate, for which the leader must have room. */

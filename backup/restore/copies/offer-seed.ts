@@ -13,19 +13,31 @@ const MIB = 1024 * 1024;
 const MIN_TABLE_BYTES = 16 * MIB;
 const MIN_MEAN_SLOT_BYTES = 2 * MIB;
 
+export interface CopyOptions {
+  /** Absent: keep. */
+  readonly expiries?: ExpiryMode | undefined;
+  readonly restoreToken?: string | undefined;
+}
+
 /** What the restore knows by itself. The target judges its own settings. */
-export function suitsCopies({ moment, slots }: RestorePlan, expiries: ExpiryMode = "keep"): boolean {
+export function suitsCopies({ moment, slots }: RestorePlan, { expiries = "keep", restoreToken }: CopyOptions): boolean {
   const sizeBytes = slots.reduce((sum, slot) => sum + sizeOf(slot), 0);
   const isLarge = sizeBytes >= Math.max(MIN_TABLE_BYTES, slots.length * MIN_MEAN_SLOT_BYTES);
-  return isLarge && expiries === "keep" && moment.table.distribution === "Hash";
+  return Boolean(restoreToken) && isLarge && expiries === "keep" && moment.table.distribution === "Hash";
 }
 
 /** It must precede the journal, because a target that takes the seed is emptied. A target that declines gets no copies. */
-export async function offerSeed(lane: Lane, { moment }: RestorePlan, patience: Patience): Promise<void> {
+export async function offerSeed(
+  lane: Lane,
+  { moment, token }: Pick<RestorePlan, "moment"> & { readonly token: string | undefined },
+  patience: Patience,
+): Promise<void> {
   const { clusterId, id, slots, hashSeed } = moment.table;
   const source: SeedSource = { clusterId, id, slots, hashSeed };
   const offer = async (): Promise<void> => {
-    await lane.attempt(() => lane.call(lane.target.entry, ["PKRESTORE", "COPY", "SEED", JSON.stringify(source)]));
+    await lane.attempt(() =>
+      lane.call(lane.target.entry, ["PKRESTORE", "COPY", "SEED", JSON.stringify({ ...source, token })]),
+    );
     // The table has new replicas.
     lane.disconnect();
     lane.target.noteFailure();

@@ -23,10 +23,10 @@ import { Overwrites } from "../core/overwrites.ts";
 import { hasJournalName, JOURNAL_KEY, type Journal, type Tally } from "../journal.ts";
 import type { KeySink } from "../key-sink.ts";
 import type { RestoreStatus } from "../restore-status.ts";
+import { readSlotLog, surveySlotLog } from "../slot-log.ts";
 import { hashKeyOf, type SlotJob } from "../slot-restorer.ts";
 import { type SortedLog, sizeOf } from "../sort-log.ts";
 import { CopyFailure, CopyLink, type CopyPlace } from "./copy-link.ts";
-import { SlotLog } from "./slot-log.ts";
 import { SlotRest } from "./slot-rest.ts";
 import { SlotSplitter } from "./slot-splitter.ts";
 
@@ -41,6 +41,7 @@ export interface SlotCopierDeps extends ImportDeps {
   readonly archive: ArchiveReader;
   readonly plan: RestorePlan;
   readonly journal: Journal;
+  readonly restoreToken?: string | undefined;
   readonly target: RoutedServer;
   readonly status: RestoreStatus;
   readonly log: SortedLog;
@@ -71,7 +72,7 @@ export class SlotCopier {
 
   constructor(deps: SlotCopierDeps) {
     this.#deps = deps;
-    this.#link = new CopyLink(deps.target.openLane(), deps.plan.moment.table);
+    this.#link = new CopyLink(deps.target.openLane(), deps.plan.moment.table, deps.restoreToken);
   }
 
   async run(): Promise<void> {
@@ -166,10 +167,13 @@ export class SlotCopier {
     const { base, parts, rest, endBytes } = slot;
     const link = this.#link;
     const hashKey = hashKeyOf(plan.moment.table);
-    const entries = new SlotLog(this.#deps.log, slot.slot, signal);
-    const log = await entries.survey(hashKey);
+    const entries = { slot: slot.slot, endIndex: this.#deps.log.cut.endOf(slot.slot) };
+    const source = { spool: this.#deps.log.spool, signal };
+    const log = await surveySlotLog(entries, source, hashKey);
     const splitter = new SlotSplitter({
-      ...{ hashKey, log, keyspaces: base.databases?.states.map(({ keyspace }) => keyspace) ?? [] },
+      hashKey,
+      log,
+      keyspaces: base.databases?.states.map(({ keyspace }) => keyspace) ?? [],
       goneUntilMs: () => Math.max(plan.moment.timeMs, target.nowMs()),
       isOrdinary: (database, record) => !hasJournalName(database, record.key) && writer.takes(database, record),
       toRest: (entry) => rest.add(entry),
@@ -187,7 +191,7 @@ export class SlotCopier {
     }
     if (!(log instanceof Overwrites)) return { counts: splitter.counts, isLogLeft: true };
     const take = (database: number, record: StoredRecord): void => splitter.takeOverwrite(database, record);
-    for await (const bodies of entries.read()) {
+    for await (const bodies of readSlotLog(entries, source)) {
       for (const body of bodies) log.takeEntry(body, take);
       await link.send();
     }

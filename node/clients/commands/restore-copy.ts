@@ -16,6 +16,7 @@ const CONFIRM_MS = 1000;
 const beginSchema = seedSourceSchema
   .pick({ slots: true, hashSeed: true })
   .extend({ slot: countSchema, sizeBytes: countSchema });
+const tokenSchema = z.object({ token: z.string().default("") });
 const confirmSchema = z.object({ slot: countSchema, term: countSchema });
 
 function readJson<Value>(schema: z.ZodType<Value>, argv: Argv): Value {
@@ -28,8 +29,10 @@ function readJson<Value>(schema: z.ZodType<Value>, argv: Argv): Value {
 async function runStep(restore: SessionRestore, argv: Argv): Promise<number | void> {
   switch (argv.text(2).toLowerCase()) {
     case "seed":
+      restore.checkToken(readJson(tokenSchema, argv).token);
       return await restore.takeSeed(readJson(seedSourceSchema, argv));
     case "begin":
+      restore.checkToken(readJson(tokenSchema, argv).token);
       return await restore.copies().begin(readJson(beginSchema, argv));
     case "chunk":
       return await restore.copies().write(Buffer.from(argv.view(3)));

@@ -19,6 +19,8 @@ export interface SessionRestore {
     action: RestoreStep["action"],
     progress?: RestoreProgress,
   ): Promise<Pick<RestoreStepReply, "state"> | { readonly error: string }>;
+  /** @throws OperatingError unless this is the restore token of the connection's table. */
+  checkToken(token: string): void;
   /** Resolves once the table has the source's hash seed. @throws OperatingError, `Interrupted` if another try may succeed. */
   takeSeed(source: SeedSource): Promise<void>;
   /** @throws OperatingError unless PKRESTORE BEGIN has let the connection in. */

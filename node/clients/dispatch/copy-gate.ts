@@ -2,8 +2,8 @@
  * Runs PKRESTORE COPY, except for its seed: passes a restore's copies to the slots that this node leads.
  *
  * Invariants
- * 1. A copy has stored pages, which no command has checked. So it begins only if the managers say that `spec.restore` asks
- *    for the restore, and not in a table that one of its logins has closed.
+ * 1. A copy has stored pages, which no command has checked. So it begins only with the restore token, and if the managers
+ *    say that `spec.restore` asks for the restore.
  * 2. A table has at most one open copy on this node. That ends with its connection, its first failure, or the next copy.
  * 3. A copy gets one call at a time.
  */

@@ -8,6 +8,8 @@
  */
 
 import { present } from "../../base/assert.ts";
+import type { SecretSource } from "../../base/auth/cluster-secret.ts";
+import { isRestoreToken } from "../../base/auth/restore-token.ts";
 import { type Clock, delay } from "../../base/clock.ts";
 import { codeOf, messageOf, OperatingError } from "../../base/errors.ts";
 import { noTableText } from "../../calls/replies/refusals.ts";
@@ -52,6 +54,7 @@ export class RestoreGate {
   readonly #deps: RestoreGateDeps;
   #relay: RelayRestoreStep | undefined;
   #copies: CopyGate | undefined;
+  #secret: SecretSource | undefined;
   #closed: ReadonlySet<TableView> = new Set();
   /** Tables that this node has asked to close, and that other nodes may still serve. */
   readonly #unconfirmed = new WeakSet<TableView>();
@@ -72,7 +75,8 @@ export class RestoreGate {
   }
 
   /** It follows `useManagers`. */
-  useSlots(slots: RestoredSlots): void {
+  useSlots(slots: RestoredSlots, secret: SecretSource): void {
+    this.#secret = secret;
     const isDeclared = async ({ id }: TableView): Promise<boolean> =>
       (await this.#demand({ table: id, action: "state" })).isDeclared === true;
     this.#copies = new CopyGate({ slots, isDeclared });
@@ -81,6 +85,10 @@ export class RestoreGate {
   viewOf(session: ClientSession): SessionRestore {
     return {
       run: (action, progress) => this.#run(session, { table: session.access.table.id, action, progress }),
+      checkToken: (token) => {
+        if (isRestoreToken(token, session.access.table.name, this.#secret?.secrets ?? [])) return;
+        throw new OperatingError("OutOfStep", "the restore token is not that of this table");
+      },
       takeSeed: async (source) => {
         this.#checkEntered(session);
         await this.#demand({ table: session.access.table.id, action: "seed", source });

@@ -1,6 +1,7 @@
 /** The command line of `pika restore`. The code that reads archives is in backup/, above this layer, so the program hands it in. */
 
 import { type Command, InvalidArgumentError, Option } from "commander";
+import { RESTORE_TOKEN_VARIABLE } from "../../../node/base/auth/restore-token.ts";
 import { parseSize } from "../../../node/base/text/sizes.ts";
 import { INTERNAL_DATABASE } from "../../../node/meta/tables/databases.ts";
 import { EXPIRY_MODES, type ExpiryMode } from "../../../node/meta/tables/expiry-modes.ts";
@@ -49,6 +50,8 @@ export interface RestoreRequest extends ArchiveLocation {
   readonly targetUrl: string | undefined;
   /** From the environment. */
   readonly targetPassword: string | undefined;
+  /** From the environment. With it, the restore may send whole slots. */
+  readonly restoreToken?: string | undefined;
   readonly targetPasswordFile: string;
   readonly targetCaFile: string;
   readonly targetTlsServerName: string;
@@ -146,6 +149,7 @@ export function addRestore(program: Command, deps: RestoreVerbDeps): void {
         patience: flags.patience,
         targetUrl: url,
         targetPassword: deps.environment.PIKA_TARGET_PASSWORD,
+        restoreToken: deps.environment[RESTORE_TOKEN_VARIABLE],
         targetPasswordFile: flags.targetPasswordFile ?? "",
         targetCaFile: flags.targetCaFile ?? "",
         targetTlsServerName: flags.targetTlsServerName ?? "",

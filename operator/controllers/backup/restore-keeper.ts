@@ -4,15 +4,19 @@
  */
 
 import { X509Certificate } from "node:crypto";
+import { splitSecrets } from "../../../node/base/auth/cluster-secret.ts";
+import { restoreTokenOf } from "../../../node/base/auth/restore-token.ts";
+import { decodeText } from "../../../node/base/text/encoding.ts";
 import { STORE_SETTINGS_SINCE } from "../../api/v1alpha1/archive-location.ts";
 import { archiveOfRestore, findProxyVariables, type RestoreSpec } from "../../api/v1alpha1/backup.ts";
 import { specInForce } from "../../api/v1alpha1/cluster/stored-spec.ts";
 import { statusOf } from "../../kube/api-error.ts";
 import type { ChildCall } from "../../kube/child-writer.ts";
 import { controllerUidOf, objectKey, type Resource } from "../../kube/core/api-object.ts";
-import { SECRETS } from "../../kube/secret-reader.ts";
+import { SECRETS, type Secret } from "../../kube/secret-reader.ts";
 import { secretNames, TABLE_LABEL } from "../../resources/child-names.ts";
 import { runsAtLeast } from "../../resources/cluster-blueprint.ts";
+import { CLUSTER_SECRET_KEY } from "../../resources/configuration.ts";
 import { inheritedOf } from "../../resources/inherited-metadata.ts";
 import { JOBS, PIKA_TABLES } from "../../resources/kinds.ts";
 import { restoreJob, restoreJobName, type TargetTls } from "../../resources/restore-job.ts";
@@ -120,6 +124,7 @@ class RestoreKeeper {
       tableName: tableNameOf(live),
       clusterId: cluster?.status?.clusterID,
       password: spec.passwordSecretRef,
+      token: await this.#readToken(),
       // With spec.backup, the pod has all variables of its template already.
       proxyVariables: usesProxy && !ofCluster.backup ? findProxyVariables(ofCluster) : [],
     };
@@ -153,6 +158,14 @@ class RestoreKeeper {
     const [certFault, keyFault] = [findPemFault(cert, "certificate"), findPemFault(key, "private key")];
     const fault = certFault ? `tls.crt ${certFault}` : keyFault && `tls.key ${keyFault}`;
     return fault ? waitFor("SecretInvalid", `${field}: in Secret ${ref.name} ${fault}`) : undefined;
+  }
+
+  async #readToken(): Promise<string | undefined> {
+    const { live, spec } = this.#observation;
+    const scope = { namespace: this.#namespace, name: secretNames.cluster(spec.clusterRef.name) };
+    const stored: Secret | undefined = await this.#deps.runtime.reader.read(scope, this.#call(SECRETS));
+    const [secret] = splitSecrets(decodeText(Buffer.from(stored?.data?.[CLUSTER_SECRET_KEY] ?? "", "base64")));
+    return secret && restoreTokenOf(secret, tableNameOf(live));
   }
 
   /** Undefined for plain TCP. Where TLS is optional, it is used only if the certificate is sure to verify. */

@@ -62,6 +62,18 @@ test("a restore in place names its own cluster from 0.5.0 on, unless the manifes
   expect(others).toEqual([false, false, false, false]);
 });
 
+test("a restore gets its token from 0.5.0 on", () => {
+  const table = { objectName: "copy", tableName: "orders", password: undefined, tls: undefined, token: "proof" };
+  const hasToken = (version: string) => {
+    const job = restoreJob(
+      { ...placeOf({ backup: S3 }), version },
+      { ...table, restore: {}, location: S3, credentialsHash: "" },
+    );
+    return JSON.stringify(job).includes('{"name":"PIKA_RESTORE_TOKEN","value":"proof"}');
+  };
+  expect(["0.4.0", "0.5.0"].map(hasToken)).toEqual([false, true]);
+});
+
 test("a restore gets its time in the form that every version reads, and --expiries only if they change", () => {
   const argsWith = (restore: RestoreSpec) => argsOf(jobOf({ backup: S3 }, restore));
   expect(argsWith({ time: "2026-12-27 10:30 +0100", expiries: "Shift" })).toContain(
