@@ -13,16 +13,9 @@
 import { AssertionError } from "../../node/base/assert.ts";
 import { aborted, type Clock } from "../../node/base/clock.ts";
 import type { Logger } from "../../node/base/log.ts";
-import type {
-  StandbyProblem,
-  StandbyReply,
-  StandbyReport,
-  StandbySource,
-  StandbySpec,
-} from "../../node/meta/api/standby-api.ts";
-import { findArchiveLoss } from "./core/archive-health.ts";
+import type { StandbyReply, StandbyReport, StandbySource } from "../../node/meta/api/standby-api.ts";
 import { decideClaim, UNCLAIMED } from "./core/claims.ts";
-import { addWayOut, describeProblem } from "./core/problems.ts";
+import { describeProblem } from "./core/problems.ts";
 import {
   canDoWithoutArchive,
   chooseRetiming,
@@ -32,12 +25,12 @@ import {
   findPromotionLimitMs,
   goalOf,
   type Loss,
-  type SealDecision,
   tagOfSeal,
 } from "./core/promotion.ts";
 import { isFilled, type TableView } from "./core/survey.ts";
-import { CutWriter } from "./loop/cut-writer.ts";
+import { CutSeries, type Round } from "./loop/cut-series.ts";
 import { GuardedArchive } from "./loop/guarded-archive.ts";
+import { LossJudge } from "./loop/loss-judge.ts";
 import { MomentChecker } from "./loop/moment-checker.ts";
 import { ProblemTracker } from "./loop/problem-tracker.ts";
 import { Reporter } from "./loop/reporter.ts";
@@ -49,10 +42,6 @@ import type { CutPlan, SourceArchive, SourceCopies, StandbyManager, StandbySlots
 const POLL_MS = 500;
 const AUDIT_PAUSE_MS = 1000;
 const LOSS_CHECK_PAUSE_MS = 250;
-/** The least time between a cut and one that only advances the time. */
-const IDLE_CUT_MS = 1000;
-/** How long a promotion with `acceptsLoss` waits for its next cut, and for followers. */
-const PATIENCE_MS = 15_000;
 const CLEANUP_TIMEOUT_MS = 2000;
 
 export interface ReplicatorDeps {
@@ -64,13 +53,6 @@ export interface ReplicatorDeps {
   readonly manager: StandbyManager;
 }
 
-/** What one round works with. `spec` is replaced only when it changes, so it can be compared by identity. */
-interface Round {
-  readonly table: StandbyTable;
-  readonly spec: StandbySpec;
-  readonly signal: AbortSignal;
-}
-
 export class Replicator {
   readonly #run: string;
   readonly #deps: ReplicatorDeps;
@@ -78,24 +60,17 @@ export class Replicator {
   readonly #checker: MomentChecker;
   readonly #reporter: Reporter;
   readonly #problems: ProblemTracker;
+  readonly #cuts: CutSeries;
+  readonly #judge: LossJudge;
   readonly #stop = new AbortController();
   #round = new AbortController();
   /** The last reply, however old. */
   #reply: StandbyReply | undefined;
-  #specChangedMs = 0;
-  /** When the goal last changed, which `acceptsLoss` does not do. */
-  #goalChangedMs = 0;
-  /** Since when the slots have answered and no cut has brought them nearer to the goal. */
-  #stalledSinceMs = 0;
   #source: StandbySource | undefined;
   #table: StandbyTable | undefined;
   #claims = UNCLAIMED;
   /** Whether the round depends on the archive now. */
   #isReading = false;
-  /** The time of the cut that is being written. */
-  #writingTimeMs: number | undefined;
-  #lastCutMs = Number.NEGATIVE_INFINITY;
-  #copy: StandbyReport["copy"];
   #promoted: Pick<StandbyReport, "promoted" | "promotionTag"> | undefined;
 
   /** @param options.run 16 random hex digits. */
@@ -105,6 +80,8 @@ export class Replicator {
     this.#archive = new GuardedArchive(deps);
     this.#checker = new MomentChecker(deps.clock, this.#archive);
     this.#problems = new ProblemTracker(deps);
+    this.#cuts = new CutSeries({ ...deps, archive: this.#archive });
+    this.#judge = new LossJudge({ clock: deps.clock, archive: this.#archive, problems: this.#problems });
     this.#reporter = new Reporter({ ...deps, readReport: () => this.report, onReply: (reply) => this.#accept(reply) });
   }
 
@@ -118,8 +95,8 @@ export class Replicator {
       source: this.#reply?.source?.folder === undefined ? this.#source : undefined,
       isFilled: view && isFilled(view),
       reachedMs: view?.reached?.timeMs,
-      copy: this.#copy && { ...this.#copy },
-      problem: this.#findProblem(),
+      copy: this.#cuts.copy,
+      problem: this.#promoted ? undefined : this.#judge.findProblem(this.#table),
       isSourceReadOnly: this.#archive.isSourceReadOnly || undefined,
       checked: this.#checker.answer,
       promoted: this.#promoted?.promoted,
@@ -158,10 +135,8 @@ export class Replicator {
     }
     this.#checker.ask(reply.check);
     if (!isSameSpec) {
-      this.#specChangedMs = clock.monotonicMs();
-      if (JSON.stringify(before && goalOf(before.spec)) !== JSON.stringify(goalOf(reply.spec)))
-        this.#goalChangedMs = this.#stalledSinceMs = this.#specChangedMs;
-      if (!this.#canKeepWriting(reply.spec)) this.#round.abort();
+      this.#judge.noteNewSpec(reply.spec);
+      if (!this.#cuts.canKeepWriting(reply.spec)) this.#round.abort();
     }
     const slotCount = reply.source?.slots ?? this.#source?.slots;
     const id = slotCount === undefined ? undefined : reply.tableId;
@@ -171,16 +146,9 @@ export class Replicator {
     this.#table =
       id === undefined || slotCount === undefined ? undefined : new StandbyTable({ id, slotCount }, { clock, slots });
     this.#claims = UNCLAIMED;
-    this.#copy = undefined;
+    this.#cuts.forgetCopy();
     this.#promoted = undefined;
     this.#round.abort();
-  }
-
-  /** A cut may hold hours of copying, so it goes on if the new desired state allows its time. */
-  #canKeepWriting(spec: StandbySpec): boolean {
-    if (this.#writingTimeMs === undefined) return false;
-    if (spec.promote !== undefined) return this.#writingTimeMs <= findPromotionLimitMs(spec);
-    return this.#writingTimeMs <= this.#deps.clock.wallMs() - spec.delaySeconds * 1000;
   }
 
   async #work(): Promise<void> {
@@ -213,9 +181,13 @@ export class Replicator {
     const view = table.currentView ?? (await this.#survey(round));
     signal.throwIfAborted();
     if (view.seal !== undefined) return this.#promote(round, view, undefined);
-    const loss = this.#findLossToActOn();
-    if (loss !== undefined) return this.#promote(round, view, loss);
+    const loss = this.#judge.findLoss(this.#table);
+    return loss === undefined ? this.#advance(round, view) : this.#promote(round, view, loss);
+  }
 
+  /** The part of a round that needs the archive. */
+  async #advance(round: Round, view: TableView): Promise<number> {
+    const { signal } = round;
     this.#isReading = true;
     await this.#findSource(signal);
     await this.#checker.check(view, signal);
@@ -227,13 +199,13 @@ export class Replicator {
     if (plan.kind !== "waiting") this.#noteProgress();
     if (plan.kind !== "reached") {
       if (canDoWithoutArchive(round.spec)) this.#archive.noteFailure(plan.message);
-      if (round.spec.promote === undefined || canDoWithoutArchive(round.spec)) this.#copy = undefined;
+      if (round.spec.promote === undefined || canDoWithoutArchive(round.spec)) this.#cuts.forgetCopy();
       else await this.#followMeanwhile(round, view);
       throw new Setback(
         describeProblem(plan.kind === "passed" ? "PromotionPassed" : "WaitingForArchive", plan.message),
       );
     }
-    this.#copy = undefined;
+    this.#cuts.forgetCopy();
     if (round.spec.promote !== undefined) return this.#promote(round, view, lossOf(plan));
     if (view.reached !== undefined) return POLL_MS;
     const cause =
@@ -245,12 +217,12 @@ export class Replicator {
   async #followMeanwhile(round: Round, view: TableView): Promise<void> {
     const plan = await this.#archive.plan(view, findInterimGoal(round.spec, view.timeMs), round.signal);
     if (plan.kind === "cut") await this.#follow(round, view, { ...plan, isFinal: false });
-    else this.#copy = undefined;
+    else this.#cuts.forgetCopy();
   }
 
   #noteProgress(): void {
     this.#archive.noteProgress();
-    this.#stalledSinceMs = this.#deps.clock.monotonicMs();
+    this.#judge.resetStall();
   }
 
   async #findSource(signal: AbortSignal): Promise<void> {
@@ -272,7 +244,7 @@ export class Replicator {
   async #survey({ table, spec, signal }: Round): Promise<TableView> {
     const { clock, logger } = this.#deps;
     const statuses = await table.readStatuses().catch((error: unknown) => {
-      this.#stalledSinceMs = clock.monotonicMs();
+      this.#judge.resetStall();
       throw error;
     });
     if (table !== this.#table) signal.throwIfAborted();
@@ -281,8 +253,8 @@ export class Replicator {
     const { claim, rival } = this.#claims;
     if (rival !== undefined) {
       table.forget();
-      this.#stalledSinceMs = clock.monotonicMs();
-      this.#copy = undefined;
+      this.#judge.resetStall();
+      this.#cuts.forgetCopy();
       throw new Setback(describeProblem("Superseded", "Another replicator has taken over this table"));
     }
     if (claim !== table.claim) logger.info({ claim }, "claiming the table's slots");
@@ -291,45 +263,25 @@ export class Replicator {
   }
 
   async #follow(round: Round, view: TableView, plan: CutPlan): Promise<number> {
-    const { clock, logger, copies } = this.#deps;
-    const { table, spec, signal } = round;
+    const { clock } = this.#deps;
+    const { spec } = round;
     const startMs = clock.monotonicMs();
-    let after: TableView;
-    try {
-      const isIdle = plan.steps.length === 0 && view.reached !== undefined && spec.promote === undefined;
-      if (isIdle && clock.monotonicMs() - this.#lastCutMs < IDLE_CUT_MS) return POLL_MS;
-      const writer = new CutWriter({ plan, view, signal }, { clock, logger, table, copies, archive: this.#archive });
-      const { progress } = writer;
-      if (progress !== undefined && this.#copy === undefined) logger.info({ ...progress }, "copying slots");
-      // A fill takes several plans.
-      if (progress?.cause === "Fill") progress.copiedBytes = this.#copy?.copiedBytes ?? 0;
-      this.#copy = progress;
-      this.#writingTimeMs = plan.timeMs;
-      after = await writer.write();
-    } finally {
-      this.#writingTimeMs = undefined;
-      await this.#archive.close(plan, signal);
-    }
-    if (this.#copy !== undefined && after.reached !== undefined) {
-      logger.info({ cause: this.#copy.cause }, "all copied slots have reached a cut");
-      this.#copy = undefined;
-    }
-    this.#lastCutMs = clock.monotonicMs();
+    const after = await this.#cuts.write(round, view, plan);
+    if (after === undefined) return POLL_MS;
     this.#noteProgress();
     this.#reporter.reportSoon();
     if (!plan.isFinal || spec !== this.#reply?.spec) return 0;
     if (spec.promote !== undefined) return this.#promote(round, after, lossOf(plan));
-    return Math.max(0, startMs + POLL_MS - this.#lastCutMs);
+    return Math.max(0, startMs + POLL_MS - clock.monotonicMs());
   }
 
   /** @param loss why the view is not the promotion's goal. */
   async #promote({ table, spec, signal }: Round, view: TableView, loss: Loss | undefined): Promise<number> {
     this.#isReading = false;
-    this.#copy = undefined;
-    const decision = decideSealOf(table, view, { spec, loss });
+    this.#cuts.forgetCopy();
+    const decision = decideSeal(view, { loss, promotion: spec.promote ?? {}, lastNumber: table.lastNumber });
     if ("problem" in decision) throw new Setback(decision.problem);
-    const hasWaited = this.#deps.clock.monotonicMs() - this.#goalChangedMs >= PATIENCE_MS;
-    const waiting = { acceptsLag: hasWaited && spec.promote?.acceptsLoss === true, signal };
+    const waiting = { acceptsLag: this.#judge.hasWaited && spec.promote?.acceptsLoss === true, signal };
     await table.seal(view, decision.seal, waiting);
     const mode = chooseRetiming(spec.promote ?? {}, this.#deps.clock.wallMs() - decision.seal.timeMs);
     const counts = mode && (await table.retime(view, mode, waiting));
@@ -345,46 +297,6 @@ export class Replicator {
     return 0;
   }
 
-  /** Why the promotion gives its goal up, and whether the table can be opened where it is. */
-  #judgeLoss(): { readonly loss: Loss; readonly decision: SealDecision } | undefined {
-    const table = this.#table;
-    const spec = this.#reply?.spec;
-    if (table?.view === undefined || spec === undefined || !canDoWithoutArchive(spec)) return undefined;
-    const cause = findArchiveLoss(this.#archive.health, this.#specChangedMs, this.#deps.clock.monotonicMs());
-    const loss: Loss | undefined =
-      cause === undefined ? this.#findStall(table.view, spec) : { outcome: "unread", cause };
-    return loss && { loss, decision: decideSealOf(table, table.view, { spec, loss }) };
-  }
-
-  /** A refusal or a long repair ends a promotion only with `acceptsLoss`. */
-  #findStall({ reached, timeMs }: TableView, { promote }: StandbySpec): Loss | undefined {
-    if (!promote?.acceptsLoss || this.#deps.clock.monotonicMs() - this.#stalledSinceMs < PATIENCE_MS) return undefined;
-    // Slots that are apart lose much more, so their repair goes on unless it fails.
-    if (reached === undefined && (timeMs === 0 || !this.#problems.isLasting)) return undefined;
-    const reason = this.#problems.problem?.reason;
-    const cause = `acceptLoss was set, and the standby did not advance for ${PATIENCE_MS / 1000} s`;
-    return { outcome: "short", cause: reason === undefined ? cause : `${cause} (${reason})` };
-  }
-
-  /** A table that cannot be opened without the archive keeps trying to read it. */
-  #findLossToActOn(): Loss | undefined {
-    const judged = this.#judgeLoss();
-    return judged !== undefined && "seal" in judged.decision ? judged.loss : undefined;
-  }
-
-  #findProblem(): StandbyProblem | undefined {
-    if (this.#promoted !== undefined) return undefined;
-    const decision = this.#judgeLoss()?.decision;
-    if (decision !== undefined && "problem" in decision) return decision.problem;
-    const { probes } = this.#archive.health;
-    const isSilent = probes !== undefined && probes.count > 1;
-    const problem =
-      this.#problems.problem ?? (isSilent ? describeProblem("ArchiveUnreadable", probes.cause) : undefined);
-    const spec = this.#reply?.spec;
-    const canOpen = spec?.promote !== undefined && (this.#table?.view?.timeMs ?? 0) > 0;
-    return problem && canOpen ? addWayOut(problem, canDoWithoutArchive(spec)) : problem;
-  }
-
   async #auditSlots(): Promise<void> {
     const { signal } = this.#stop;
     while (!signal.aborted) {
@@ -397,7 +309,7 @@ export class Replicator {
   async #watchForLoss(): Promise<void> {
     const { signal } = this.#stop;
     while (!signal.aborted) {
-      if (this.#isReading && this.#findLossToActOn() !== undefined) this.#round.abort();
+      if (this.#isReading && this.#judge.findLoss(this.#table) !== undefined) this.#round.abort();
       await pause(this.#deps.clock, LOSS_CHECK_PAUSE_MS, signal);
     }
   }
@@ -405,12 +317,4 @@ export class Replicator {
 
 function lossOf({ leftOut }: Pick<CutPlan, "leftOut">): Loss | undefined {
   return leftOut === undefined ? undefined : { outcome: "short", cause: leftOut };
-}
-
-function decideSealOf(
-  { lastNumber }: StandbyTable,
-  view: TableView,
-  { spec, loss }: { readonly spec: StandbySpec; readonly loss: Loss | undefined },
-): SealDecision {
-  return decideSeal(view, { loss, promotion: spec.promote ?? {}, lastNumber });
 }

@@ -32,7 +32,7 @@ export function describeProblem(reason: keyof typeof REMEDIES, cause: string): S
 }
 
 /** The problem as it is reported during a promotion. */
-export function addWayOut(problem: StandbyProblem, canDoWithoutArchive: boolean): StandbyProblem {
+export function addRemedy(problem: StandbyProblem, canDoWithoutArchive: boolean): StandbyProblem {
   const { reason, message } = problem;
   if (reason === "ArchiveUnreadable" && canDoWithoutArchive)
     return { reason, message: joinSentences(message, OPENS_ANYWAY) };

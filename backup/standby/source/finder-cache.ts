@@ -1,0 +1,42 @@
+/**
+ * Keeps a MomentFinder from one plan to the next, so that a standby reads each header of the archive once.
+ * Invariant: a finder is kept only while the standby stays where it is, or goes to the moment that this finder chose.
+ */
+
+import { isSamePosition } from "../../archive/core/chain.ts";
+import type { Standing } from "../ports.ts";
+import type { CutMoment } from "./core/moment-queue.ts";
+import type { MomentFinder } from "./moment-finder.ts";
+
+export class FinderCache {
+  finder: MomentFinder | undefined;
+  #standing: Standing | undefined;
+  #expected: { readonly standing: Standing; readonly moment: CutMoment } | undefined;
+
+  /** A plan leads to the finder's choice. */
+  expect(standing: Standing, moment: CutMoment): void {
+    this.#expected = { standing, moment };
+  }
+
+  /** Call it before each plan. Returns whether a slot has another position than at the last call. */
+  moveTo(standing: Standing): boolean {
+    const [before, expected] = [this.#standing, this.#expected];
+    if (expected !== undefined && isSameStanding(standing, expected.standing))
+      this.finder?.moveTo(expected.moment, standing.positions);
+    else if (!isSameStanding(standing, before)) this.finder = undefined;
+    this.#standing = standing;
+    this.#expected = undefined;
+    return !hasSamePositions(standing, before);
+  }
+}
+
+function isSameStanding(a: Standing, b: Standing | undefined): boolean {
+  return a.timeMs === b?.timeMs && hasSamePositions(a, b);
+}
+
+function hasSamePositions(a: Standing, b: Standing | undefined): boolean {
+  return a.positions.every((one, slot) => {
+    const other = b?.positions[slot];
+    return one === undefined || other === undefined ? one === other : isSamePosition(one, other);
+  });
+}

@@ -1,0 +1,97 @@
+/** The last cut of a promotion. It goes to the place that a restore would take, which need not be one of the finder's moments. */
+
+import { OperatingError } from "../../../node/base/errors.ts";
+import { formatTime } from "../../../node/base/text/format-time.ts";
+import { comparePositions } from "../../../node/meta/api/backup-moment.ts";
+import { isSamePosition } from "../../archive/core/chain.ts";
+import type { MomentPlace } from "../../archive/core/named-place.ts";
+import { isComplete } from "../../archive/log-times.ts";
+import { endsOfCheckpoint } from "../../archive/time-places.ts";
+import type { Plan } from "../ports.ts";
+import type { Choice } from "./core/moment-queue.ts";
+import type { CutRequest } from "./cut-maker.ts";
+import { findLaterEntries, hasCommands, isNoExpiry } from "./later-entries.ts";
+import { describeBehind, type Poll, toPlan } from "./poll.ts";
+
+/** The standby takes all other moments before one of these ends a promotion. */
+const LATEST_PROBLEMS = ["ArchiveDamaged", "ClockWrong", "NothingRestorable"];
+
+/** Whether the choice is a cut of the backlog on the way to the end. */
+export async function isBeforeEnd(
+  { log, signal }: Poll,
+  choice: Choice | undefined,
+  { timeMs, ends }: MomentPlace,
+): Promise<boolean> {
+  if (choice === undefined || !choice.hasMore || choice.timeMs >= timeMs) return false;
+  if (ends === undefined) return true;
+  const { slots } = await log.cache.header(choice.logKey, { signal });
+  return ends.every(({ position }, slot) => comparePositions(slots[slot]?.position ?? position, position) <= 0);
+}
+
+/** The place of a restore of the latest moment, if that has more than the choice. A problem of the archive is a value. */
+export async function findLatest(
+  poll: Poll,
+  choice: Choice | undefined,
+): Promise<MomentPlace | OperatingError | undefined> {
+  const { log, places, finder, signal } = poll;
+  const { positions } = poll.standing;
+  const call = { signal };
+  try {
+    const place = await places.findLatest(call);
+    if (place.ends === undefined && place.timeMs <= (choice?.timeMs ?? -1)) return undefined;
+    if (!finder.voids.isBehind(await log.cache.header(place.logKey, call), positions)) {
+      if (place.ends !== undefined) return place;
+      if ((await findLaterEntries(log, { positions, moment: place, from: place.logKey }, call)).lastMs === 0)
+        return place;
+    }
+    if (choice !== undefined) return undefined;
+    // A slot is beyond the last moment that all slots have, as after a cut by positions. Only such a cut can include it.
+    const newest = (await log.end.read(call)).log;
+    if (newest === undefined || !isComplete(newest.header) || finder.voids.isBehind(newest.header, positions)) {
+      return finder.done === undefined ? new OperatingError("ArchiveBehind", describeBehind(poll)) : undefined;
+    }
+    return { ...place, logKey: newest.key, ends: endsOfCheckpoint(newest.header) };
+  } catch (error) {
+    if (error instanceof OperatingError && LATEST_PROBLEMS.includes(error.code)) return error;
+    throw error;
+  }
+}
+
+/** The last cut of a promotion to a time or a backup. A slot may stay beyond it by entries that no client has written. */
+export async function planEnd(poll: Poll, end: MomentPlace): Promise<Plan> {
+  const { log, standing, finder, signal } = poll;
+  const { ends } = end;
+  const call = { signal };
+  // A position that is void, or on an older branch than the backup, is not beyond it. That slot is copied.
+  const suspects = standing.positions.map((own, slot) => {
+    const last = ends?.[slot]?.position;
+    const isOther = own && last && (comparePositions(own, last) <= 0 || finder.voids.isVoid(slot, own));
+    return isOther ? undefined : own;
+  });
+  const from = finder.firstKey ?? (await log.end.read(call)).log?.key ?? end.logKey;
+  // A time is meant to stop before a mistake, and that may have been an HDEL.
+  const isWanted = ends === undefined ? hasCommands : isNoExpiry;
+  const later = await findLaterEntries(log, { positions: suspects, moment: end, from, isWanted }, call);
+  if (later.wanted !== undefined)
+    return passed(end, `a write of ${formatTime(later.wanted.timeMs)} in slot ${later.wanted.slot}`);
+  const isOffChain =
+    ends === undefined
+      ? finder.voids.isBehind(await log.cache.header(end.logKey, call), later.positions)
+      : ends.some(({ position }, slot) => !isSamePosition(later.positions[slot] ?? position, position));
+  if (isOffChain) return passed(end, "entries from a failover or a gap");
+  const positions = standing.positions.map((own, slot) => later.positions[slot] ?? own);
+  const plan = await planLast(poll, { place: end, positions });
+  if (plan.kind !== "cut" || plan.steps.every(({ slot }) => later.positions[slot] === suspects[slot])) return plan;
+  await plan.close();
+  return passed(end, "entries from a failover");
+}
+
+export async function planLast({ maker, standing, signal }: Poll, request: CutRequest): Promise<Plan> {
+  return toPlan(await maker.make(request, signal), standing, true);
+}
+
+function passed(end: MomentPlace, what: string): Plan {
+  const goal = `${end.ends === undefined ? "the time" : "the backup"} of the promotion (${formatTime(end.timeMs)})`;
+  const remedy = "promote it to a later moment or to the latest, or restore that moment into a new table";
+  return { kind: "passed", message: `the standby has already applied ${what} after ${goal}; ${remedy}` };
+}
