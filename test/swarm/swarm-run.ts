@@ -27,6 +27,7 @@ import { findMessageProblems, type Subscription } from "./checks/messages.ts";
 import { checkNodeZones } from "./checks/node-zones.ts";
 import { checkLinearizability } from "./checks/porcupine.ts";
 import { UNDISTURBED } from "./checks/promises.ts";
+import { checkSlotCopies } from "./checks/slot-copies.ts";
 import { Standby } from "./checks/standby.ts";
 import { listHitByEdit, listStepErrors, promiseInStep, type StepFacts } from "./checks/step-promise.ts";
 import { Stuck, Verdict } from "./checks/verdict.ts";
@@ -113,6 +114,7 @@ export class SwarmRun {
       await checkNodeZones(ground);
       await finishRestore?.();
       if (restore) await checkLastWrites(ground, this.#load, restore);
+      if (restore) await checkSlotCopies(ground);
     } catch (error) {
       if (!(error instanceof Stuck)) this.verdict.fail("test", (error as Error).stack ?? `${error}`);
     }

@@ -180,6 +180,10 @@ export class SwarmCluster {
     return this.#local.pika(...args);
   }
 
+  log(process: string): string {
+    return this.#local.log(process);
+  }
+
   machine(process: string): Machine {
     return present(this.#machines.get(process), `the machine of ${process}`);
   }
