@@ -99,6 +99,7 @@ test("some keys are restored, and a restore in place can be repeated", async () 
     await succeed(readBlock("restore.md", "--recreate"));
     expect(await connect().get("cart:{42}:items")).toBe(value);
   }
+  expect(await succeed(`pika logs --role restore --since ${second}`)).toContain("restored ");
 });
 
 test("after a mistake, a wrong moment changes nothing, and renewed keys are counted or shifted", async () => {

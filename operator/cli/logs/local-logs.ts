@@ -42,6 +42,7 @@ class LogFile implements LogSource {
   readonly #clock: Clock;
   #offset = 0;
   #inode = 0;
+  #changedMs = 0;
 
   constructor(name: string, path: string, clock: Clock) {
     this.name = name;
@@ -52,7 +53,10 @@ class LogFile implements LogSource {
 
   async *read({ follows, signal }: LogRead): AsyncGenerator<RawLine> {
     for (;;) {
-      for await (const text of splitLines(this.#readNew(follows))) yield { text };
+      for await (const text of splitLines(this.#readNew(follows))) {
+        // A restore prints plain text without times.
+        yield this.role === "restore" ? { text, timeMs: this.#changedMs } : { text };
+      }
       if (!follows) return;
       await delay(this.#clock, POLL_MS, signal);
     }
@@ -62,7 +66,8 @@ class LogFile implements LogSource {
   async *#readNew(waitsForEnd: boolean): AsyncGenerator<Buffer> {
     const file = await open(this.#path);
     try {
-      const { size, ino } = await file.stat();
+      const { size, ino, mtimeMs } = await file.stat();
+      this.#changedMs = mtimeMs;
       // It was rotated or truncated.
       if (ino !== this.#inode || size < this.#offset) this.#offset = 0;
       this.#inode = ino;
