@@ -4,6 +4,7 @@ import { every } from "../../node/base/clock.ts";
 import { OperatingError } from "../../node/base/errors.ts";
 import { escapeBytes } from "../../node/base/text/escape-bytes.ts";
 import { formatTime } from "../../node/base/text/format-time.ts";
+import { andMore } from "../../node/base/text/list-some.ts";
 import { resolveTime } from "../../node/base/text/typed-time.ts";
 import type { HistoryQuery } from "../../operator/cli/backup/history-verb.ts";
 import { formatCount, type Output } from "../../operator/cli/output.ts";
@@ -64,11 +65,7 @@ function quoteKey(key: Buffer): string {
 function rowOf(item: HistoryItem, windows: Spans): string[] {
   const { time, before, isRestorable, effect, command, databases, keyCount, lost } = describeItem(item, windows);
   const keys = "keys" in item.change ? item.change.keys.slice(0, SHOWN_KEYS).map(quoteKey) : [];
-  const details = [
-    ...keys,
-    ...(keyCount > keys.length ? [`and ${keyCount - keys.length} more`] : []),
-    ...(lost === "none" ? [] : [`(${LOST_NOTES[lost]})`]),
-  ];
+  const details = [...keys, ...andMore(keyCount - keys.length), ...(lost === "none" ? [] : [`(${LOST_NOTES[lost]})`])];
   return [
     time,
     isRestorable ? before : "not restorable",

@@ -2,8 +2,9 @@
 
 import { z } from "zod";
 import { messageOf } from "../../node/base/errors.ts";
+import { andMore } from "../../node/base/text/list-some.ts";
 import { countSchema } from "../../node/meta/schemas.ts";
-import { formatKeys, formatNumber, quote } from "../../operator/redis/writer/progress.ts";
+import { formatKeys, quote } from "../../operator/redis/writer/progress.ts";
 
 /** A journal holds the names, and is rewritten every second. */
 const NAMED_COUNT = 20;
@@ -45,8 +46,7 @@ export function addMissing(one: Missing | undefined, other: Missing | undefined)
 
 /** The lines of the output that name them. */
 export function listMissing({ keyCount, libraryCount, names }: Missing): string[] {
-  const otherCount = keyCount + libraryCount - names.length;
-  const others = otherCount > 0 ? [`and ${formatNumber(otherCount)} more`] : [];
+  const others = andMore(keyCount + libraryCount - names.length);
   return [...names.map((name) => `not restored: ${name}`), ...others];
 }
 

@@ -1,6 +1,7 @@
 /** The steps that an import from a server and an import from a file have in common, with the lines that they print. */
 
 import { every } from "../../node/base/clock.ts";
+import { andMore } from "../../node/base/text/list-some.ts";
 import { describePlan } from "../../node/meta/safety/step-plan.ts";
 import { describeVerdict, isComplete, type Verdict } from "../../node/meta/safety/verdict.ts";
 import type { Address } from "../../operator/redis/address.ts";
@@ -149,5 +150,5 @@ async function conclude(job: DatabaseImport, position: Position, output: Printer
   output.line(`the source has ${formatKeys(present + missing)}; ${inTarget}`);
   if (stale > 0) output.line(`not replaced: ${formatKeys(stale)}`);
   for (const failure of failures) output.line(`not copied: ${failure}`);
-  if (missing + stale > failures.length) output.line(`and ${formatNumber(missing + stale - failures.length)} more`);
+  for (const line of andMore(missing + stale - failures.length)) output.line(line);
 }

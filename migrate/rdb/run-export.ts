@@ -1,7 +1,10 @@
 /** `pika export`: scans each database of a table into an RDB file, with a line of progress, and says how it ended. */
 
+import { statSync } from "node:fs";
 import { codeOf, messageOf, OperatingError } from "../../node/base/errors.ts";
 import { formatBytes } from "../../node/base/text/format-bytes.ts";
+import { formatTime } from "../../node/base/text/format-time.ts";
+import { andMore } from "../../node/base/text/list-some.ts";
 import { RDB_VERSION } from "../../node/datatypes/dump/rdb-versions.ts";
 import type { ExportOptions } from "../../operator/cli/export-verb.ts";
 import { type Address, readAddress } from "../../operator/redis/address.ts";
@@ -81,6 +84,8 @@ class Export {
     const facts = await identify(first);
     const named = this.#address.database;
     const others = named === undefined ? await this.#chooseOtherDatabases(first, facts) : [];
+    const old = statSync(this.file.path, { throwIfNoEntry: false });
+    if (old) output.line(`replacing ${this.file.path}, ${formatBytes(old.size)}, of ${formatTime(old.mtimeMs)}`);
     this.#writeHeader(facts);
     const libraryCount = this.#options.skipsFunctions ? 0 : await this.#writeLibraries(first, facts);
     await this.#writeDatabase(first, facts, named ?? 0);
@@ -90,8 +95,13 @@ class Export {
       await this.#writeDatabase(source, facts, database);
       source.close(new OperatingError("Stopped", "the database is written"));
     }
-    await this.file.finish(signal);
     const { written, gone, failed } = this.#counts;
+    if (old?.size && written === 0 && failed > 0) {
+      for (const problem of this.#problems) output.line(problem);
+      const remedy = "fix the cause, or name another file";
+      throw new OperatingError("NotWritten", `no key could be exported, so ${this.file.path} is unchanged; ${remedy}`);
+    }
+    await this.file.finish(signal);
     const libraries =
       libraryCount === 0 ? "" : ` and ${libraryCount} function ${libraryCount === 1 ? "library" : "libraries"}`;
     const parts = [`wrote ${formatKeys(written)}${libraries} to ${this.file.path}, ${formatBytes(this.file.offset)}`];
@@ -100,9 +110,7 @@ class Export {
     output.line(parts.join("; "));
     if (this.file.version > RDB_VERSION) output.line(NEWER_FORMAT);
     if (this.#hasDocuments) output.line(NEEDS_JSON);
-    for (const problem of this.#problems) output.line(problem);
-    if (this.#problemCount > NAMED_PROBLEMS)
-      output.line(`and ${formatNumber(this.#problemCount - NAMED_PROBLEMS)} more`);
+    for (const line of [...this.#problems, ...andMore(this.#problemCount - NAMED_PROBLEMS)]) output.line(line);
     return this.#problemCount === 0;
   }
 

@@ -115,7 +115,7 @@ export class LeaseElector implements Service, Fence {
 
   async #round(signal: AbortSignal): Promise<void> {
     const { clock } = this.#deps;
-    // Its own last write tells a leader all; everybody else has to look.
+    // A leader knows the lease from its own last write. The others must read it.
     const step = this.#isLeading ? this.#record.step(clock.monotonicMs()) : await this.#look(signal);
     if (step === "wait") return this.#lose("another operator holds the Lease");
     try {

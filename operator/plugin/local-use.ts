@@ -1,5 +1,5 @@
 /**
- * Tells the command lines of `kubectl pika` that do not mean Kubernetes. In 0.1.0 and 0.2.0, kubectl-pika was only another
+ * Recognizes the command lines of `kubectl pika` that do not mean Kubernetes. In 0.1.0 and 0.2.0, kubectl-pika was only another
  * name of pika. What worked then still reaches the same cluster, and never a cluster of the kubeconfig instead.
  */
 

@@ -1,7 +1,7 @@
 /**
  * Whether this operator is alive and ready, from what its parts report.
  * Alive: no reflector hangs, and the event loop turns: what is asked here is answered by the loop that does all the work, so
- * one that stands still answers no probe, and needs no measure that it could not tell. An API server that is down or refuses is no reason for a restart: each attempt counts as progress.
+ * one that stands still answers no probe. An API server that is down or refuses is no reason for a restart: each attempt counts as progress.
  * Ready: every cache has synced, or has been found to be forbidden, and it isn't stopping. What is forbidden is said
  * where it is needed; but without any of the resources that all begins with there is nothing to be ready for.
  */

@@ -15,3 +15,8 @@ export function listSome(names: readonly (string | number)[], options: ListOptio
   const shown = names.slice(0, max);
   return shown.join(separator) + (count > shown.length ? ` and ${count - shown.length} ${more}` : "");
 }
+
+/** The line that ends a list of lines, if `leftCount` items were left out of it. */
+export function andMore(leftCount: number): string[] {
+  return leftCount > 0 ? [`and ${leftCount.toLocaleString("en-US")} more`] : [];
+}

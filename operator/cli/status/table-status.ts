@@ -3,6 +3,7 @@
 import { codeOf } from "../../../node/base/errors.ts";
 import { formatBytes } from "../../../node/base/text/format-bytes.ts";
 import { formatTime } from "../../../node/base/text/format-time.ts";
+import { andMore } from "../../../node/base/text/list-some.ts";
 import type { BackupStatus } from "../../../node/meta/api/backup-api.ts";
 import {
   type KeysReply,
@@ -179,7 +180,7 @@ function printSlots(
         `${formatBytes(copiedBytes)} of ${formatBytes(bytes)}`,
       ]),
   );
-  if (moves.length > MAX_ROWS) output.line(`and ${moves.length - MAX_ROWS} more`);
+  for (const line of andMore(moves.length - MAX_ROWS)) output.line(line);
 }
 
 function ignoreReadOnly(error: unknown): undefined {

@@ -2,6 +2,7 @@
 
 import { OperatingError } from "../../../node/base/errors.ts";
 import { formatBytes } from "../../../node/base/text/format-bytes.ts";
+import { andMore } from "../../../node/base/text/list-some.ts";
 import type { MoveSummary, MovesReply } from "../../../node/meta/api/moves-api.ts";
 import type { ManagerClient } from "../../manager/api/client.ts";
 import { formatCount, type Output } from "../output.ts";
@@ -43,7 +44,7 @@ function printPlan({ count, bytes, moves, nodes }: MovesReply, output: Output): 
     ["SLOT", "FROM", "TO", "SIZE", "STAGE"],
     shown.map((move) => [`${move.table}/${move.slot}`, move.from, move.to ?? "-", formatBytes(move.bytes), move.stage]),
   );
-  if (count > shown.length) output.line(`and ${count - shown.length} more`);
+  for (const line of andMore(count - shown.length)) output.line(line);
   output.line();
   output.table(
     ["NODE", "REPLICAS", "SIZE"],

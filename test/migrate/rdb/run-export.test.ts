@@ -217,6 +217,19 @@ test("an export that is stopped or fails leaves the old file and nothing else", 
   expect([readdirSync(dirname(path)), readFileSync(path, "utf8")]).toEqual([["dump.rdb"], "old"]);
 });
 
+test("an old file is named before it is replaced, and stays if no key can be read", async () => {
+  const redis = await startRedis();
+  await redis.ask("SET", "k", "v");
+  await redis.ask("ACL", "SETUSER", "other", "on", ">secret", "~other:*", "+@all");
+  const path = newPath();
+  writeFileSync(path, "old");
+  const refused = await exportFile(redis.url.replace("//", "//other:secret@"), path);
+  expect(refused.result).toMatch(/^no key could be exported, so \S+ is unchanged/);
+  expect([refused.text, readFileSync(path, "utf8")]).toEqual([expect.stringContaining("NOPERM"), "old"]);
+  const replaced = await exportFile(redis.url, path);
+  expect([replaced.result, replaced.text]).toEqual([true, expect.stringContaining(`replacing ${path}, 3 B, of 20`)]);
+});
+
 test("a path that cannot become the file is refused", async () => {
   const table = await startTable();
   const folder = makeFolder();

@@ -1,5 +1,6 @@
 /** What a PikaTable's status says about its users and its quota. Each condition is present only while it holds. Pure. */
 
+import { andMore } from "../../../../node/base/text/list-some.ts";
 import type { TableReply } from "../../../../node/meta/api/manager-api.ts";
 import type { Condition } from "../../../kube/core/status-change.ts";
 import { makeCondition } from "../../core/conditions.ts";
@@ -18,7 +19,7 @@ export function reportUsers({ live, spec }: TableObservation, { users }: TablePl
   const faults = users?.faults ?? [];
   if (faults[0]) {
     const lines = faults.slice(0, MAX_LISTED_FAULTS).map(({ message }) => message);
-    if (faults.length > lines.length) lines.push(`and ${faults.length - lines.length} more`);
+    lines.push(...andMore(faults.length - lines.length));
     conditions.push(makeCondition(FIELDS_REFUSED, true, { reason: faults[0].reason, message: lines.join("\n") }));
   }
   if (spec.users?.length && !spec.passwordSecretRef) {

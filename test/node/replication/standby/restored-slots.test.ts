@@ -18,8 +18,11 @@ async function openCopy() {
   onTestFinished(() => nodes.stop());
   const { plane, peering } = nodes.node(0);
   const slots = new LedRestoredSlots({
-    ...{ clock: new SystemClock(), host: plane.replicas, leader: peering.replication.leader },
-    ...{ topology: () => nodes.topology.value, hashKeyOf: () => ({ k0: 1, k1: 2 }) },
+    clock: new SystemClock(),
+    host: plane.replicas,
+    leader: peering.replication.leader,
+    topology: () => nodes.topology.value,
+    hashKeyOf: () => ({ k0: 1, k1: 2 }),
   });
   const table = present(nodes.topology.value.tables.get(TABLE), "the table");
   expect(findCopyBlocker(table, table)).toBeUndefined();
