@@ -149,8 +149,8 @@ function createDeps(output: Output, signal: AbortSignal, environment: NodeJS.Pro
     verifyBackups: async (query) => (await import("../backup/cli/verify-backups.ts")).verifyBackups(query, verbDeps),
     runRestore: async (request) => {
       const { runRestore } = await import("../backup/restore/run-restore.ts");
-      const { tuneHeapGrowth } = await import("../node/base/process/heap-growth.ts");
-      tuneHeapGrowth(new SystemClock(), measurePlace().memoryBytes);
+      const { tuneBufferGrowth, tuneHeapGrowth } = await import("../node/base/process/heap-growth.ts");
+      for (const tune of [tuneHeapGrowth, tuneBufferGrowth]) tune(new SystemClock(), measurePlace().memoryBytes);
       await runRestore(request, verbDeps).catch((error: unknown) => {
         process.exitCode = restoreExitCodeOf(error);
         throw error;

@@ -46,7 +46,7 @@ export async function surveySlotLog(
   source: LogSource,
   hashKey: HashKey,
 ): Promise<Overwrites | TouchedKeys> {
-  const overwrites = new Overwrites(OVERWRITE_LIMITS);
+  const overwrites = new Overwrites(OVERWRITE_LIMITS, hashKey);
   for await (const bodies of readSlotLog(log, source)) {
     if (!bodies.every((body) => overwrites.noteEntry(body))) return await findTouched(log, source, hashKey);
   }

@@ -5,7 +5,6 @@ import { getPriority, setPriority } from "node:os";
 import { setFlagsFromString } from "node:v8";
 import { type Clock, every } from "../base/clock.ts";
 import { HTTP_THREAD_NAME } from "../base/network/admin-http.ts";
-import { reuseFreePages } from "../base/process/allocator.ts";
 import { tuneBufferGrowth, tuneHeapGrowth } from "../base/process/heap-growth.ts";
 import { IO_THREAD_NAME } from "../base/process/io-threads.ts";
 import { DEFAULT_CACHE_BYTES } from "../base/process/memory-limit.ts";
@@ -16,9 +15,6 @@ const NICER_BY = 8;
 const NICEST = 19;
 /** V8's default of 920 bytes ends the inlining in the middle of a command's way, which is made of many small methods. */
 const INLINED_BYTES = 2500;
-/** With this much memory, garbage and free pages of some hundred megabytes take nothing from the cache. */
-const ROOMY_BYTES = 2 * 1024 * 1024 * 1024;
-const REUSED = { largestBytes: 4 * 1024 * 1024, keptBytes: 32 * 1024 * 1024 };
 
 export interface ProcessSizes {
   readonly memoryBytes: number;
@@ -30,10 +26,7 @@ export interface ProcessSizes {
 export function tuneProcess(clock: Clock, { memoryBytes, cacheBytes }: ProcessSizes): void {
   setFlagsFromString(`--max-inlined-bytecode-size-cumulative=${INLINED_BYTES}`);
   tuneHeapGrowth(clock, memoryBytes);
-  if (memoryBytes >= ROOMY_BYTES && (cacheBytes === 0 || cacheBytes >= DEFAULT_CACHE_BYTES)) {
-    tuneBufferGrowth(clock);
-    reuseFreePages(REUSED.largestBytes, REUSED.keptBytes);
-  }
+  if (cacheBytes === 0 || cacheBytes >= DEFAULT_CACHE_BYTES) tuneBufferGrowth(clock, memoryBytes);
   lowerOtherThreads();
   every(clock, TUNE_EVERY_MS, lowerOtherThreads);
 }

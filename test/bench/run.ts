@@ -10,7 +10,7 @@
  * The part `large-commands` takes `--cases zunionstore,lrem`, and `--root CHECKOUT` to measure another checkout's program.
  * The part `kvrocks` needs micromamba, and takes `--cases mset,lpush`.
  * The part `modules` needs micromamba. `--quick` gives it a tenth of its data.
- * The parts `backup` and `standby` need micromamba and 30 GB of disk, and run only where they are named.
+ * The parts `backup` and `standby` need micromamba and 30 GB of disk, and run only where they are named. `backup` takes `--data-scale` too.
  */
 
 import { parseArgs } from "node:util";

@@ -20,6 +20,7 @@ import type { RoutedServer } from "../../../operator/redis/routed-server.ts";
 import type { BaseCopy } from "../../archive/objects.ts";
 import type { ArchiveReader, PlannedSlot, RestorePlan } from "../archive-reader.ts";
 import { Overwrites } from "../core/overwrites.ts";
+import type { TouchedKeys } from "../core/touched-keys.ts";
 import { hasJournalName, JOURNAL_KEY, type Journal, type Tally } from "../journal.ts";
 import type { KeySink } from "../key-sink.ts";
 import type { RestoreStatus } from "../restore-status.ts";
@@ -69,6 +70,8 @@ export class SlotCopier {
   /** Those that may have a file. */
   readonly #rests = new Set<SlotRest>();
   #hasBegun = false;
+  /** The next slot's log is surveyed while the leader stores the end of this one. */
+  #next: { readonly slot: number; readonly survey: Promise<Overwrites | TouchedKeys> } | undefined;
 
   constructor(deps: SlotCopierDeps) {
     this.#deps = deps;
@@ -143,6 +146,8 @@ export class SlotCopier {
       // The rest is not compressed, so writing key by key may still fit.
       throw codeOf(error) === "ScratchFull" ? new CopyFailure(error) : error;
     });
+    this.#next = slot + 1 < plan.slots.length ? { slot: slot + 1, survey: this.#survey(slot + 1) } : undefined;
+    this.#next?.survey.catch(() => {});
     await this.#link.drain();
     if (slot === slotOf(JOURNAL_KEY, 0, JOURNAL_KEY.length, hashLayout(plan.slots.length))) {
       this.#link.add(0, journal.toRecord());
@@ -153,6 +158,12 @@ export class SlotCopier {
     const job = { slot, base, parts: rest.read(), endIndex, sizeBytes: endBytes - status.doneBytes };
     const nowMs = clock.monotonicMs();
     return { place, counts, rest, job, confirmUntilMs: nowMs + CONFIRM.leastMs + CONFIRM.factor * (nowMs - startMs) };
+  }
+
+  #survey(slot: number): Promise<Overwrites | TouchedKeys> {
+    const { plan, log, signal } = this.#deps;
+    const entries = { slot, endIndex: log.cut.endOf(slot) };
+    return surveySlotLog(entries, { spool: log.spool, signal }, hashKeyOf(plan.moment.table));
   }
 
   /** @param slot.endBytes the progress at the slot's end. */
@@ -169,7 +180,9 @@ export class SlotCopier {
     const hashKey = hashKeyOf(plan.moment.table);
     const entries = { slot: slot.slot, endIndex: this.#deps.log.cut.endOf(slot.slot) };
     const source = { spool: this.#deps.log.spool, signal };
-    const log = await surveySlotLog(entries, source, hashKey);
+    const log = await (this.#next?.slot === slot.slot ? this.#next.survey : this.#survey(slot.slot));
+    // A survey is used up by its second pass.
+    this.#next = undefined;
     const splitter = new SlotSplitter({
       hashKey,
       log,

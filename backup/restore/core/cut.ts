@@ -9,7 +9,7 @@
  */
 
 import { crc32 } from "../../../node/base/bytes/crc32.ts";
-import { ENTRY_HEADER_BYTES, EntryHeader, KIND_COMMANDS, readHeader, viewOf } from "../../../node/binlog/entry.ts";
+import { ENTRY_HEADER_BYTES, EntryHeader, KIND_COMMANDS, readHeaderOf } from "../../../node/binlog/entry.ts";
 import { GROUP_LINK_BYTES, type GroupLink, isGrouped, readGroupLink } from "../../../node/binlog/group-link.ts";
 import type { LogPosition } from "../../../node/shard/replica/replica-log.ts";
 
@@ -60,7 +60,7 @@ export class Cut {
   take(slot: number, body: Buffer): Verdict {
     const log = this.#slots[slot];
     if (log === undefined || body.length < ENTRY_HEADER_BYTES) return "broken";
-    readHeader(viewOf(body), 0, this.#header);
+    readHeaderOf(body, this.#header);
     const { term, index, nowMs, previousCrc } = this.#header;
     if (this.#header.slot !== slot || index !== log.read.index + 1 || previousCrc !== log.read.crc) return "broken";
     log.read = { term, index, crc: crc32(body, 0, body.length) };
@@ -80,7 +80,7 @@ export class Cut {
    * Call it after the last `take`, for the `linkOf` of all needed entries, and repeat that until nothing is cut.
    */
   lower(link: Buffer): boolean {
-    readHeader(viewOf(link), 0, this.#header);
+    readHeaderOf(link, this.#header);
     const { slot, term, index } = this.#header;
     const log = this.#slots[slot] as SlotLog;
     if (index > log.endIndex) return false;

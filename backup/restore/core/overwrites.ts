@@ -6,19 +6,21 @@
 
 import { Argv } from "../../../node/base/argv.ts";
 import { assert } from "../../../node/base/assert.ts";
+import type { BufferRange } from "../../../node/base/bytes/bytes.ts";
+import type { HashKey } from "../../../node/base/bytes/hash.ts";
 import {
   ENTRY_HEADER_BYTES,
   EntryHeader,
   isWellFormedEntry,
   KIND_COMMANDS,
   readCommand,
-  viewOf,
 } from "../../../node/binlog/entry.ts";
 import type { StoredRecord } from "../../../node/commands/keys/stored-key.ts";
 import { readExpireAt, SetOptions } from "../../../node/commands/string/set-options.ts";
 import { MILLISECONDS, SECONDS, type TimeUnit } from "../../../node/datatypes/expiry.ts";
 import { RECORD_STRING, recordHeaderBytes, writeRecordHeader } from "../../../node/engine/format/record-format.ts";
 import { MAX_FEATURE_LEVEL } from "../../../node/meta/protocol-version.ts";
+import { KeyCounts } from "./key-counts.ts";
 
 export interface OverwriteLimits {
   readonly valueBytes: number;
@@ -33,48 +35,38 @@ interface Write {
   readonly expireAtMs: number;
 }
 
-/** What an entry of the map takes beside its key. */
-const ENTRY_BYTES = 96;
-/** V8 hashes only the length of a very long string. */
-const MAX_KEY_BYTES = 4096;
-
 const options = new SetOptions();
 
 export class Overwrites {
   readonly #limits: OverwriteLimits;
   readonly #scratch = { header: new EntryHeader(), argv: new Argv() };
   /** By database and key: its writes that were noted and not taken yet. */
-  readonly #counts = new Map<string, number>();
-  #memoryBytes = 0;
+  readonly #counts: KeyCounts;
 
-  constructor(limits: OverwriteLimits) {
+  constructor(limits: OverwriteLimits, hashKey: HashKey) {
     this.#limits = limits;
+    this.#counts = new KeyCounts(hashKey);
   }
 
   /** The first pass. False means that the log must be replayed, and that this object is of no more use. */
   noteEntry(body: Buffer): boolean {
     return this.#visit(body, ({ key, value }, argv) => {
       const valueBytes = value === undefined ? 0 : argv.lengthOf(value);
-      if (argv.lengthOf(key) > MAX_KEY_BYTES || valueBytes > this.#limits.valueBytes) return false;
-      const name = nameOf(argv.database, argv.view(key));
-      const count = this.#counts.get(name) ?? 0;
-      this.#counts.set(name, count + 1);
-      if (count === 0) this.#memoryBytes += ENTRY_BYTES + name.length;
-      return this.#memoryBytes <= this.#limits.memoryBytes;
+      if (valueBytes > this.#limits.valueBytes) return false;
+      this.#counts.add(argv.database, rangeOf(argv, key), 1);
+      return this.#counts.sizeBytes <= this.#limits.memoryBytes;
     });
   }
 
   /** Whether the log sets or deletes the key, so that its record in the base copy is void. */
   has(database: number, key: Buffer): boolean {
-    return this.#counts.size > 0 && this.#counts.has(nameOf(database, key));
+    return this.#counts.has(database, { buf: key, start: 0, end: key.length });
   }
 
   /** The second pass, over the same entries. Calls `take` for each string that no later write replaces or deletes. */
   takeEntry(body: Buffer, take: (database: number, record: StoredRecord) => void): void {
     const isKnown = this.#visit(body, ({ key, value, expireAtMs }, argv) => {
-      const name = nameOf(argv.database, argv.view(key));
-      const count = this.#counts.get(name) ?? 0;
-      this.#counts.set(name, count - 1);
+      const count = this.#counts.add(argv.database, rangeOf(argv, key), -1);
       if (count === 1 && value !== undefined) {
         take(argv.database, { key: argv.view(key), value: recordOf(argv.view(value), expireAtMs) });
       }
@@ -87,7 +79,7 @@ export class Overwrites {
     const { header, argv } = this.#scratch;
     if (!isWellFormedEntry(buf, this.#scratch) || header.level > MAX_FEATURE_LEVEL) return false;
     if (header.kind !== KIND_COMMANDS) return true;
-    const body = { buf, view: viewOf(buf) };
+    const body = { buf };
     for (let left = header.count, at = ENTRY_HEADER_BYTES; left > 0; left--) {
       at = readCommand(body, { at, end: buf.length }, argv);
       if (!writesOf(argv, header.nowMs)?.every((write) => onWrite(write, argv))) return false;
@@ -96,8 +88,8 @@ export class Overwrites {
   }
 }
 
-function nameOf(database: number, key: Buffer): string {
-  return `${database} ${key.toString("latin1")}`;
+function rangeOf(argv: Argv, index: number): BufferRange {
+  return { buf: argv.buf, start: argv.start(index), end: argv.end(index) };
 }
 
 function recordOf(text: Buffer, expireAtMs: number): Buffer {

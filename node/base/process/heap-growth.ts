@@ -5,11 +5,15 @@
 
 import { getHeapStatistics, setFlagsFromString } from "node:v8";
 import { type Clock, every } from "../clock.ts";
+import { reuseFreePages } from "./allocator.ts";
 
 const TUNE_EVERY_MS = 1000;
 /** What the heap and new buffers together may grow by between two full collections: this share of the memory, at most. */
 const GROWTH_SHARE = 1 / 12;
 const MAX_GROWTH_BYTES = 128 * 1024 * 1024;
+/** With this much memory, garbage and free pages of some hundred megabytes take nothing from a node's cache. */
+const ROOMY_BYTES = 2 * 1024 * 1024 * 1024;
+const REUSED = { largestBytes: 4 * 1024 * 1024, keptBytes: 32 * 1024 * 1024 };
 
 /** Makes full collections rarer for the rest of the process. It tunes from time to time, since the heap changes. */
 export function tuneHeapGrowth(clock: Clock, memoryBytes: number): void {
@@ -24,9 +28,11 @@ export function tuneHeapGrowth(clock: Clock, memoryBytes: number): void {
 
 /**
  * Lets buffers grow by as much again as the heap may. Otherwise V8 collects the whole heap for every 64 MB of them,
- * whatever the heap's limit is.
+ * whatever the heap's limit is. Large buffers also reuse freed memory. It does nothing unless memory is plentiful.
  */
-export function tuneBufferGrowth(clock: Clock): void {
+export function tuneBufferGrowth(clock: Clock, memoryBytes: number): void {
+  if (memoryBytes < ROOMY_BYTES) return;
+  reuseFreePages(REUSED.largestBytes, REUSED.keptBytes);
   const tune = () => {
     const factor = 1 + MAX_GROWTH_BYTES / Math.max(MAX_GROWTH_BYTES, getHeapStatistics().external_memory);
     setFlagsFromString(`--external-memory-max-growing-factor=${factor.toFixed(4)}`);

@@ -10,7 +10,7 @@ export function emitSet(run: CommandEvents, hasExpiry: boolean, story = run.stor
   if (story?.wasLive === false) run.made(story);
   run.emit("$", "set", story);
   if (hasExpiry) run.emit("g", "expire", story);
-  // A value whose time has come is not stored, so nobody else would tell.
+  // A value that has already expired is not stored, so nothing else would publish its event.
   if (story?.isLive === false) run.emit("x", "expired", story);
 }
 

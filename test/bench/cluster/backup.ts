@@ -59,7 +59,13 @@ interface Round {
 /** Values are slices of this, far enough apart that a compressor finds no repeats. */
 const TEXT = randomBytes(48_000_000).toString("base64");
 
-export async function benchBackup({ isQuick }: { readonly isQuick: boolean }): Promise<string> {
+export async function benchBackup({
+  isQuick,
+  dataScale,
+}: {
+  readonly isQuick: boolean;
+  readonly dataScale: number;
+}): Promise<string> {
   const rows: Measured[] = [];
   const rounds: Round[] = [];
   const compareRestores = async (archive: ArchiveLocation, source: LocalClusterProcess, keyCount: number) => {
@@ -68,7 +74,7 @@ export async function benchBackup({ isQuick }: { readonly isQuick: boolean }): P
       rounds.push({ copies, keys: await timeRestore({ ...archive, ...KEY_BY_KEY }, source, keyCount) });
     }
   };
-  for (const gigabytes of isQuick ? [0.5] : [0.5, 5]) rows.push(await measure(gigabytes, compareRestores));
+  for (const gigabytes of isQuick ? [0.5] : [0.5, 5]) rows.push(await measure(dataScale * gigabytes, compareRestores));
   const ratios = rounds.map(({ copies, keys }) => copies / keys);
   const [small, large] = [rows[0], rows.at(-1)] as [Measured, Measured];
   const judge = (what: string, value: number, limits: Pick<Judged, "floor" | "goal" | "isCost">): Judged => ({

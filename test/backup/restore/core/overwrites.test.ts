@@ -6,7 +6,8 @@ import { inlineStringOf } from "../../../../node/commands/keys/stored-key.ts";
 import { recordExpireAtMs } from "../../../../node/engine/format/record-format.ts";
 import { entryOf } from "../../../support/backup/log-entry.ts";
 
-const LIMITS = { valueBytes: 4, memoryBytes: 500 };
+const LIMITS = { valueBytes: 4, memoryBytes: 400 };
+const HASH_KEY = { k0: 1, k1: 2 };
 
 test.each([
   "SET a 1 NX",
@@ -26,17 +27,17 @@ test.each([
   "SET a large",
   "DEL a b c d e f",
 ])("%s needs a replay", (line) => {
-  expect(new Overwrites(LIMITS).noteEntry(entryOf("SET z 1", line))).toBe(false);
+  expect(new Overwrites(LIMITS, HASH_KEY).noteEntry(entryOf("SET z 1", line))).toBe(false);
 });
 
 test("a malformed entry is left to the replay, which reports it", () => {
-  expect(new Overwrites(LIMITS).noteEntry(entryOf("SET a 1").subarray(0, -1))).toBe(false);
+  expect(new Overwrites(LIMITS, HASH_KEY).noteEntry(entryOf("SET a 1").subarray(0, -1))).toBe(false);
 });
 
 test("only the last write of a key is left, however often it is written", () => {
   const again = Array.from({ length: 100 }, (_, i) => entryOf(`SET a ${i}`));
   const log = [...again, entryOf(), entryOf("MSET b 1 c 1 b 2", "DEL c d"), entryOf("SETEX d 7 3")];
-  const overwrites = new Overwrites(LIMITS);
+  const overwrites = new Overwrites(LIMITS, HASH_KEY);
   expect(log.every((entry) => overwrites.noteEntry(entry))).toBe(true);
   expect(["a", "c", "e"].filter((key) => overwrites.has(0, Buffer.from(key)))).toEqual(["a", "c"]);
   expect(overwrites.has(1, Buffer.from("a"))).toBe(false);
