@@ -56,7 +56,7 @@ export class RoutedServer extends Server {
   #leaders: readonly (ClusterNode | undefined)[] = [];
   #survey: Promise<void> | undefined;
   #surveyedMs = 0;
-  #isRedirecting = false;
+  #needsLeaders = false;
   #clockOffsetMs = 0;
 
   /** The same table without any connection, and not gated. */
@@ -64,7 +64,7 @@ export class RoutedServer extends Server {
     const clone = new RoutedServer(this.address, this.clock);
     clone.otherNodes = this.otherNodes;
     clone.entryIndex = this.entryIndex;
-    clone.#isRedirecting = this.#isRedirecting;
+    clone.#needsLeaders = this.#needsLeaders;
     clone.noWaitUntilMs = this.noWaitUntilMs;
     for (const [name, untilMs] of this.#unreachableUntilMs) clone.#unreachableUntilMs.set(name, untilMs);
     return clone;
@@ -108,9 +108,9 @@ export class RoutedServer extends Server {
     if (nameOf(node) === nameOf(this.entry)) this.leave(this.entry);
   }
 
-  /** A MOVED says that the table does not forward, so its leaders must be tried again. */
-  noteRedirected(): void {
-    this.#isRedirecting = true;
+  /** For commands that nodes do not forward, as after a MOVED. The next survey tries all leaders, even a table's only node. */
+  demandLeaders(): void {
+    this.#needsLeaders = true;
     this.#unreachableUntilMs.clear();
   }
 
@@ -131,7 +131,7 @@ export class RoutedServer extends Server {
     const { leaders, nodes } = distribution ?? (await this.#readHashSlots(lane));
     const direct = new Set(leaders.filter((leader) => leader !== undefined));
     // A single node needs no second address, and the one that it announces may be that inside a container.
-    const isAlone = nodes.length <= 1 && !this.#isRedirecting;
+    const isAlone = nodes.length <= 1 && !this.#needsLeaders;
     const isDirect = async (node: ClusterNode) => !isAlone && (await this.#canReach(lane, node));
     await Promise.all([...direct].map(async (node) => (await isDirect(node)) || direct.delete(node)));
     this.ranges = distribution?.ranges;
@@ -274,7 +274,7 @@ export class Lane {
   #toResults(replies: readonly (Reply | undefined)[]): Result[] {
     return replies.map((reply) => {
       if (!(reply instanceof ErrorReply)) return reply as Reply;
-      if (reply.text.startsWith("MOVED")) this.target.noteRedirected();
+      if (reply.text.startsWith("MOVED")) this.target.demandLeaders();
       const error = toError(this.target.address, reply);
       if (error.code !== "Refused") throw error;
       return error;

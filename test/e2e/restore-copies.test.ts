@@ -183,6 +183,11 @@ test("the restored table is archived, takes writes, and expires its keys", async
   expect(await cluster.pika("verify", "second")).toMatchObject({ code: 0 });
 });
 
+test("a table whose only node is not the one in the restore's URL takes copies", async () => {
+  await declare("single", { replicas: 1, placement: { nodes: ["copies-nodes-2"] } });
+  expect(await restored("single")).toContain(COPIES);
+});
+
 test("a consistent table, and a restore with other expiries, take their keys one by one", async () => {
   await declare("voted", { consistency: "Consistent", replicas: 3 });
   expect(await restored("voted")).not.toContain(COPIES);

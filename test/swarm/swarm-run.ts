@@ -114,7 +114,7 @@ export class SwarmRun {
       await checkNodeZones(ground);
       await finishRestore?.();
       if (restore) await checkLastWrites(ground, this.#load, restore);
-      if (restore) await checkSlotCopies(ground);
+      if (restore) await checkSlotCopies(ground, this.#options.program.path);
     } catch (error) {
       if (!(error instanceof Stuck)) this.verdict.fail("test", (error as Error).stack ?? `${error}`);
     }

@@ -46,6 +46,8 @@ export class CopyLink {
   constructor(lane: Lane, { slots, hashSeed }: CopyShape, token: string | undefined) {
     this.#lane = lane;
     this.#shape = { slots, hashSeed, token };
+    lane.target.demandLeaders();
+    lane.target.noteFailure();
   }
 
   /** @param sizeBytes an estimate, for which the leader must have room. */

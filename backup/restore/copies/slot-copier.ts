@@ -88,7 +88,7 @@ export class SlotCopier {
       if (tally.doneSlots > doneSlots) failureCount = 0;
       const pauseMs = failure.mayPass ? RETRY_MS[failureCount] : undefined;
       if (pauseMs === undefined) {
-        if (this.#hasBegun) output.line(`${failure.message}; writing the remaining slots key by key`);
+        output.line(`${failure.message}; writing ${this.#hasBegun ? "the remaining" : "all"} slots key by key`);
         return;
       }
       await delay(clock, pauseMs, signal);

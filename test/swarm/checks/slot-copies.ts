@@ -4,6 +4,7 @@
  */
 
 import type { Words } from "../../support/clients/resp-client.ts";
+import { type CommandResult, run } from "../../support/processes/program.ts";
 import { waitFor } from "../../support/wait-for.ts";
 import { logIn, urlOf } from "../clients/connection-kinds.ts";
 import { clientPortOf } from "../cluster/ports.ts";
@@ -27,7 +28,8 @@ const WRITES: readonly ((key: string, texts: readonly string[]) => Words)[] = [
   (key, texts) => ["ZADD", key, ...texts.flatMap((text, at) => [at, text])],
 ];
 
-export async function checkSlotCopies({ plan, cluster, verdict }: Ground): Promise<void> {
+/** @param program the launcher. */
+export async function checkSlotCopies({ plan, cluster, verdict }: Ground, program: string): Promise<void> {
   verdict.stage = "whole slots";
   if (cluster.setup.cluster.featureLevel || cluster.version.localeCompare("0.5.0", "en", { numeric: true }) < 0)
     return verdict.print("no restore of whole slots: it needs feature level 5");
@@ -46,9 +48,9 @@ export async function checkSlotCopies({ plan, cluster, verdict }: Ground): Promi
       const { code, stderr } = await cluster.apply(setup);
       return code === 0 ? [] : [stderr];
     });
-  const run = async (...args: readonly string[]) => {
-    const { code, stdout, stderr } = await cluster.pika(...args);
-    if (code !== 0) verdict.fail("restore", `pika ${args[0]} exits with ${code}: ${stdout}${stderr}`);
+  const succeed = async (running: Promise<CommandResult>) => {
+    const { code, stdout, stderr } = await running;
+    if (code !== 0) verdict.fail("restore", `pika exits with ${code}: ${stdout}${stderr}`);
   };
   const write = async (keyCount: number) => {
     const client = await logIn(clientPortOf(0), {
@@ -66,20 +68,23 @@ export async function checkSlotCopies({ plan, cluster, verdict }: Ground): Promi
   await apply(archive(withSpec(cluster.setup, SOURCE, drawSpec()), allTableSettings(cluster.setup)[0]?.name));
   await write(KEY_COUNT);
   await apply(archive(cluster.setup, SOURCE));
-  await run("backup", "create", "bulk-base", "--table", SOURCE, "--wait");
+  await succeed(cluster.pika("backup", "create", "bulk-base", "--table", SOURCE, "--wait"));
   await write(dice.pick([0, 5, 200]));
-  await run("backup", "create", SOURCE, "--table", SOURCE, "--wait");
+  await succeed(cluster.pika("backup", "create", SOURCE, "--table", SOURCE, "--wait"));
 
   const victim = dice.pick([...cluster.nodes, RESTORE, await cluster.findLeadingManager()]);
   verdict.print(`restoring whole slots, and killing ${victim}`);
   const kill = async () => {
-    await waitFor(() => cluster.log(RESTORE).includes("takes whole slots"), { what: "a copy", timeoutMs: 60_000 });
+    const isChosen = () => /takes whole slots|key by key/.test(cluster.log(RESTORE));
+    await waitFor(isChosen, { what: "the first slot", timeoutMs: 60_000 });
+    if (!cluster.log(RESTORE).includes("takes whole slots")) verdict.fail("restore", cluster.log(RESTORE));
     await cluster.end([victim], "SIGKILL");
     cluster.heal();
   };
   const spec = { ...drawSpec(), restore: { table: SOURCE, backup: SOURCE } };
   await Promise.all([apply(withSpec(cluster.setup, COPY, spec)), kill()]);
   await verdict.demand("healing", () => cluster.listUnrest());
-  await run("compare", ...[SOURCE, COPY].map((table) => urlOf(tableSettings(cluster.setup, table), clientPortOf(0))));
-  await run("verify", COPY);
+  const urls = [SOURCE, COPY].map((table) => urlOf(tableSettings(cluster.setup, table), clientPortOf(0)));
+  await succeed(run(program, ["compare", ...urls]));
+  await succeed(cluster.pika("verify", COPY));
 }
