@@ -7,7 +7,7 @@ import { MUTANTS } from "./mutants.ts";
 
 const FINDERS = {
   simulation: ["test/sim/standby/run.ts"],
-  "real parts": ["node_modules/vitest/vitest.mjs", "run", "--project=unit", "test/backup/standby/real-parts.test.ts"],
+  "real parts": ["node_modules/vitest/vitest.mjs", "run", "test/backup/standby/real-parts.test.ts"],
 };
 
 for (const name of process.env.MUTANT ? [process.env.MUTANT] : Object.keys(MUTANTS)) {
