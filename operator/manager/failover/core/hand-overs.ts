@@ -10,6 +10,7 @@ import { REPLICA_COPYING } from "../../../../node/meta/api/manager-api.ts";
 import type { NodeId, ReplicaId } from "../../../../node/meta/ids.ts";
 import { isBarred } from "../../../../node/meta/lease-rules.ts";
 import { DISK_UNWRITABLE, FIT } from "../../../../node/meta/reports/fitness.ts";
+import { joiningOf } from "../../../../node/meta/topology/slot-moves.ts";
 import type { Replica, SlotAssignment } from "../../../../node/meta/topology/topology.ts";
 import { isIntact, isMajority, lacksMajority } from "../../consensus/core/majorities.ts";
 import {
@@ -133,7 +134,10 @@ export function relieveUnfit(
   const unfit = memberIds(state).filter((node) => unfitnessOf(node, view) !== FIT);
   const slots = unfit.flatMap((node) => slotsLedBy(state, node)).filter(({ slot }) => canElect(slot, view));
   const isJudged = (node: NodeId) => view.nowMs - (view.reportOf(node)?.readySinceMs ?? view.nowMs) >= JUDGED_MS;
-  const accepts = ({ id, node }: Replica) => unfitnessOf(node, view) === FIT && isJudged(node) && !hasFailed(id);
+  // A replica that is being removed would hand the slot back at once, and its removal would never end.
+  const leaving = new Set(slots.map(({ slot }) => joiningOf(slot) === undefined && slot.move?.from));
+  const accepts = ({ id, node }: Replica) =>
+    unfitnessOf(node, view) === FIT && isJudged(node) && !hasFailed(id) && !leaving.has(id);
   return nameSuccessors(state, { slots, accepts }, view);
 }
 

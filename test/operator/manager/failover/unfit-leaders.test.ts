@@ -49,6 +49,18 @@ describe.each<[string, FitnessReports]>([
     expect(play.leads[0] !== 0).toBe(isChosen);
   });
 
+  test("does not hand a slot to a replica that is being removed, which would hand it back", async () => {
+    const play = await ScriptedNodes.start(2, { slots: 1 });
+    const leader = play.node(play.leads.indexOf(1));
+    await play.session.putTable("t", { owner: "o", generation: 2, spec: tableSpec({ slots: 1, replicas: 1 }) });
+    await play.pass(1100);
+    const [before] = play.slots;
+    expect(before?.move).toBeDefined();
+    leader.health = health;
+    await play.pass(3000);
+    expect(play.slots).toMatchObject([{ term: before?.term, replicas: [{ node: leader.nodeId }] }]);
+  });
+
   test("leads no slot of a new table", async () => {
     const play = await ScriptedNodes.start(3);
     play.node(0).health = health;
