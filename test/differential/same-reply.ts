@@ -45,7 +45,7 @@ function scanned(width: number): Normalize {
 /** Distances that STOREDIST stores differ in their last digits. */
 const distances: Normalize = (reply, [, key]) =>
   key === "g:distances"
-    ? reply.replace(/(?:\$\d+\r\n|,)([\d.e-]+)\r\n/g, (_, text) => `${Number(text).toPrecision(10)} `)
+    ? reply.replace(/(?:\$\d+\r\n|,)([\d.e+-]+)\r\n/g, (_, text) => `${Number(text).toPrecision(10)} `)
     : reply;
 
 /**
