@@ -1,4 +1,4 @@
-/** What keeps a call from being executed on a slot that this node serves. A feature that holds calls back adds a row to GATES. */
+/** What keeps a call from being executed on a slot that this node serves. A feature that holds calls back adds a row to `passGates`. */
 
 import type { Executors } from "../shard/executor.ts";
 import type { KeyLock } from "../shard/long-runs/key-locks.ts";
@@ -16,7 +16,7 @@ import { waitsForRoom } from "./table-limits.ts";
 /** A quick command of at most this weight runs in any turn, and is not timed. */
 const LIGHT_BYTES = 16 * 1024;
 
-/** Why a call must be tried again later. GATES explains each reason. */
+/** Why a call must be tried again later. `passGates` explains each reason. */
 export type GateWait = "held" | "locked" | "fewFollowers" | "turnFull" | "delayed" | "overQuota" | "overShare";
 type Stop = GateWait | { readonly error: string };
 
@@ -40,57 +40,33 @@ export interface GateDeps {
   readonly recentWrites: RecentWrites;
 }
 
-interface Gate {
-  readonly isForWrites?: true;
-  /** False lets the call pass. */
-  readonly check: (call: SlotCall, pace: GatePace, deps: GateDeps) => Stop | false;
-}
-
-/** The first gate that stops a call decides. */
-const GATES: readonly Gate[] = [
-  // A long script or EXEC has the table.
-  { check: (call, _, { holds }) => holds.isAny && stopOf(holds.check(call)) },
-  // A command in steps has one of the call's keys.
-  {
-    isForWrites: true,
-    check: (call, _, deps) => deps.executors.changes.locks.isAny && findLock(call, deps) !== undefined && "locked",
-  },
-  // The slot has fewer followers than its table wants for a write.
-  { isForWrites: true, check: (call, _, { held }) => needsFollowers(call) && !held.admits(call) && "fewFollowers" },
-  // Others have used up this turn.
-  { check: (_, { takesTurns }, { turn }) => takesTurns && turn.isFull && "turnFull" },
-  // The database is behind.
-  {
-    isForWrites: true,
-    check: (call, { throttle }, deps) => throttle !== undefined && mustDelay(call, throttle, deps) && "delayed",
-  },
-  // The table is above its quota, and eviction has yet to make room.
-  {
-    isForWrites: true,
-    check: (call, { throttle }) =>
-      call.table.limits !== undefined && throttle !== undefined && waitsForRoom(call, call.table.limits) && "overQuota",
-  },
-  // The table has had its share of the thread.
-  {
-    check: (call, { mayForward }, { backlog }) =>
-      mayForward === false && isLight(call) && backlog.mustWait(call.table.id) && "overShare",
-  },
-  // The node lacks the memory for a large call.
-  {
-    check: (call, _, { holds }) =>
-      call.weightBytes > UNMEASURED_CALL_BYTES &&
-      stopOf(requireCallMemory(call, holds.find(call.table.id) !== undefined)),
-  },
-];
-const READ_GATES = GATES.filter(({ isForWrites }) => !isForWrites);
-
-/** Undefined if the call may be executed now. */
+/**
+ * The first row that stops the call decides. Undefined if it may be executed now.
+ * The rows are one expression, because V8 would not inline a table of functions, and every command passes here.
+ */
 export function passGates(call: SlotCall, pace: GatePace, deps: GateDeps): Stop | undefined {
-  for (const { check } of call.isWrite ? GATES : READ_GATES) {
-    const stop = check(call, pace, deps);
-    if (stop !== false) return stop;
-  }
-  return undefined;
+  const { isWrite, table } = call;
+  const { holds } = deps;
+  const throttle = isWrite ? pace.throttle : undefined;
+  return (
+    // A long script or EXEC has the table.
+    (holds.isAny && stopOf(holds.check(call))) ||
+    // A command in steps has one of the call's keys.
+    (isWrite && deps.executors.changes.locks.isAny && findLock(call, deps) && "locked") ||
+    // The slot has fewer followers than its table wants for a write.
+    (isWrite && needsFollowers(call) && !deps.held.admits(call) && "fewFollowers") ||
+    // Others have used up this turn.
+    (pace.takesTurns && deps.turn.isFull && "turnFull") ||
+    // The database is behind.
+    (throttle && mustDelay(call, throttle, deps) && "delayed") ||
+    // The table is above its quota, and eviction has yet to make room.
+    (throttle && table.limits && waitsForRoom(call, table.limits) && "overQuota") ||
+    // The table has had its share of the thread.
+    (pace.mayForward === false && isLight(call) && deps.backlog.mustWait(table.id) && "overShare") ||
+    // The node lacks the memory for a large call.
+    (call.weightBytes > UNMEASURED_CALL_BYTES && stopOf(requireCallMemory(call, holds.find(table.id) !== undefined))) ||
+    undefined
+  );
 }
 
 export function isLight(call: SlotCall): boolean {
