@@ -67,6 +67,8 @@ const nilForError = (reply: unknown) => (isError(reply) ? null : reply);
 const CHANGES_EACH_MATCH = "toggle numincrby nummultby strappend arrappend arrinsert arrpop arrtrim";
 const ANSWERS_EACH_MATCH = `${CHANGES_EACH_MATCH} get type resp strlen objkeys objlen arrlen arrindex debug`;
 const isSet = (one: Case) => is(one, "set mset merge") && one.document !== undefined;
+/** JSON.MSET skips a member that has no parent, sets the other values, and answers nil. */
+const skipsFirstValue = (one: Case) => is(one, "mset") && Boolean(one.path?.legacy && one.path.parent);
 
 const mayNest = ({ path, matches }: Case) => matches.length > 1 && path?.text.includes("..") === true;
 /** Seven times as much is beyond 2^53. */
@@ -145,8 +147,9 @@ export const KVROCKS_DIFFERENCES: readonly KvrocksDifference[] = [
     kvrocks: "creates missing parents, and answers OK where a path cannot be created",
     documentation: "only a last member is created, and otherwise the reply is nil or an error",
     applies: (one) => isSet(one) && one.matches.length === 0 && !(one.path?.legacy && one.parents.some(isObject)),
-    rewrite: () => NO_COMMAND,
-    adjust: ({ ours }) => ({ ours: nilForError(ours) }),
+    rewrite: (command, one) => (skipsFirstValue(one) ? command.toSpliced(1, 3) : NO_COMMAND),
+    adjust: ({ ours, theirs }, one) =>
+      skipsFirstValue(one) ? { theirs: theirs === "OK" ? null : theirs } : { ours: nilForError(ours) },
   },
   {
     kvrocks: "answers a missing key with nil for some commands, and with an error for others",
