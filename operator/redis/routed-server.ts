@@ -8,9 +8,9 @@ import { OperatingError } from "../../node/base/errors.ts";
 import { REDIS_SLOT_COUNT, redisSlotOf } from "../../node/meta/slot.ts";
 import type { KeyRanges } from "../../node/meta/tables/key-ranges.ts";
 import type { Command } from "./connection.ts";
-import { type ClusterNode, interrupted, isClusterDisabled, type Link, toError } from "./link.ts";
+import { type ClusterNode, interrupted, type Link, toError } from "./link.ts";
 import { ErrorReply, type Reply } from "./reply-parser.ts";
-import { errorReplyOf, itemsOf, Server, unlessRefused } from "./server.ts";
+import { askCluster, errorReplyOf, itemsOf, Server, unlessRefused } from "./server.ts";
 import { ASK_RANGES, parseRanges, parseReplicas, type TableRanges } from "./table-ranges.ts";
 
 /** A reply, or the error with the code `Refused` for an error reply. */
@@ -143,10 +143,7 @@ export class RoutedServer extends Server {
 
   /** The leaders are by Redis slot. */
   async #readHashSlots(lane: Lane): Promise<Omit<TableRanges, "ranges">> {
-    const asked = lane.call(this.entry, ["CLUSTER", "SLOTS"]).catch((error: unknown) => {
-      if (!isClusterDisabled(errorReplyOf(error))) throw error;
-      return lane.call(this.entry, ["PKCLUSTER", "SLOTS"]);
-    });
+    const asked = askCluster((command) => lane.call(this.entry, [command, "SLOTS"]));
     const rows = itemsOf((await unlessRefused(asked)) ?? []).map(itemsOf);
     const { leaders, nodes } = parseReplicas(rows);
     const bySlot = new Array<ClusterNode | undefined>(REDIS_SLOT_COUNT).fill(undefined);

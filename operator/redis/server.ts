@@ -11,7 +11,7 @@ import { codeOf, OperatingError } from "../../node/base/errors.ts";
 import { redisSlotOf } from "../../node/meta/slot.ts";
 import { type Address, type HostAndPort, parseAnnounced } from "./address.ts";
 import type { Command } from "./connection.ts";
-import { type ClusterNode, type Link, openLink, SMALL_REPLY_BYTES, toError } from "./link.ts";
+import { type ClusterNode, isClusterDisabled, type Link, openLink, SMALL_REPLY_BYTES, toError } from "./link.ts";
 import { ErrorReply, type Reply } from "./reply-parser.ts";
 
 interface Pipeline {
@@ -201,6 +201,13 @@ export function errorReplyOf(error: unknown): string {
 /** The reply, or undefined where the server refuses the command. */
 export function unlessRefused<Result = Reply>(reply: Promise<Result>): Promise<Result | undefined> {
   return reply.catch((error: unknown) => (codeOf(error) === "Refused" ? undefined : Promise.reject(error)));
+}
+
+/** Asks again with PKCLUSTER if the table is Standalone, which it can become at any time. */
+export function askCluster(ask: (command: string) => Promise<Reply>, first = "CLUSTER"): Promise<Reply> {
+  return ask(first).catch((error: unknown) =>
+    isClusterDisabled(errorReplyOf(error)) ? ask("PKCLUSTER") : Promise.reject(error),
+  );
 }
 
 /** @throws OperatingError `Refused` where the reply is no array. */

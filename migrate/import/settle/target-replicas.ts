@@ -3,7 +3,8 @@
 import { hash } from "node:crypto";
 import { delay } from "../../../node/base/clock.ts";
 import { OperatingError } from "../../../node/base/errors.ts";
-import { itemsOf, type Server, unlessRefused } from "../../../operator/redis/server.ts";
+import type { Reply } from "../../../operator/redis/reply-parser.ts";
+import { askCluster, itemsOf, type Server, unlessRefused } from "../../../operator/redis/server.ts";
 import { clusterCommandOf, type ServerFacts } from "../../../operator/redis/survey.ts";
 import { ASK_RANGES, parseReplicas } from "../../../operator/redis/table-ranges.ts";
 import { type Marker, SLOTS_BYTES, settleAll } from "./target-markers.ts";
@@ -84,7 +85,7 @@ export class TableReplicas implements TargetReplicas {
 
   async read(_markers: readonly Marker[], isHurried: boolean): Promise<ReplicaState> {
     const copies = await this.#wait(isHurried);
-    const info = String(await this.#server.call([clusterCommandOf(this.#facts), "INFO"]));
+    const info = String(await this.#askCluster("INFO"));
     const history = /^cluster_current_epoch:(\d+)/m.exec(info)?.[1];
     if (history === undefined) throw new OperatingError("Unfit", "the target's CLUSTER INFO shows no epoch");
     if (history !== this.#last.history) this.#last = { history, leaders: await this.#readLeaders() };
@@ -105,9 +106,16 @@ export class TableReplicas implements TargetReplicas {
     return "memory";
   }
 
+  #askCluster(subcommand: string): Promise<Reply> {
+    return askCluster(
+      (command) => this.#server.call([command, subcommand], SLOTS_BYTES),
+      clusterCommandOf(this.#facts),
+    );
+  }
+
   async #readLeaders(): Promise<string> {
-    const ask = this.#facts.distribution === undefined ? [clusterCommandOf(this.#facts), "SLOTS"] : ASK_RANGES;
-    const rows = itemsOf(await this.#server.call(ask, SLOTS_BYTES)).map(itemsOf);
+    const asked = this.#facts.distribution ? this.#server.call(ASK_RANGES, SLOTS_BYTES) : this.#askCluster("SLOTS");
+    const rows = itemsOf(await asked).map(itemsOf);
     const { leaders } = parseReplicas(rows);
     return hash("sha256", rows.map(([first], index) => `${first} ${leaders[index]?.id}`).join());
   }

@@ -1,6 +1,7 @@
 /** Our own tools on a table that denies being a cluster. They still find its nodes, and use what only this program has. */
 
 import { expect, onTestFinished, test } from "vitest";
+import { TableReplicas } from "../../../migrate/import/settle/target-replicas.ts";
 import { SystemClock } from "../../../node/base/clock.ts";
 import { readAddress } from "../../../operator/redis/address.ts";
 import { RoutedServer } from "../../../operator/redis/routed-server.ts";
@@ -45,6 +46,16 @@ test("an import learns the other nodes, and recognizes each", async () => {
   expect(await identify(server)).toMatchObject({ product: "Pika cluster", isSharded: false });
   expect(server.otherNodes.map(({ port }) => port)).toEqual(ports);
   for (const node of server.otherNodes) expect(String(await server.callAt(node, ["PING"]))).toBe("PONG");
+});
+
+test("an import goes on watching a target that has become Standalone since its start", async () => {
+  const target = await startTable({ table });
+  const server = new Server(readAddress("target", { url: target.url }), new SystemClock());
+  onTestFinished(() => server.close(new Error("the test is over")));
+  const facts = await identify(server);
+  const earlier = { ...facts, info: new Map(facts.info).set("redis_mode", "cluster") };
+  const { history, leaders } = await new TableReplicas(server, facts).read([], true);
+  expect(await new TableReplicas(server, earlier).read([], true)).toMatchObject({ history, leaders });
 });
 
 test("a read-only user, who may not list the nodes, can be a source", async () => {
