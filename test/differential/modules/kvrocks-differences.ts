@@ -258,6 +258,15 @@ export const KVROCKS_DIFFERENCES: readonly KvrocksDifference[] = [
     adjust: (replies) => both(replies, (reply) => sorted(jsonOf(reply) ?? reply)),
   },
   {
+    kvrocks: "answers a write only once for a value that two descents match repeatedly",
+    documentation: "the reply has an entry for each match",
+    applies: (one) => is(one, CHANGES_EACH_MATCH) && mayNest(one) && /\.\..*\.\./.test(one.path?.text ?? ""),
+    adjust: ({ ours, theirs }, { matches }) =>
+      Array.isArray(ours) && Array.isArray(theirs) && ours.length === matches.length
+        ? { ours: new Set(ours), theirs: new Set(theirs) }
+        : {},
+  },
+  {
     kvrocks: "has no legacy paths, so it gets the JSONPath",
     documentation: "the reply is that of the one match; without a fitting match it is nil or an error",
     applies: (one) => one.isLegacy && is(one, `${ANSWERS_EACH_MATCH} mget`),
