@@ -145,6 +145,25 @@ describe.runIf(hasCluster("standbys on a whole Kubernetes") && hasS3Server())("a
     await west.ready("main", ["ledger"]);
   });
 
+  test("a held standby is promoted to the moment before a mistake, and is made read-only for the way back", async () => {
+    const plugin = new KubectlPlugin(stage.kubeconfig);
+    onTestFinished(() => plugin.close());
+    const held = (...command: string[]) =>
+      client.redis("-h", hostOf(east), "--no-auth-warning", "--user", "held", "--pass", PASSWORD, ...command);
+    await east.apply(table("held", { replicaOf: { ...archiveOf(west), table: "ledger" } }));
+    await east.ready("main", ["held"]);
+    const names = { orders: "held", "--context west": `-n ${east.name}` };
+    await plugin.paste(readBlock("standby-promote.md", "delaySeconds", names));
+    await east.kubectl(["wait", "pikatable/held", "--for=jsonpath={.status.observedGeneration}=2", WAIT]);
+    await redis(hostOf(west), "set", "precious", "kept");
+    const time = new Date().toISOString();
+    await redis(hostOf(west), "del", "precious");
+    await plugin.paste(readBlock("standby-promote.md", "--time ", { ...names, "2026-12-27T09:29:59Z": time }));
+    expect(await held("get", "precious")).toBe("kept");
+    await plugin.paste(readBlock("migrate.md", "readOnly", { orders: "held", production: east.name }));
+    expect(await held("del", "precious")).toMatch(/^READONLY /);
+  });
+
   test("refills the old primary as a standby, and promotes it after the new one's namespace was deleted", async () => {
     expect(beforeSwitch, "the planned switch has happened").not.toEqual([]);
     const load = client.endure("west", loginOf(west));
@@ -161,10 +180,13 @@ describe.runIf(hasCluster("standbys on a whole Kubernetes") && hasS3Server())("a
     onTestFinished(() => plugin.close());
     let isShort = false;
     await timeFirstWrite(east, async () => {
-      const { code, stdout, stderr } = await plugin.run(["-n", east.name, "promote", "ledger", "--yes"]);
+      const names = { orders: "ledger", "--context west": `-n ${east.name}` };
+      const stdout = await plugin.paste(
+        `${readBlock("standby-promote.md", "promote orders\n", names)}echo "exit code $?"`,
+      );
       // The source was lost under writers, so the logs of its slots may end at different times.
       isShort = stdout.includes("ends earlier");
-      expect(code, `${stdout}${stderr}`).toBe(isShort ? 3 : 0);
+      expect(stdout).toContain(`exit code ${isShort ? 3 : 0}\n`);
     });
     await until(east, "Promoted", isShort ? "PromotedWithShortfall" : "Promoted");
     expect(await east.kubectl(["get", "pikatable/ledger", "-o", "jsonpath={.spec.replicaOf.promote}"])).toBe("{}");

@@ -138,3 +138,16 @@ test("after a mistake, a wrong moment changes nothing, and renewed keys are coun
   expect(await promote("shifted", "--expiries shift")).toContain("expiries: Shift}");
   expect(await connect("shifted").get("session")).toBe("alive");
 });
+
+// It comes last, because the archive of an idle table advances only every 30 s, and `markTime` waits for all tables.
+test("a table gets a new shape", async () => {
+  const manifest = writeManifest("", tableText("orders-2", "passwordSecretRef: {name: s, key: k}"));
+  expect(await cluster.apply(manifest, ["--wait"])).toMatchObject({ code: 0 });
+  const block = readBlock("migrate.md", "orders-2@", { "main.production.svc:6379": address() });
+  const running = paste(`mkdir shape && cd shape\n${block}`);
+  await Promise.race([waitFor(() => running.stdout().includes("in sync"), LONG), running.ended]);
+  await connect().set("late", "3");
+  await succeed("cd shape && pika import finish");
+  expect(await running.ended).toMatchObject({ code: 0 });
+  expect(await connect("orders-2").get("late")).toBe("3");
+});

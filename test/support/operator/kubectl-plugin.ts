@@ -62,11 +62,12 @@ export class KubectlPlugin {
   }
 
   /** Runs a block of the manual in a shell. @param namespace that of the commands which name none. */
-  async paste(block: string, namespace = "default"): Promise<void> {
+  async paste(block: string, namespace = "default"): Promise<string> {
     const kubectl = `kubectl() { case " $* " in *" -n "*) command kubectl "$@";; *) command kubectl "$@" -n ${namespace};; esac; }`;
     const options = { cwd: this.directory, env: this.#env, input: "" };
     const { code, stdout, stderr } = await startCommand(["sh", "-c", `${kubectl}\n${block}`], options).ended;
     if (code !== 0) throw new Error(`the block ended with ${code}: ${block}\n${stdout}${stderr}`);
+    return stdout;
   }
 
   /** @param words those after `kubectl pika`. */
