@@ -17,6 +17,8 @@ const IDLE_POLL_MS = 1000;
 const ACTIVE_MS = 10_000;
 /** A failover takes less time than this. */
 const UNANSWERED_MS = 15_000;
+/** A pause of this process can fail the request in flight, so failures count only once they have lasted this long. */
+const FAILING_MS = 5000;
 
 /**
  * What a slot asks for. When its leader cannot continue the chain, the slot goes through the steps in this order.
@@ -41,6 +43,8 @@ interface Poll {
   answeredMs: number;
   writtenMs: number;
   failure: string;
+  /** The first failure since the last answer. */
+  failedMs: number;
 }
 
 export class LogFetcher {
@@ -64,6 +68,7 @@ export class LogFetcher {
       answeredMs: never,
       writtenMs: never,
       failure: "",
+      failedMs: never,
     }));
   }
 
@@ -76,7 +81,7 @@ export class LogFetcher {
     if (backlog.sizeBytes >= backlog.limitBytes) {
       return problem("StoreSlow", `${store.label} takes the log more slowly than clients write it; check the store`);
     }
-    const failed = late.find(({ failure }) => failure !== "");
+    const failed = late.find(({ failure, failedMs }) => failure !== "" && clock.monotonicMs() - failedMs >= FAILING_MS);
     if (failed === undefined) {
       // Slots are also late after this process or the store has paused. The next rounds ask for them.
       if (!isFallingBehind) return undefined;
@@ -205,6 +210,7 @@ export class LogFetcher {
       if (poll.followers.length === 0) poll.step = "restart";
       return;
     }
+    if (poll.failure === "") poll.failedMs = this.#context.clock.monotonicMs();
     // The reason of the node that should lead is the one that helps.
     if (poll.failure === "" || node === nodesOfSlot(this.#context, poll.slot)[0]) {
       poll.failure = `${nameOfNode(this.#context, node)}: ${why}`;

@@ -24,6 +24,18 @@ test("a process that was frozen for an hour reports no problem", async () => {
   expect(await reasonsUntilArchived(world)).toEqual([]);
 });
 
+test("nor does it if the pause has broken a request", async () => {
+  const world = await ArchiverWorld.create();
+  const { nodeLinks } = world.startArchiver();
+  await world.archived();
+  const fetch = nodeLinks.fetch.bind(nodeLinks);
+  world.clock.stall(HOUR_MS);
+  const linkedMs = world.clock.wallMs() + 1000;
+  nodeLinks.fetch = (...request) =>
+    world.clock.wallMs() < linkedMs ? Promise.reject(new Error("no answer")) : fetch(...request);
+  expect(await reasonsUntilArchived(world)).toEqual([]);
+});
+
 test("a new process reports no problem while one slot's leader answers before the other's", async () => {
   const world = await ArchiverWorld.create();
   const first = world.startArchiver();
