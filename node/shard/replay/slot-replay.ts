@@ -72,10 +72,12 @@ export async function replayUpTo(node: ShardNode, slot: ReplayedSlot, limit: () 
         await place.before;
       } else if (end.loading) await end.loading;
       else {
-        if (end.long)
+        if (end.long) {
           await ("bytes" in end.long
             ? replayBatch(node, slot, { batch: end.long, pace })
             : replayLong(node, slot, { entry: end.long, pace }));
+          missCount = 0;
+        }
         end.long = undefined;
         const pause = missCount > 0 ? data.loaded() : data.relief();
         if (missCount > 0 && data.readAhead !== undefined) {
@@ -128,8 +130,8 @@ function replaySlice(
       end.missCount = slot.replay(entry, end.missCount < MAX_MISSES, true) ? 0 : end.missCount + 1;
     } catch (thrown) {
       if (thrown !== LONG) throw thrown;
+      // Its misses still count. It is tried again when its turn has come, and may get this far only without missing.
       end.long = readSteppedEntry(node, entry);
-      end.missCount = 0;
       return false;
     }
     sizeBytes += entry.end - entry.start;
