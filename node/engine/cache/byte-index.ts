@@ -31,6 +31,8 @@ const PAGE_STEP_BYTES = 512;
 /** Places of the pages' own table: at first, and at most (4 MiB; pages beyond that many share places). */
 const FIRST_PAGE_PLACES = 256;
 const MAX_PAGE_PLACES = 1 << 20;
+/** The numbers of cached pages have gaps. */
+const PLACES_PER_PAGE = 4;
 /** Three lines of memory. The processor fetches the rest of a longer value by itself. */
 const TOUCHED_BYTES = 160;
 const KEY_MASK = FLAG_PAGE | KEY_LENGTH_MASK;
@@ -133,7 +135,7 @@ export class ByteIndex {
    */
   findPage(generation: number, key: PageKey, lookBeforeEnd: number): Ref {
     const { tree, page } = key;
-    const place = this.#pagePlace(tree, page);
+    const place = this.#pagePlace(generation, tree, page);
     const known = this.#pages[place] as number;
     if (known !== 0) {
       const chunk = this.#slab.chunkOf(known);
@@ -211,9 +213,10 @@ export class ByteIndex {
     part.table[2 * this.#placeOf(part, from, mixed)] = to;
   }
 
-  /** Where a page is remembered. Only the low 32 bits of `tree` count. */
-  #pagePlace(tree: number, page: number): number {
-    return (Math.imul(tree, 0x9e3779b1) + page) & (this.#pages.length - 1);
+  /** Where a page is remembered. Only the low 32 bits of `generation` and `tree` count. Every slot counts its trees from 1. */
+  #pagePlace(generation: number, tree: number, page: number): number {
+    const first = Math.imul(tree + Math.imul(generation, 0x10001), 0x9e3779b1) >>> (Math.clz32(this.#pages.length) + 1);
+    return (first + page) & (this.#pages.length - 1);
   }
 
   /** Makes `by` what is remembered at the place of the entry at `ref`, if that is a page. Answers whether it is. */
@@ -222,14 +225,15 @@ export class ByteIndex {
     const word = this.#slab.wordOf(ref);
     if (((words[word + WORD_FLAGS] as number) & FLAG_PAGE) === 0) return false;
     const at = (word << 2) + ENTRY_HEADER_BYTES;
-    this.#pages[this.#pagePlace(readU32(buf, at + 2), readU32(buf, at + 6))] = by;
+    const generation = words[word + WORD_GENERATION] as number;
+    this.#pages[this.#pagePlace(generation, readU32(buf, at + 2), readU32(buf, at + 6))] = by;
     return true;
   }
 
   /** A larger table, for as many pages as there are: it fills as they are looked for. */
   #growPages(): void {
     const { length } = this.#pages;
-    if (this.#pageCount <= length || length === MAX_PAGE_PLACES) return;
+    if (PLACES_PER_PAGE * this.#pageCount <= length || length === MAX_PAGE_PLACES) return;
     this.sizeBytes += 4 * length;
     this.#pages = new Int32Array(2 * length);
   }
