@@ -4,13 +4,19 @@ import { assert } from "../base/assert.ts";
 import type { Steps } from "../base/steps.ts";
 import { descriptorsOffset } from "../engine/format/record-format.ts";
 import type { Transaction } from "../engine/transaction.ts";
-import type { TreeKind } from "../engine/trees/page.ts";
-import { DESCRIPTOR_BYTES, TreePages } from "../engine/trees/tree-pages.ts";
+import { ByteTree } from "../engine/trees/byte-tree.ts";
+import { KeyedTree } from "../engine/trees/keyed-tree.ts";
+import { ListTree } from "../engine/trees/list-tree.ts";
+import { BYTES, KEYED, LIST, type TreeKind } from "../engine/trees/page.ts";
+import { DESCRIPTOR_BYTES } from "../engine/trees/tree-pages.ts";
 import type { LiveRecord } from "./record.ts";
 import { Scratch } from "./scratch.ts";
 
 /** Where in a descriptor the tree's kind is (docs/formats/keys.md). */
 const DESCRIPTOR_KIND_OFFSET = 7;
+
+/** A handle of a fifth class would make V8 give up its inline caches in all code of trees. */
+const TREE_CLASSES = { [KEYED]: KeyedTree, [LIST]: ListTree, [BYTES]: ByteTree };
 
 const scratch = new Scratch();
 
@@ -44,8 +50,8 @@ export function* copyValue(tx: Transaction, source: LiveRecord, target: LiveReco
 /** Copies the tree whose descriptor lies at `buf[at]` and puts the copy's descriptor in its place. */
 function* copyTree(tx: Transaction, buf: Buffer, at: number): Steps {
   const kind = buf[at + DESCRIPTOR_KIND_OFFSET] as TreeKind;
-  const tree = new TreePages(kind);
-  const copy = new TreePages(kind);
+  const tree = new TREE_CLASSES[kind]();
+  const copy = new TREE_CLASSES[kind]();
   tree.open(tx, buf, at);
   yield* tree.copyTo(copy);
   copy.writeDescriptor(buf, at);

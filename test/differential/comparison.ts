@@ -12,6 +12,7 @@ import { LinkedNodes } from "../support/nodes/linked-nodes.ts";
 import type { RedisVersion } from "../support/random-commands/family.ts";
 import { findRedisServer } from "../support/redis/redis-releases.ts";
 import { RedisServer } from "../support/redis/redis-server.ts";
+import { countBuffers, readPages } from "../support/storage/stored-pages.ts";
 import { BEGINNING, CONNECTION_COUNT, DATABASES, Round, type Step, type Words } from "./round.ts";
 import { elementsOf, findDifference, movesKeys } from "./same-reply.ts";
 import { SharedClock } from "./shared-clock.ts";
@@ -73,6 +74,14 @@ export class Comparison {
   get coverage(): { readonly slicedCount: number; readonly isReadAsynchronous: boolean } {
     const { calls, plane } = this.#nodes.node(0);
     return { slicedCount: calls.scripting.runner.longCount, isReadAsynchronous: plane.engine.stats.isReadAsynchronous };
+  }
+
+  /** The write buffers that the follower has stored. */
+  async countWriteBuffers(): Promise<number> {
+    const { plane, store } = this.#nodes.node(1);
+    await plane.save();
+    const spaces = [...plane.executors.all()].flatMap(({ table, slot }) => plane.engine.slot(table, slot) ?? []);
+    return countBuffers((await Promise.all(spaces.map(({ generation }) => readPages(store, generation)))).flat());
   }
 
   /** The clock stands still, so no EXEC would ever take long. In some batches the leader's slots say that each does. */

@@ -13,6 +13,7 @@ import { geoFamily } from "../support/random-commands/geo.ts";
 import { hashFamily } from "../support/random-commands/hashes.ts";
 import { hyperLogLogFamily } from "../support/random-commands/hyperloglogs.ts";
 import { keyFamily } from "../support/random-commands/keys.ts";
+import { LargeCollections } from "../support/random-commands/large-collections.ts";
 import { lcsFamily } from "../support/random-commands/lcs.ts";
 import { listFamily } from "../support/random-commands/lists.ts";
 import { setFamily } from "../support/random-commands/sets.ts";
@@ -46,6 +47,8 @@ const registry = new CommandRegistry<never>(dataCommands);
 
 export const CONNECTION_COUNT = 3;
 export const DATABASES = ["0", "1", "15"];
+/** The round of each multiple of this seed has a large hash, set and sorted set in place of families. */
+export const LARGE_SEED = 101;
 const ROUND_BATCHES = 20;
 const BATCH_PIECES = 30;
 /**
@@ -133,6 +136,7 @@ export class Round {
   readonly protocol: 2 | 3;
   readonly #random: RandomSource;
   readonly #families: readonly CommandFamily[];
+  readonly #large: LargeCollections | undefined;
 
   constructor(seed: number, version: RedisVersion) {
     this.protocol = seed % 2 === 0 ? 3 : 2;
@@ -140,12 +144,14 @@ export class Round {
     const families = this.#random.picks(version === "8" ? REDIS_8_FAMILIES : FAMILIES, 1, 3);
     const apart = families.flatMap((family) => KEPT_APART.get(family) ?? []);
     this.#families = families.filter((family) => !apart.includes(family));
+    this.#large = seed % LARGE_SEED === 0 ? new LargeCollections(this.#random) : undefined;
   }
 
   *batches(): Iterable<Batch> {
     const random = this.#random;
     for (let i = 0; i < ROUND_BATCHES; i++) {
       const steps = Array.from({ length: BATCH_PIECES }, () => this.#piece()).flat();
+      if (i === 0 && this.#large) steps.unshift(...this.#large.fill().map((command) => ({ command })));
       // Other connections and the clock have their turn before the next EXEC of this one.
       if (random.chance(0.3)) steps.push(this.#watch());
       const laterMs = TICK_MS * random.pick([0, 0, 1, 1, 2, 3, 10, 30, 3000]);
@@ -157,6 +163,8 @@ export class Round {
   #piece(): Step[] {
     const random = this.#random;
     const kind = random.integer(0, 99);
+    const large = this.#large?.draw().map((command) => ({ command }));
+    if (large) return kind < 20 ? this.#transaction(large) : large;
     if (kind < 8) return this.#transaction(this.#some(true));
     if (kind < 14) return [this.#script()];
     if (kind < 15) return [this.#watch()];

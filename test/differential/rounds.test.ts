@@ -7,6 +7,7 @@ import { seeds } from "../support/random-budget.ts";
 import { hasRedis } from "../support/redis/side-by-side.ts";
 import { Comparison } from "./comparison.ts";
 import { findUnsent } from "./option-coverage.ts";
+import { LARGE_SEED } from "./round.ts";
 import { findDifference } from "./same-reply.ts";
 import { FAKETIME_LIBRARY } from "./shared-clock.ts";
 
@@ -56,6 +57,11 @@ describe.runIf(hasReleases && hasClock).each(["7.4", "8"] as const)("a table of 
 
   // Redis 8 has further commands and options, which are not supported.
   if (version === "8") return;
+
+  it("they are the same for collections with write buffers", async () => {
+    await comparison.run(LARGE_SEED);
+    expect(await comparison.countWriteBuffers()).toBeGreaterThan(5);
+  });
 
   it("a script may call exactly the commands that Redis lets it call", async () => {
     expect(await comparison.findOtherwiseAllowed()).toEqual([]);

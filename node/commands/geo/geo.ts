@@ -6,7 +6,7 @@ import { Zset } from "../../datatypes/zset/zset.ts";
 import { NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
 import { isWord, optionWord } from "../argument-reader.ts";
-import { openCollection } from "../elements/open-collection.ts";
+import { openCollection, openToPut } from "../elements/open-collection.ts";
 import { when, written } from "../events/event-rules.ts";
 import type { DataCommand, DataContext, ElementSlicing } from "../table/command.ts";
 import { defineCommands } from "../table/command-rows.ts";
@@ -60,7 +60,7 @@ function executeGeoadd(context: DataContext): void {
     reply.error(scores);
     return;
   }
-  if (!openCollection(context, zset)) return;
+  if (!openToPut(context, zset)) return;
   const { isNx, isXx, isCh, first } = options as AddOptions;
   let count = 0;
   for (const [i, score] of scores.entries()) {

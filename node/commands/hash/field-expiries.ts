@@ -18,7 +18,7 @@ import {
 } from "../../datatypes/expiry.ts";
 import type { FieldChange, Transaction } from "../../engine/transaction.ts";
 import { FIELD_EXPIRY_LEVEL } from "../../meta/field-expiry.ts";
-import { openCollection } from "../elements/open-collection.ts";
+import { openCollection, openToPut } from "../elements/open-collection.ts";
 import type { EventRule } from "../events/key-events.ts";
 import { inSteps } from "../steps/in-steps.ts";
 import type { CommandDocs, DataContext } from "../table/command.ts";
@@ -165,7 +165,7 @@ function* executeHsetex(context: DataContext, hash: Hash): Steps {
     reply.error(options);
     return;
   }
-  if (!openCollection(context, hash)) return;
+  if (!openToPut(context, hash)) return;
   const isAllowed = yield* meetsCondition(argv, hash, options);
   if (isAllowed) yield* setFields(context, hash, options);
   reply.integer(Number(isAllowed));

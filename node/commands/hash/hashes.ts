@@ -10,7 +10,7 @@ import { addLongDoubles, formatLongDouble, parseLongDouble } from "../../datatyp
 import { ERRORS, wrongArityText } from "../../resp/error-texts.ts";
 import { addIntegers, parseInteger, readInteger } from "../argument-reader.ts";
 import { missAhead } from "../elements/miss-ahead.ts";
-import { openCollection } from "../elements/open-collection.ts";
+import { openCollection, openToPut } from "../elements/open-collection.ts";
 import { always, counted, when } from "../events/event-rules.ts";
 import { byNames } from "../steps/element-order.ts";
 import { inSteps } from "../steps/in-steps.ts";
@@ -39,7 +39,7 @@ function putPairs(context: DataContext, name: string): number {
     reply.error(wrongArityText(name));
     return -1;
   }
-  if (!openCollection(context, hash)) return -1;
+  if (!openToPut(context, hash)) return -1;
   let added = 0;
   let i = 2;
   if (argv.count > 4) hash.beginRun();
@@ -62,7 +62,7 @@ function executeHmset(context: DataContext): void {
 }
 
 function executeHsetnx(context: DataContext): void {
-  if (!openCollection(context, hash)) return;
+  if (!openToPut(context, hash)) return;
   if (isFound(context, 2)) {
     context.reply.integer(0);
     return;
@@ -133,7 +133,7 @@ function executeHincrby(context: DataContext): void {
     reply.error(ERRORS.notInteger);
     return;
   }
-  if (!openCollection(context, hash)) return;
+  if (!openToPut(context, hash)) return;
   const { value } = hash;
   const isThere = isFound(context, 2);
   const current = isThere ? parseInteger(value.buf, value.start, value.end) : 0;
@@ -161,7 +161,7 @@ function executeHincrbyfloat(context: DataContext): void {
     reply.error(ERRORS.floatNotFinite);
     return;
   }
-  if (!openCollection(context, hash)) return;
+  if (!openToPut(context, hash)) return;
   const { value } = hash;
   const isThere = isFound(context, 2);
   const current = isThere ? value.buf.toString("latin1", value.start, value.end) : "0";

@@ -8,7 +8,7 @@ import { readU32, readU48 } from "../../base/bytes/bytes.ts";
 import { LiveRecord } from "../../datatypes/record.ts";
 import { descriptorsOffset, RECORD_STREAM } from "../../engine/format/record-format.ts";
 import { LEAF_MAX_BYTES } from "../../engine/trees/page.ts";
-import { DESCRIPTOR_BYTES } from "../../engine/trees/tree-pages.ts";
+import { DESCRIPTOR_BYTES, treeMayHaveBuffers } from "../../engine/trees/tree-pages.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
 import { missesNothing } from "../events/event-rules.ts";
 import type { DataContext } from "../table/command.ts";
@@ -42,9 +42,11 @@ function executeUsage({ argv, reply, tx }: DataContext): void {
     const { buf, payloadStart, payloadEnd, type } = record;
     for (let at = payloadStart + descriptorsOffset(type); at + DESCRIPTOR_BYTES <= payloadEnd; at += DESCRIPTOR_BYTES) {
       const treeBytes = readU48(buf, at + SIZE_OFFSET);
-      // A capped stream has let go of most pages that it ever had, so its page numbers show nothing.
+      // A capped stream has let go of most pages that it ever had, and write buffers reserve page numbers.
       const pageCount =
-        type === RECORD_STREAM ? 1 + Math.floor(treeBytes / LEAF_MAX_BYTES) : readU32(buf, at + NEXT_PAGE_OFFSET) - 1;
+        type === RECORD_STREAM || treeMayHaveBuffers(buf, at)
+          ? 1 + Math.floor(treeBytes / LEAF_MAX_BYTES)
+          : readU32(buf, at + NEXT_PAGE_OFFSET) - 1;
       sizeBytes += treeBytes + ENTRY_BYTES * pageCount;
     }
   }

@@ -10,7 +10,7 @@ import { ERRORS } from "../../resp/error-texts.ts";
 import { isSameArgument, parseInteger, readClampedInteger } from "../argument-reader.ts";
 import { executeElementScan } from "../elements/element-scan.ts";
 import { missAhead } from "../elements/miss-ahead.ts";
-import { openCollection } from "../elements/open-collection.ts";
+import { openCollection, openToPut } from "../elements/open-collection.ts";
 import { executeRandomPick } from "../elements/random-elements.ts";
 import { counted, popEvents, when } from "../events/event-rules.ts";
 import type { EventRule } from "../events/key-events.ts";
@@ -36,7 +36,7 @@ function replyElement({ reply }: DataContext, { element }: RedisSet): void {
 }
 
 function executeSadd(context: DataContext): void {
-  if (!openCollection(context, set)) return;
+  if (!openToPut(context, set)) return;
   const { argv, reply } = context;
   let added = 0;
   let i = 2;

@@ -106,7 +106,7 @@ function reorder(context: DataContext, slicing: ElementSlicing): DataContext {
   for (let i = 0; i < elements.first; i++) ordered.push(argv.start(i), argv.end(i));
   for (const at of order) for (let i = at; i < at + slicing.width; i++) ordered.push(argv.start(i), argv.end(i));
   // A wrong element that has come to the front may look like an option.
-  return firstElement(slicing, ordered) === elements.first ? { ...context, argv: ordered } : context;
+  return firstElement(slicing, ordered) === elements.first ? { ...context, argv: ordered, isReordered: true } : context;
 }
 
 /** The cache gives way. Nothing is refused: the memory is of the size of the command, which the node has accepted. */

@@ -137,7 +137,14 @@ class ElementSlices implements WriteSlices {
     // A wrong element at the start of a slice may look like an option.
     if (firstElement(slicing, this.#slice) !== first) return false;
     sliceReply.rewind(0);
-    this.#command.execute({ argv: this.#slice, reply: sliceReply, tx, part: WHOLE_REPLY });
+    this.#command.execute({
+      argv: this.#slice,
+      reply: sliceReply,
+      tx,
+      part: WHOLE_REPLY,
+      stamp: { level },
+      isReordered: this.#order !== undefined,
+    });
     if (sliceReply.buf[0] === ERROR_MARK) return false;
     const result = Number(sliceReply.buf.toString("latin1", 1, sliceReply.length));
     this.#result = slicing.reply === "sum" ? this.#result + result : result;

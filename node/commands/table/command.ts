@@ -38,9 +38,11 @@ export interface DataContext {
   readonly part?: ReplyPart;
   /**
    * The feature level of the log entry that is being made or replayed; the highest where this is absent. It is absent in
-   * the steps of a long read or a sliced write, so neither a long read nor a slice may depend on it.
+   * the steps of a long read, which must not depend on it.
    */
   readonly stamp?: { readonly level: number };
+  /** The elements come in the order of their tree (element-order.ts), so a write buffer would gain nothing. */
+  readonly isReordered?: boolean;
   /** How often the key at that argument was used lately, from 0 to 255. Absent where no commands are sampled. */
   readonly frequencyOf?: (position: number) => number;
   /** The table of `tx`, and the node's unlogged polls of stream consumers. Absent where every poll is logged. */

@@ -11,7 +11,7 @@ import type { ReplyWriter } from "../../resp/reply.ts";
 import { isWord, optionWord, readDouble } from "../argument-reader.ts";
 import { executeElementScan } from "../elements/element-scan.ts";
 import { missAhead } from "../elements/miss-ahead.ts";
-import { openCollection } from "../elements/open-collection.ts";
+import { openCollection, openToPut } from "../elements/open-collection.ts";
 import { executeRandomPick } from "../elements/random-elements.ts";
 import { counted, when, written } from "../events/event-rules.ts";
 import type { EventRule } from "../events/key-events.ts";
@@ -90,7 +90,7 @@ function executeZadd(context: DataContext): void {
     reply.error(error);
     return;
   }
-  if (!openCollection(context, zset)) return;
+  if (!openToPut(context, zset)) return;
   if (options.isIncr) {
     increment(context, options.first, options.first + 1);
     return;
@@ -162,7 +162,7 @@ function executeZincrby(context: DataContext): void {
     context.reply.error(ERRORS.notFloat);
     return;
   }
-  if (!openCollection(context, zset)) return;
+  if (!openToPut(context, zset)) return;
   options.isNx = options.isXx = options.isGt = options.isLt = false;
   increment(context, 2, 3);
 }

@@ -32,6 +32,7 @@ export abstract class Collection {
   /** Whether the elements are in trees. */
   isTree = false;
   protected isChanged = false;
+  protected mayBuffer = false;
   readonly #type: RecordType;
   readonly #inline: InlineEntries;
   #tx: Transaction | undefined;
@@ -57,9 +58,15 @@ export abstract class Collection {
     this.record.findArgument(tx, argv, index);
     this.record.expireAtMs = 0;
     this.#tx = tx;
+    this.mayBuffer = false;
     this.isTree = false;
     this.isChanged = false;
     this.#inline.clear();
+  }
+
+  /** After `open`: elements that are written may go to new write buffers (engine/trees/buffered-tree.ts). */
+  allowBuffers(): void {
+    this.mayBuffer = true;
   }
 
   /** Whether the key held a value when it was opened, or has been given elements since. */
@@ -127,6 +134,7 @@ export abstract class Collection {
   #begin(tx: Transaction): boolean {
     const { record } = this;
     this.#tx = tx;
+    this.mayBuffer = false;
     this.isChanged = false;
     this.isTree = record.isTree;
     if (!record.exists) {

@@ -356,7 +356,7 @@ export class Hash extends KeyedCollection<InlineHash> {
 
   #becomeTree(): void {
     const { inline, value } = this;
-    this.tree.create(this.tx);
+    this.tree.create(this.tx, this.mayBuffer);
     if (this.hasExpiries) this.#expiries.create(this.tx);
     inline.rewind();
     while (inline.next()) {

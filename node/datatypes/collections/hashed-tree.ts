@@ -7,13 +7,11 @@
 import { assert, present } from "../../base/assert.ts";
 import { copyRange, readU32, writeU32 } from "../../base/bytes/bytes.ts";
 import { type HashKey, hash32 } from "../../base/bytes/hash.ts";
-import { readVarint, varintSize } from "../../base/bytes/varint.ts";
 import { isPauseDue, isPauseDueAfterCopy, type Steps } from "../../base/steps.ts";
 import { type Transaction, View } from "../../engine/transaction.ts";
-import { TreeCursor } from "../../engine/trees/cursor.ts";
-import { KeyedTree } from "../../engine/trees/keyed-tree.ts";
-import { elementAt } from "../../engine/trees/leaf-page.ts";
-import { slotCount } from "../../engine/trees/page.ts";
+import { BufferedCursor } from "../../engine/trees/buffered-cursor.ts";
+import { BufferedTree } from "../../engine/trees/buffered-tree.ts";
+import { LEAF_MAX_BYTES } from "../../engine/trees/page.ts";
 import { TreeAppender } from "../../engine/trees/tree-appender.ts";
 import { ByteRange } from "./collection.ts";
 import type { HashOrder, IndexedElements } from "./hash-order.ts";
@@ -35,22 +33,24 @@ type ElementFilter = (buf: Buffer, start: number, end: number) => boolean;
 export class HashedTree {
   readonly element: ByteRange = new ByteRange();
   readonly value: View = new View();
-  #tree = new KeyedTree();
+  #tree = new BufferedTree();
   #appender: TreeAppender | undefined;
-  readonly #cursor = new TreeCursor();
+  readonly #cursor = new BufferedCursor();
   readonly #key = new TreeKey();
   #hashKey: HashKey = NO_KEY;
   /** What `next` does: 0 nothing more, 1 takes what the cursor stands on, 2 moves it. */
   #step = 0;
 
-  create(tx: Transaction): void {
+  /** @param mayBuffer see BufferedTree. */
+  create(tx: Transaction, mayBuffer = false): void {
+    this.#tree.mayBuffer = mayBuffer;
     this.#hashKey = tx.hashKey;
     this.#tree.create(tx);
   }
 
   /** Makes a new tree that `append` fills. It cannot be used otherwise until `finishAppending`. */
-  createToAppend(tx: Transaction): void {
-    this.create(tx);
+  createToAppend(tx: Transaction, mayBuffer = false): void {
+    this.create(tx, mayBuffer);
     this.#appender = new TreeAppender(this.#tree);
   }
 
@@ -84,14 +84,25 @@ export class HashedTree {
 
   /** Replaces the tree by a new one with the elements for which `isKept` is true. */
   *renewWith(isKept: ElementFilter): Steps {
-    const renewed = new KeyedTree();
+    const renewed = new BufferedTree();
     renewed.create(this.#tree.tx);
     const appender = new TreeAppender(renewed);
     const cursor = this.#cursor;
-    for (let isThere = cursor.seekRank(this.#tree, 0); isThere; isThere = cursor.nextLeaf()) {
-      const { leaf } = cursor;
-      appendKept(appender, leaf, isKept);
-      if (isPauseDue(2 * (leaf.end - leaf.start))) yield;
+    const { key, value } = cursor;
+    const copySome = (): boolean => {
+      for (let sizeBytes = 0; sizeBytes < LEAF_MAX_BYTES; ) {
+        sizeBytes += value.end - key.start;
+        if (isKept(key.buf, key.start + HASH_BYTES, key.end)) {
+          const at = appender.begin(key.end - key.start, value.end - value.start);
+          copyRange(key.buf, key.start, value.end, appender.target, at);
+          appender.end();
+        }
+        if (!cursor.next()) return false;
+      }
+      return true;
+    };
+    for (let isThere = cursor.seekRank(this.#tree, 0); isThere; isThere = copySome()) {
+      if (isPauseDue(2 * Math.max(LEAF_MAX_BYTES, value.end - key.start))) yield;
     }
     appender.finish();
     this.#tree.discard();
@@ -101,7 +112,13 @@ export class HashedTree {
   /** Opens the tree whose descriptor lies at `buf[at]`. */
   open(tx: Transaction, buf: Buffer, at: number): void {
     this.#hashKey = tx.hashKey;
+    this.#tree.mayBuffer = false;
     this.#tree.open(tx, buf, at);
+  }
+
+  /** Until the tree is opened again, its writes may make write buffers. */
+  allowBuffers(): void {
+    this.#tree.mayBuffer = true;
   }
 
   /** Writes the tree's descriptor, DESCRIPTOR_BYTES long, at `buf[at]`. */
@@ -117,7 +134,7 @@ export class HashedTree {
     return this.#tree.count;
   }
 
-  /** The content of its leaves. */
+  /** The content of its leaves and write buffers. */
   sizeBytes(): number {
     return this.#tree.sizeBytes;
   }
@@ -166,7 +183,12 @@ export class HashedTree {
   }
 
   removeAt(index: number): void {
-    this.#tree.removeRange(index, index + 1);
+    if (!this.#tree.mayHaveBuffers) this.#tree.removeRange(index, index + 1);
+    else {
+      assert(this.#cursor.seekRank(this.#tree, index), "an element that is removed exists");
+      const { buf, start, end } = this.#cursor.key;
+      this.remove(buf, start + HASH_BYTES, end);
+    }
   }
 
   /** Stands before the element of a position. */
@@ -213,19 +235,5 @@ export class HashedTree {
     writeU32(key.buf, 0, hash32(this.#hashKey, element, start, end));
     copyRange(element, start, end, key.buf, HASH_BYTES);
     return key;
-  }
-}
-
-function appendKept(appender: TreeAppender, leaf: View, isKept: ElementFilter): void {
-  const { buf } = leaf;
-  for (let i = 0, count = slotCount(leaf); i < count; i++) {
-    const at = elementAt(leaf, i);
-    const keyBytes = readVarint(buf, at);
-    const valueBytes = readVarint(buf, at + varintSize(keyBytes));
-    const start = at + varintSize(keyBytes) + varintSize(valueBytes);
-    if (!isKept(buf, start + HASH_BYTES, start + keyBytes)) continue;
-    const to = appender.begin(keyBytes, valueBytes);
-    copyRange(buf, start, start + keyBytes + valueBytes, appender.target, to);
-    appender.end();
   }
 }

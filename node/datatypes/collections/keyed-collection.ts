@@ -43,6 +43,11 @@ export abstract class KeyedCollection<Inline extends KeyedEntries> extends Colle
     return this.isTree ? this.tree.count() : this.inline.count;
   }
 
+  override allowBuffers(): void {
+    super.allowBuffers();
+    if (this.isTree) this.tree.allowBuffers();
+  }
+
   /** Takes elements that are too many for the inline form as those of a value that `openEmpty` has opened. */
   *fillTree(elements: ValuedElements, order: HashOrder): Steps {
     this.isChanged = true;

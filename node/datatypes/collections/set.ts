@@ -80,7 +80,7 @@ export class RedisSet extends KeyedCollection<InlineSet> {
   /** Goes on as a tree that is being appended to. */
   #startTree(): void {
     const { element, tx } = this;
-    this.tree.createToAppend(tx);
+    this.tree.createToAppend(tx, this.mayBuffer);
     for (this.seek(0); this.next(); ) {
       this.tree.append(hash32(tx.hashKey, element.buf, element.start, element.end), element, NO_VALUE);
     }

@@ -62,6 +62,11 @@ export class Zset extends Collection {
     return this.isTree ? this.#members.count() : this.#inline.count;
   }
 
+  override allowBuffers(): void {
+    super.allowBuffers();
+    if (this.isTree) this.#members.allowBuffers();
+  }
+
   /** Reads a member's score into `score`. False where it is not there. */
   find(member: Buffer, start: number, end: number): boolean {
     if (this.isTree) {
@@ -317,7 +322,7 @@ export class Zset extends Collection {
 
   #becomeTree(): void {
     const inline = this.#inline;
-    this.#members.create(this.tx);
+    this.#members.create(this.tx, this.mayBuffer);
     this.#scores.create(this.tx);
     this.isTree = true;
     inline.rewind();

@@ -100,7 +100,7 @@ async function encodeEntries({ space, frozen }: FlushPart, batch: StoreBatch, de
 }
 
 /** Takes pages that were deleted unread from the slot's size, as the database still has them; of many by a sample. */
-async function measureUnseen({ space, frozen }: FlushPart, store: Store): Promise<void> {
+export async function measureUnseen({ space, frozen }: FlushPart, store: Store): Promise<void> {
   const { unseenPages } = frozen;
   const { count } = unseenPages;
   if (count === 0 || frozen.isAbandoned) return;

@@ -17,7 +17,7 @@ import { decodeSlotRecord } from "../format/slot-record.ts";
 import type { FrozenSet, SlotSpace } from "../slot-space.ts";
 import type { Store, StoreBatch } from "../store/store.ts";
 import { type TreeId, View } from "../transaction.ts";
-import type { FlushJobDeps, FlushPart } from "./flush-job.ts";
+import { type FlushJobDeps, type FlushPart, measureUnseen } from "./flush-job.ts";
 
 const NOTHING = Buffer.alloc(0);
 /** A batch ends when it has this much. With the last group it stays below 4 MiB, which LevelDB copies in a millisecond or two. */
@@ -35,6 +35,8 @@ export function isLargePart({ frozen }: FlushPart): boolean {
 /** Notes the pages that it wrote in `frozen.writtenAhead` and answers their bytes. Rejects as the store does. */
 export async function writePagesAhead({ space, frozen }: FlushPart, deps: FlushJobDeps): Promise<number> {
   const { store, cache, pace } = deps;
+  // A deleted page may have been written again. It must not be measured in its new form.
+  await measureUnseen({ space, frozen }, store);
   const { list, record } = frozen;
   const [value] = await store.getMany([slotKey(space.table, space.slot)]);
   const stored = value && decodeSlotRecord(value);

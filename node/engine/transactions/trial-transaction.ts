@@ -19,11 +19,9 @@ import {
   recordType,
 } from "../format/record-format.ts";
 import { type PageChange, type PageNumber, type Transaction, type TreeId, View } from "../transaction.ts";
-import { DESCRIPTOR_BYTES } from "../trees/tree-pages.ts";
+import { DESCRIPTOR_BYTES, treeLastPage, treeMayHaveBuffers } from "../trees/tree-pages.ts";
 
 const TREE_ID_BYTES = 6;
-/** Where a descriptor has the number of its next new page (docs/formats/keys.md). */
-const NEXT_PAGE_OFFSET = 12;
 
 /** The transactions below, one a slot. */
 export interface SlotTransactions {
@@ -32,12 +30,26 @@ export interface SlotTransactions {
   transactionOf(slot: number): Transaction;
 }
 
+interface TreeOrigin {
+  readonly slot: number;
+  readonly tree: TreeId;
+  /** The number that its next new page gets. */
+  readonly pageEnd: PageNumber;
+  /** For a tree with write buffers, which reuses lower numbers. It reads every page before it changes or deletes it. */
+  readonly readPages: Set<PageNumber> | undefined;
+}
+
+/** Whether the slot has a page that the trial writes or deletes. */
+export function isStoredPage(origin: TreeOrigin | undefined, page: PageNumber): boolean {
+  return origin !== undefined && (origin.readPages?.has(page) ?? page < origin.pageEnd);
+}
+
 export interface TrialTree {
-  /** Absent for a tree that was made here. `pageEnd` is the number that its next new page gets. */
-  readonly origin?: { readonly slot: number; readonly tree: TreeId; readonly pageEnd: PageNumber };
+  /** Absent for a tree that was made here. */
+  readonly origin?: TreeOrigin;
   readonly written: Map<PageNumber, Buffer>;
-  /** Pages of the origin that the command has deleted. */
-  readonly deleted: PageNumber[];
+  /** Pages of the origin that the command has deleted, and not written again. */
+  readonly deleted: Set<PageNumber>;
   isDiscarded: boolean;
 }
 
@@ -119,7 +131,7 @@ export class TrialTransaction implements Transaction {
   }
 
   newTreeId(): TreeId {
-    return this.#trees.push({ written: new Map(), deleted: [], isDiscarded: false });
+    return this.#trees.push({ written: new Map(), deleted: new Set(), isDiscarded: false });
   }
 
   readPage(tree: TreeId, page: PageNumber, out: View): void {
@@ -129,6 +141,7 @@ export class TrialTransaction implements Transaction {
     else {
       const stored = present(origin, "the origin of a page that was not written");
       this.#slots.transactionOf(stored.slot).readPage(stored.tree, page, out);
+      stored.readPages?.add(page);
     }
   }
 
@@ -139,7 +152,9 @@ export class TrialTransaction implements Transaction {
   }
 
   writePage(tree: TreeId, page: PageNumber, bytes: Buffer): void {
-    this.#treeOf(tree).written.set(page, bytes);
+    const { written, deleted } = this.#treeOf(tree);
+    written.set(page, bytes);
+    deleted.delete(page);
   }
 
   editPage(tree: TreeId, page: PageNumber, { capacity }: PageChange): View {
@@ -157,7 +172,7 @@ export class TrialTransaction implements Transaction {
   deletePage(tree: TreeId, page: PageNumber): void {
     const { origin, written, deleted } = this.#treeOf(tree);
     written.delete(page);
-    if (page < (origin?.pageEnd ?? 0)) deleted.push(page);
+    if (isStoredPage(origin, page)) deleted.add(page);
   }
 
   discardTree(tree: TreeId): void {
@@ -188,9 +203,10 @@ export class TrialTransaction implements Transaction {
     for (let at = first; at + DESCRIPTOR_BYTES <= copy.length; at += DESCRIPTOR_BYTES) {
       const tree = copy.readUIntBE(at, TREE_ID_BYTES);
       const name = `${slot}/${tree}`;
-      const origin = { slot, tree, pageEnd: copy.readUInt32BE(at + NEXT_PAGE_OFFSET) };
+      const readPages = treeMayHaveBuffers(copy, at) ? new Set<PageNumber>() : undefined;
+      const origin = { slot, tree, pageEnd: treeLastPage(copy, at) + 1, readPages };
       const id =
-        this.#ids.get(name) ?? this.#trees.push({ origin, written: new Map(), deleted: [], isDiscarded: false });
+        this.#ids.get(name) ?? this.#trees.push({ origin, written: new Map(), deleted: new Set(), isDiscarded: false });
       this.#ids.set(name, id);
       copy.writeUIntBE(id, at, TREE_ID_BYTES);
     }

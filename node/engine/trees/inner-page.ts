@@ -178,8 +178,14 @@ export function viewSeparator(page: View, index: number, out: View): void {
   out.end = out.start + length;
 }
 
+/** The prefix of that separator. */
+export function separatorPrefix(page: View, index: number): number {
+  return readU32(page.buf, page.end - KEYED_INNER_SLOT_BYTES * (index + 1) + PREFIX_OFFSET);
+}
+
 /** Index of the child of a keyed inner page that the key of `search` belongs to; gives `search` the bounds below it. */
 export function findChild(page: View, search: KeySearch): number {
+  assert(isKeyed(page), "a key is searched in a keyed inner page");
   const { buf, end } = page;
   const { prefix } = search;
   const count = slotCount(page);

@@ -22,14 +22,14 @@ import { elementAt, findElement, findElementFromEnd, isKeyAt, placeBeforeEnd, vi
 import { KEYED } from "./page.ts";
 
 export class KeyedTree extends ElementTree {
-  readonly #search = new KeySearch();
+  protected readonly search = new KeySearch();
   /** Where `get` has found a key. */
   #foundPage: PageNumber = 0;
-  #foundIndex = 0;
+  protected foundIndex = 0;
   readonly #found = new View();
-  #mayReplace = false;
+  protected mayReplace = false;
   /** See `beginRun`. */
-  #isInRun = false;
+  protected isInRun = false;
   /** In a run: keys whose prefixes lie between these two belong to `leaf`. */
   #runLow = 0;
   #runHigh = 0;
@@ -55,8 +55,8 @@ export class KeyedTree extends ElementTree {
 
   /** Ends a run, too. */
   override writeDescriptor(buf: Buffer, at: number): void {
-    this.#leaveLeaf();
-    this.#isInRun = false;
+    this.leaveLeaf();
+    this.isInRun = false;
     super.writeDescriptor(buf, at);
   }
 
@@ -66,15 +66,14 @@ export class KeyedTree extends ElementTree {
    * as they would without a run.
    */
   beginRun(): void {
-    this.#isInRun = true;
+    this.isInRun = true;
   }
 
   /** Points `out` at the value of the key `buf[start, end)`. False, with `out` untouched, where there is none. */
   get(buf: Buffer, start: number, end: number, out: View): boolean {
-    const index = this.#find(buf, start, end);
-    if (index < 0) return false;
-    viewValue(this.leaf, elementAt(this.leaf, index), out);
-    return true;
+    assert(!this.isInRun, "a run only adds keys");
+    this.search.begin(buf, start, end);
+    return this.getBelow(this.read(this.root, this.height), this.height, out);
   }
 
   /**
@@ -84,7 +83,7 @@ export class KeyedTree extends ElementTree {
   replaceFound(value: Buffer, start: number, end: number): boolean {
     const { leaf } = this;
     const found = this.#found;
-    viewValue(leaf, elementAt(leaf, this.#foundIndex), found);
+    viewValue(leaf, elementAt(leaf, this.foundIndex), found);
     if (found.end - found.start !== end - start) return false;
     const from = found.start - leaf.start;
     this.editBytes(this.#foundPage, leaf, from, from + end - start);
@@ -93,44 +92,30 @@ export class KeyedTree extends ElementTree {
   }
 
   has(buf: Buffer, start: number, end: number): boolean {
-    return this.#find(buf, start, end) >= 0;
+    return this.get(buf, start, end, this.#found);
   }
 
   /** Sets the value `value[valueStart, valueEnd)` of the key `buf[start, end)`. True where the key is new. */
   put(buf: Buffer, start: number, end: number, value: Buffer, valueStart: number, valueEnd: number): boolean {
     this.element.setKey(buf, start, end);
     this.element.setValue(value, valueStart, valueEnd);
-    this.#search.begin(buf, start, end);
-    if (this.#isInRun && this.#insertInRun()) return true;
-    this.#mayReplace = true;
-    this.#putIn(this.root, this.height, KeyedTree.allEdges);
-    const isNew = this.deltaCount === 1;
-    this.finish();
-    return isNew;
+    return this.write(true);
   }
 
   /** Adds the key `buf[start, end)` with an empty value. False, with no page written, where the key is there already. */
   add(buf: Buffer, start: number, end: number): boolean {
     this.element.setKey(buf, start, end);
     this.element.setValue(buf, start, start);
-    this.#search.begin(buf, start, end);
-    if (this.#isInRun && this.#insertInRun()) return true;
-    this.#mayReplace = false;
-    this.deltaCount = 0;
-    this.deltaSize = 0;
-    this.#putIn(this.root, this.height, KeyedTree.allEdges);
-    if (this.deltaCount === 0) return false;
-    this.finish();
-    return true;
+    return this.write(false);
   }
 
   /** Removes a key. False where there is none. */
   delete(buf: Buffer, start: number, end: number): boolean {
-    assert(!this.#isInRun, "a run only adds keys");
-    this.#search.begin(buf, start, end);
+    assert(!this.isInRun, "a run only adds keys");
+    this.search.begin(buf, start, end);
     this.deltaCount = 0;
     this.deltaSize = 0;
-    this.#deleteIn(this.root, this.height);
+    this.deleteIn(this.read(this.root, this.height), this.height);
     if (this.deltaCount === 0) return false;
     this.finish();
     return true;
@@ -138,7 +123,7 @@ export class KeyedTree extends ElementTree {
 
   /** How many keys come before `buf[start, end)`: its rank, where it is a key. */
   countBelow(buf: Buffer, start: number, end: number): number {
-    const search = this.#search;
+    const { search } = this;
     search.begin(buf, start, end);
     let number = this.root;
     let below = 0;
@@ -153,65 +138,79 @@ export class KeyedTree extends ElementTree {
 
   /** After a MISS: has the first uncached page on the way to this key read with it. False if all are cached. */
   missAlso(buf: Buffer, start: number, end: number): boolean {
-    this.#search.begin(buf, start, end);
-    let number = this.root;
-    for (let level = this.height; this.tx.missAlso?.(this.id, number) === false; level--) {
-      if (level === 0) return false;
-      const page = this.read(number, level);
-      number = childPage(page, findChild(page, this.#search));
-    }
+    this.search.begin(buf, start, end);
+    return (
+      this.isMissed(this.root) || (this.height > 0 && this.missBelow(this.read(this.root, this.height), this.height))
+    );
+  }
+
+  protected isMissed(number: PageNumber): boolean {
+    return this.tx.missAlso?.(this.id, number) !== false;
+  }
+
+  protected missBelow(page: View, level: number): boolean {
+    const child = childPage(page, findChild(page, this.search));
+    return this.isMissed(child) || (level > 1 && this.missBelow(this.read(child, level - 1), level - 1));
+  }
+
+  /** As `get`, from the page that was read last at `topLevel`. */
+  protected getBelow(top: View, topLevel: number, out: View): boolean {
+    let page = top;
+    for (let level = topLevel; level > 0; level--)
+      page = this.read(childPage(page, this.#descend(page, level)), level - 1);
+    const index = findElement(page, this.search);
+    this.#foundPage = this.numberOf(0);
+    this.foundIndex = index;
+    if (!isKeyAt(page, index, this.search)) return false;
+    viewValue(page, elementAt(page, index), out);
     return true;
   }
 
-  /** Goes to the leaf where the key belongs; returns its index there, or -1. */
-  #find(buf: Buffer, start: number, end: number): number {
-    assert(!this.#isInRun, "a run only adds keys");
-    const search = this.#search;
-    search.begin(buf, start, end);
-    let number = this.root;
-    for (let level = this.height; level > 0; level--) {
-      const page = this.read(number, level);
-      number = childPage(page, this.#descend(page, level));
-    }
-    const page = this.read(number, 0);
-    const index = findElement(page, search);
-    this.#foundPage = number;
-    this.#foundIndex = index;
-    return isKeyAt(page, index, search) ? index : -1;
+  /** Writes `element`. True where its key is new. */
+  protected write(mayReplace: boolean): boolean {
+    const { keyBuf, keyStart, keyEnd } = this.element;
+    this.search.begin(keyBuf, keyStart, keyEnd);
+    if (this.isInRun && this.#insertInRun()) return true;
+    this.mayReplace = mayReplace;
+    this.deltaCount = 0;
+    this.deltaSize = 0;
+    this.putIn(this.read(this.root, this.height), this.height, KeyedTree.allEdges);
+    const isNew = this.deltaCount > 0;
+    this.finish();
+    return isNew;
   }
 
   /** The child of an inner page that the search goes on in. */
   #descend(page: View, level: number): number {
-    const index = findChild(page, this.#search);
-    if (level === 1) this.expectLook(placeBeforeEnd(this.#search, childCount(page, index)));
+    const index = findChild(page, this.search);
+    if (level === 1) this.expectLook(placeBeforeEnd(this.search, childCount(page, index)));
     return index;
   }
 
-  #putIn(number: PageNumber, level: number, edges: number): void {
-    const page = this.read(number, level);
+  protected putIn(page: View, level: number, edges: number): void {
     this.noteEdges(level, edges);
     if (level > 0) {
       const index = this.#descend(page, level);
       this.#path[level] = index;
-      this.#putIn(childPage(page, index), level - 1, this.edgesOf(page, index, edges));
+      this.putIn(this.read(childPage(page, index), level - 1), level - 1, this.edgesOf(page, index, edges));
       this.absorb(level, index);
       return;
     }
-    const index = findElement(page, this.#search);
-    if (isKeyAt(page, index, this.#search)) {
-      if (this.#mayReplace) this.replaceInLeaf(page, index);
+    const index = findElement(page, this.search);
+    if (isKeyAt(page, index, this.search)) {
+      if (this.mayReplace) this.replaceInLeaf(page, index);
       return;
     }
-    if (this.#isInRun && this.fitsInto(page)) {
-      this.#runLow = this.#search.low;
-      this.#runHigh = this.#search.high;
+    if (this.isInRun && this.fitsInto(page)) {
+      this.#runLow = this.search.low;
+      this.#runHigh = this.search.high;
     }
     this.insertIntoLeaf(page, index);
   }
 
   /** Inserts `element` if it is new and fits into the leaf that got the one before. Otherwise it leaves that leaf. */
   #insertInRun(): boolean {
-    const search = this.#search;
+    const { search } = this;
     if (search.prefix > this.#runLow && search.prefix < this.#runHigh && this.fitsInto(this.leaf)) {
       const { leaf } = this;
       const index = findElementFromEnd(leaf, search);
@@ -223,12 +222,12 @@ export class KeyedTree extends ElementTree {
         return true;
       }
     }
-    this.#leaveLeaf();
+    this.leaveLeaf();
     return false;
   }
 
   /** Brings the pages above the run's leaf up to date. */
-  #leaveLeaf(): void {
+  protected leaveLeaf(): void {
     if (this.#uncounted > 0) {
       this.deltaCount = this.#uncounted;
       this.deltaSize = this.#uncountedBytes;
@@ -244,20 +243,19 @@ export class KeyedTree extends ElementTree {
   }
 
   #forgetRun(): void {
-    this.#isInRun = false;
+    this.isInRun = false;
     this.#forgetLeaf();
   }
 
-  #deleteIn(number: PageNumber, level: number): void {
-    const page = this.read(number, level);
+  protected deleteIn(page: View, level: number): void {
     this.noteEdges(level, 0);
     if (level > 0) {
       const index = this.#descend(page, level);
-      this.#deleteIn(childPage(page, index), level - 1);
+      this.deleteIn(this.read(childPage(page, index), level - 1), level - 1);
       this.absorb(level, index);
       return;
     }
-    const index = findElement(page, this.#search);
-    if (isKeyAt(page, index, this.#search)) this.removeFromLeaf(number, page, index, index + 1);
+    const index = findElement(page, this.search);
+    if (isKeyAt(page, index, this.search)) this.removeFromLeaf(this.numberOf(0), page, index, index + 1);
   }
 }

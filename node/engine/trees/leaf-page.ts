@@ -70,6 +70,11 @@ export function elementAt(page: View, index: number): number {
   return page.start + readU16(page.buf, page.end - slotBytesOf(page) * (index + 1));
 }
 
+/** The prefix of the key of element `index` of a keyed leaf. */
+export function prefixAt(page: View, index: number): number {
+  return readU32(page.buf, page.end - KEYED_LEAF_SLOT_BYTES * (index + 1) + 2);
+}
+
 function slotBytesOf(page: View): number {
   return leafSlotBytes(page.buf[page.start] as TreeKind);
 }
@@ -136,8 +141,7 @@ export function findElement(page: View, search: KeySearch): number {
 /** The same where the key often comes behind all others. The leaf is not empty. */
 export function findElementFromEnd(page: View, search: KeySearch): number {
   const count = slotCount(page);
-  const lastPrefix = readU32(page.buf, page.end - KEYED_LEAF_SLOT_BYTES * count + 2);
-  return lastPrefix < search.prefix ? count : findElement(page, search);
+  return prefixAt(page, count - 1) < search.prefix ? count : findElement(page, search);
 }
 
 /** Whether the key of element `index`, which may be the count, is that of `search`. */

@@ -13,12 +13,14 @@
  * Invariants (checked by test/support/storage/tree-invariants.ts)
  * - Descriptor and inner pages have the exact counts and sizes of what is below them.
  * - No page but an empty tree's root is empty; two neighbours under one parent that fit into one page of
- *   MERGE_LEAF_BYTES (MERGE_INNER_BYTES) have been merged. The root of a tree with height has two children at least.
+ *   MERGE_LEAF_BYTES (MERGE_INNER_BYTES) have been merged, unless a write buffer was in the way.
+ * - The root of a tree with height has two children at least.
  * - A page that is no longer part of the tree has been deleted.
  */
 
 import { assert, present } from "../../base/assert.ts";
 import { type PageNumber, type Transaction, View } from "../transaction.ts";
+import { isBuffer } from "./buffer-page.ts";
 import {
   appendEntries,
   childAtPosition,
@@ -281,7 +283,7 @@ export abstract class PageTree extends TreePages {
     while (this.height > 0) {
       const page = this.read(this.root, this.height);
       const count = slotCount(page);
-      if (count > 1) return;
+      if (count > 1 || isBuffer(page)) return;
       const child = count === 1 ? childPage(page, 0) : 0;
       this.tx.deletePage(this.id, this.root);
       if (child === 0) {
@@ -325,6 +327,7 @@ export abstract class PageTree extends TreePages {
 
   #mergeInner(page: View, level: number, index: number): boolean {
     this.#readPair(page, index);
+    if (isBuffer(this.#left) || isBuffer(this.#right)) return false;
     const separator = this.#separator;
     if (this.kind === KEYED) viewSeparator(page, index + 1, separator);
     const joint = this.kind === KEYED ? separator.end - separator.start : 0;

@@ -2,9 +2,7 @@
 
 import { readU48 } from "../../base/bytes/bytes.ts";
 import type { PageNumber, Transaction, View } from "../transaction.ts";
-import { childPage } from "./inner-page.ts";
-import { HOLE, isInner, slotCount } from "./page.ts";
-import { treeRoot } from "./tree-pages.ts";
+import { pagesBelow, treeRoot } from "./tree-pages.ts";
 
 /**
  * Gives the number of each page of the tree whose descriptor lies at `buf[at]`, with `page` pointing at its bytes.
@@ -18,9 +16,8 @@ export function* walkPages(
   const tree = readU48(buf, at);
   const waiting = [treeRoot(buf, at)];
   for (let number = waiting.pop(); number !== undefined; number = waiting.pop()) {
-    if (number === HOLE) continue;
     tx.readPage(tree, number, page);
-    if (isInner(page)) for (let i = slotCount(page) - 1; i >= 0; i--) waiting.push(childPage(page, i));
+    waiting.push(...pagesBelow(page).reverse());
     yield number;
   }
 }

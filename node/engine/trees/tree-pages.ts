@@ -7,6 +7,7 @@ import { assert, present } from "../../base/assert.ts";
 import { readU32, readU48, writeU32, writeU48 } from "../../base/bytes/bytes.ts";
 import { isPauseDue, type Steps } from "../../base/steps.ts";
 import { PageChange, type PageNumber, type Transaction, type TreeId, View } from "../transaction.ts";
+import { isBuffer, pagesOfBuffer } from "./buffer-page.ts";
 import { appendEntries, childPage, entriesContentBytes } from "./inner-page.ts";
 import { appendElements } from "./leaf-page.ts";
 import {
@@ -61,6 +62,18 @@ export function treeLastPage(buf: Buffer, at: number): PageNumber {
   return readU32(buf, at + 12) - 1;
 }
 
+/** Whether that tree may have write buffers (buffered-tree.ts). It then reserves page numbers, and uses them again. */
+export function treeMayHaveBuffers(buf: Buffer, at: number): boolean {
+  return buf[at + 16] === 1;
+}
+
+/** The pages that a page names, from left to right. */
+export function pagesBelow(page: View): PageNumber[] {
+  if (isBuffer(page)) return pagesOfBuffer(page);
+  if (!isInner(page)) return [];
+  return Array.from({ length: slotCount(page) }, (_, i) => childPage(page, i)).filter((number) => number !== HOLE);
+}
+
 export class TreePages {
   readonly kind: TreeKind;
   /** Elements, or bytes for kind 3. */
@@ -71,6 +84,7 @@ export class TreePages {
   /** Levels of inner pages above the leaves. */
   height = 0;
   root: PageNumber = 0;
+  mayHaveBuffers = false;
   /** Whether the descriptor must be written back. */
   isChanged = false;
   /** The numbers from the next page's up to this one are free. Who calls `keepNumbersFree` stores it, and sets it after `open`. */
@@ -98,6 +112,7 @@ export class TreePages {
     this.count = 0;
     this.sizeBytes = 0;
     this.height = 0;
+    this.mayHaveBuffers = false;
     this.#nextPage = 1;
     this.pageLimit = PAGE_NUMBER_END;
     this.makeEmptyRoot();
@@ -112,6 +127,7 @@ export class TreePages {
     this.root = readU32(buf, at + 8);
     this.#nextPage = readU32(buf, at + 12);
     this.pageLimit = PAGE_NUMBER_END;
+    this.mayHaveBuffers = treeMayHaveBuffers(buf, at);
     this.count = readU48(buf, at + 18);
     this.sizeBytes = treeSizeBytes(buf, at);
     this.isChanged = false;
@@ -124,7 +140,7 @@ export class TreePages {
     buf[at + 7] = this.kind;
     writeU32(buf, at + 8, this.root);
     writeU32(buf, at + 12, this.#nextPage);
-    buf[at + 16] = 0;
+    buf[at + 16] = Number(this.mayHaveBuffers);
     buf[at + 17] = 0;
     writeU48(buf, at + 18, this.count);
     buf[at + 24] = 0;
@@ -144,10 +160,11 @@ export class TreePages {
     target.#nextPage = this.#nextPage;
     target.height = this.height;
     target.root = this.root;
+    target.mayHaveBuffers = this.mayHaveBuffers;
     target.count = this.count;
     target.sizeBytes = this.sizeBytes;
     if (this.root !== 1) this.tx.deletePage(target.id, 1);
-    yield* this.#copySubtree(this.root, this.height, target.id);
+    yield* this.#copySubtree(this.root, target.id);
   }
 
   /**
@@ -257,6 +274,13 @@ export class TreePages {
     return this.#nextPage++;
   }
 
+  /** The first of so many consecutive numbers. Undefined once half of all numbers are used, since splits need the rest. */
+  protected reservePageNumbers(count: number): PageNumber | undefined {
+    if (this.#nextPage > PAGE_NUMBER_END / 2) return undefined;
+    this.#nextPage += count;
+    return this.#nextPage - count;
+  }
+
   /** Makes `fresh` a page with slots [from, to) of another. */
   protected packPage(fresh: View, source: View, from: number, to: number, needBytes: number): void {
     if (isInner(source)) {
@@ -284,12 +308,12 @@ export class TreePages {
     for (let i = 0; i < slotCount(page); i++) this.#listSubtree(childPage(page, i), level - 1, numbers);
   }
 
-  *#copySubtree(number: PageNumber, level: number, target: TreeId): Steps {
-    if (number === HOLE) return;
-    const page = this.read(number, level);
+  *#copySubtree(number: PageNumber, target: TreeId): Steps {
+    const page = this.fresh;
+    this.tx.readPage(this.id, number, page);
     this.tx.writePage(target, number, Buffer.from(page.buf.subarray(page.start, page.end)));
+    const below = pagesBelow(page);
     if (isPauseDue(page.end - page.start)) yield;
-    if (level === 0) return;
-    for (let i = 0; i < slotCount(page); i++) yield* this.#copySubtree(childPage(page, i), level - 1, target);
+    for (const child of below) yield* this.#copySubtree(child, target);
   }
 }

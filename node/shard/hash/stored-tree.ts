@@ -7,6 +7,17 @@ import { ByteReader } from "../../base/bytes/byte-reader.ts";
 import { readU32, readU48 } from "../../base/bytes/bytes.ts";
 import { OperatingError } from "../../base/errors.ts";
 import { type PageNumber, type TreeId, View } from "../../engine/transaction.ts";
+import {
+  BUFFER,
+  BUFFER_HEAP_START,
+  BUFFER_SLOT_BYTES,
+  innerPageOf,
+  isAddedAt,
+  offsetAt,
+  pagesOfBuffer,
+  spillAt,
+  spillCount,
+} from "../../engine/trees/buffer-page.ts";
 import { childCount, childPage, childSize } from "../../engine/trees/inner-page.ts";
 import { elementAt } from "../../engine/trees/leaf-page.ts";
 import {
@@ -20,7 +31,7 @@ import {
   slotsStart,
   type TreeKind,
 } from "../../engine/trees/page.ts";
-import { DESCRIPTOR_BYTES } from "../../engine/trees/tree-pages.ts";
+import { DESCRIPTOR_BYTES, treeMayHaveBuffers } from "../../engine/trees/tree-pages.ts";
 import { STEP_BYTES, type Throttle } from "./hash-writer.ts";
 import type { StoredSlot } from "./stored-slot.ts";
 
@@ -44,6 +55,7 @@ export class StoredTree {
   readonly #id: TreeId;
   readonly #height: number;
   readonly #root: PageNumber;
+  readonly #mayHaveBuffers: boolean;
   #unreadCount: number;
 
   /** Takes the tree's descriptor from `payload`. */
@@ -55,6 +67,7 @@ export class StoredTree {
     this.#id = readU48(descriptor, 0);
     this.#height = descriptor[6] as number;
     this.#root = readU32(descriptor, 8);
+    this.#mayHaveBuffers = treeMayHaveBuffers(descriptor, 0);
     this.count = readU48(descriptor, 18);
     this.#unreadCount = this.count;
   }
@@ -74,10 +87,34 @@ export class StoredTree {
   async *#leavesBelow(numbers: readonly PageNumber[], height: number): AsyncGenerator<readonly Element[]> {
     const values = await this.#slot.readPages(this.#id, numbers);
     for (const [at, number] of numbers.entries()) {
-      const page = this.#check(values[at], number, height);
+      const value = values[at];
+      if (height === 1 && this.#mayHaveBuffers && value?.[0] === BUFFER) {
+        yield* this.#leavesWithBuffer(viewOf(value), number);
+        continue;
+      }
+      const page = this.#check(value, number, height);
       if (height > 0) yield* this.#leavesOfChildren(page, height - 1);
       else yield this.#elementsOf(page);
     }
+  }
+
+  /** The leaves below a write buffer, with the buffer's elements merged in. */
+  async *#leavesWithBuffer(buffer: View, number: PageNumber): AsyncGenerator<readonly Element[]> {
+    const malformed = (): Error => damaged(`a malformed write buffer ${number} in tree ${this.#id}`);
+    if (BUFFER_HEAP_START + BUFFER_SLOT_BYTES * slotCount(buffer) > buffer.end) throw malformed();
+    const pages = await this.#slot.readPages(this.#id, pagesOfBuffer(buffer));
+    if (pages.includes(undefined)) throw damaged(`a missing page of write buffer ${number} in tree ${this.#id}`);
+    const heaps = [buffer.buf, ...pages.slice(pages.length - spillCount(buffer))];
+    const waiting = Array.from({ length: slotCount(buffer) }, (_, slot) => {
+      const heap = heaps[spillAt(buffer, slot)];
+      if (heap === undefined) throw malformed();
+      if (isAddedAt(buffer, slot)) this.#noteRead(1);
+      return this.#readElement(new ByteReader(damaged, heap.subarray(offsetAt(buffer, slot))));
+    }).reverse();
+    for await (const elements of this.#leavesOfChildren(this.#check(pages[0], innerPageOf(buffer), 1), 0)) {
+      yield mergeInto(elements, waiting);
+    }
+    yield waiting.reverse();
   }
 
   async *#leavesOfChildren(page: View, height: number): AsyncGenerator<readonly Element[]> {
@@ -104,7 +141,7 @@ export class StoredTree {
 
   #check(value: Buffer | undefined, number: PageNumber, height: number): View {
     if (value === undefined) throw damaged(`no page ${number} of tree ${this.#id}`);
-    const page = Object.assign(new View(), { buf: value, start: 0, end: value.length });
+    const page = viewOf(value);
     const isOfKind = value.length >= HEADER_BYTES && value[0] === (height > 0 ? this.#kind | INNER_FLAG : this.#kind);
     if (isOfKind && heapEnd(page) >= HEADER_BYTES && heapEnd(page) <= slotsStart(page)) return page;
     throw damaged(`a malformed page ${number} in tree ${this.#id}`);
@@ -120,15 +157,36 @@ export class StoredTree {
     const elements: Element[] = [];
     for (let index = 0; index < slotCount(page); index++) {
       reader.reset(page.buf, elementAt(page, index), heapEnd(page));
-      const keyBytes = this.#kind === KEYED ? reader.varint() : 0;
-      const valueBytes = reader.varint();
-      elements.push([keyBytes === 0 ? NO_BYTES : reader.raw(keyBytes), reader.raw(valueBytes)]);
+      elements.push(this.#readElement(reader));
     }
     return elements;
+  }
+
+  #readElement(reader: ByteReader): Element {
+    const keyBytes = this.#kind === KEYED ? reader.varint() : 0;
+    const valueBytes = reader.varint();
+    return [keyBytes === 0 ? NO_BYTES : reader.raw(keyBytes), reader.raw(valueBytes)];
   }
 
   #noteRead(count: number): void {
     this.#unreadCount -= count;
     if (this.#unreadCount < 0) throw damaged(`more elements in tree ${this.#id} than its record says`);
   }
+}
+
+function viewOf(buf: Buffer): View {
+  return Object.assign(new View(), { buf, start: 0, end: buf.length });
+}
+
+/** Takes from `waiting`, which descends, what comes before an element of the leaf or replaces it. */
+function mergeInto(leaf: readonly Element[], waiting: Element[]): Element[] {
+  const merged: Element[] = [];
+  for (const element of leaf) {
+    let order = -1;
+    while (order < 0) {
+      order = waiting.at(-1)?.[0].compare(element[0]) ?? 1;
+      merged.push(order > 0 ? element : (waiting.pop() as Element));
+    }
+  }
+  return merged;
 }

@@ -27,7 +27,7 @@ import {
 } from "../../engine/format/record-format.ts";
 import { type PageNumber, type Transaction, type TreeId, View } from "../../engine/transaction.ts";
 import { ReadOnlyTransaction } from "../../engine/transactions/read-only-transaction.ts";
-import { TrialTransaction } from "../../engine/transactions/trial-transaction.ts";
+import { isStoredPage, TrialTransaction } from "../../engine/transactions/trial-transaction.ts";
 import { FIRST_DRAFT_TREE, type ValueDraft } from "../../engine/transactions/value-draft.ts";
 import { LEAF_MAX_BYTES } from "../../engine/trees/page.ts";
 import { DESCRIPTOR_BYTES } from "../../engine/trees/tree-pages.ts";
@@ -174,11 +174,11 @@ export class SteppedCommand {
     for (const [i, { origin, written, deleted, isDiscarded }] of this.trial.trees.entries()) {
       if (origin !== undefined && isDiscarded) continue;
       const tree = this.#treeIds[i] as TreeId;
-      this.#changesOldTrees ||= origin !== undefined && written.size + deleted.length > 0;
+      this.#changesOldTrees ||= origin !== undefined && written.size + deleted.size > 0;
       for (const page of deleted) yield { tree, page, bytes: undefined, isOld: true };
       for (const [page, bytes] of written) {
         written.delete(page);
-        yield { tree, page, bytes, isOld: page < (origin?.pageEnd ?? 0) };
+        yield { tree, page, bytes, isOld: isStoredPage(origin, page) };
       }
     }
   }

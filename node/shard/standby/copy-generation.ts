@@ -8,15 +8,17 @@ import { EntryView, sizeOfEntry } from "../../base/bytes/entry-view.ts";
 import { hash32 } from "../../base/bytes/hash.ts";
 import { Pace } from "../../base/time/pace.ts";
 import { DatabaseMap } from "../../engine/format/database-map.ts";
-import { isDataKey, isIndexKind, recordKey } from "../../engine/format/key-codec.ts";
+import { isDataKey, isIndexKind, KIND_PAGE, recordKey } from "../../engine/format/key-codec.ts";
 import { RECORD_STRING } from "../../engine/format/record-format.ts";
 import type { SlotRecord } from "../../engine/format/slot-record.ts";
+import { BUFFER, WRITE_BUFFER_LEVEL } from "../../engine/trees/buffer-page.ts";
 import { INTERNAL_DATABASE } from "../../meta/tables/databases.ts";
 import { estimateCompressedShare } from "../copies/compressed-share.ts";
 import { IncomingCopy, WRITE_BYTES } from "../copies/incoming-copy.ts";
 import { type SlotCopiesDeps, spaceOf } from "../copies/slot-switch.ts";
 import type { SnapshotEntry, SnapshotState } from "../replica/replica-log.ts";
 import type { SlotShard } from "../slot-shard.ts";
+import { UPGRADE } from "./part-check.ts";
 import { refusal } from "./refusal.ts";
 
 /** What the slot record says about the data of a generation. */
@@ -38,7 +40,7 @@ export class CopyGeneration {
 
   /**
    * Keeps the entries until they fill a batch. It drops those of an ordered index, since the replica builds its own.
-   * @throws OperatingError BadEntries, NoRoom, and the errors of the database.
+   * @throws OperatingError BadEntries, EntryTooNew, NoRoom, and the errors of the database.
    */
   async write(entries: readonly SnapshotEntry[]): Promise<void> {
     for (const entry of entries) {
@@ -46,6 +48,7 @@ export class CopyGeneration {
       const isView = entry instanceof EntryView;
       const keyBytes = isView ? entry.keyEnd - entry.keyStart : entry.key.length;
       const kind = (isView ? entry.buf[entry.keyStart] : entry.key[0]) ?? 0;
+      if (kind === KIND_PAGE) this.#checkLevel(entry);
       if (isDataKey(kind, keyBytes)) {
         this.#gathered.push(entry);
         this.#gatheredBytes += sizeBytes;
@@ -118,6 +121,14 @@ export class CopyGeneration {
     const write = engine.flusher.write.bind(engine.flusher);
     const pace = new Pace(engine.account, "copy", this.#shard.table);
     return new IncomingCopy(await engine.incoming.create(undefined), false, { store, write, pace, signal: undefined });
+  }
+
+  /** A cluster at a lower level may still have, or go back to, nodes that cannot read write buffers. */
+  #checkLevel(page: SnapshotEntry): void {
+    const level = this.#deps.node.deps.level();
+    if (level >= WRITE_BUFFER_LEVEL || page.value[0] !== BUFFER) return;
+    const problem = `the copy of slot ${this.#shard.slot} needs feature level ${WRITE_BUFFER_LEVEL}`;
+    throw refusal("EntryTooNew", `${problem}, and this cluster has ${level}: ${UPGRADE}`);
   }
 
   #checkRoom(sizeBytes: number): void {

@@ -147,7 +147,7 @@ export class LimitedServer {
 
   /** Waits for its compactions. A node may keep its last writes dirty for longer than that, so they are flushed first. */
   async settle(): Promise<void> {
-    if (this.#contender === PIKA) await promisify(execFile)("redis-cli", ["-p", `${this.process.port}`, "save"]);
+    if (this.#contender !== RIVAL) await promisify(execFile)("redis-cli", ["-p", `${this.process.port}`, "save"]);
     for (let step = 0, idleCount = 0; step < MAX_SETTLE_STEPS && idleCount < 2; step++) {
       const before = this.process.cpuSeconds();
       await pause(SETTLE_STEP_MS);

@@ -71,6 +71,7 @@ export class LiveNode {
   readonly complaints: Complaint[];
   readonly fatal: (error: unknown) => void;
   readonly files: MemoryFileSystem;
+  readonly store: TestDisk["store"];
   readonly plane: DataPlane;
   readonly calls: Calls;
   readonly server: ClientServer;
@@ -80,7 +81,7 @@ export class LiveNode {
   readonly #copies: DataPlane[] = [];
 
   private constructor(
-    { plane, files, clock, complaints, log, fatal }: StartedPlane,
+    { plane, files, store, clock, complaints, log, fatal }: StartedPlane,
     options: LiveNodeOptions,
     place: Membership | Pick<Membership, "source">,
   ) {
@@ -142,6 +143,7 @@ export class LiveNode {
     this.complaints = complaints;
     this.fatal = fatal;
     this.files = files;
+    this.store = store;
     this.plane = plane;
     this.calls = calls;
     this.#peering = peering;
@@ -244,7 +246,7 @@ async function startPlane(options: LiveNodeOptions, membership?: Membership) {
     { clock, fatal, logger: log, ...(options.toleratesDamage && { onDamage: () => {} }) },
   );
   await plane.start();
-  return { plane, files: disk.files, clock, complaints, log, fatal };
+  return { plane, files: disk.files, store: disk.store, clock, complaints, log, fatal };
 }
 
 function topologyOf({ slots = 4, table, splitKeys }: LiveNodeOptions): ScriptedTopology {

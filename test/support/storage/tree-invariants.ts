@@ -7,6 +7,20 @@ import assert from "node:assert/strict";
 import { present } from "../../../node/base/assert.ts";
 import { compareRanges } from "../../../node/base/bytes/bytes.ts";
 import { View } from "../../../node/engine/transaction.ts";
+import {
+  filterPageOf,
+  hashAt,
+  innerPageOf,
+  isAddedAt,
+  isBuffer,
+  limitBytes,
+  mayBeInFilter,
+  offsetAt,
+  pagesOfBuffer,
+  spillAt,
+  spillPageOf,
+  writtenBytes,
+} from "../../../node/engine/trees/buffer-page.ts";
 import { childCount, childPage, childSize, viewSeparator } from "../../../node/engine/trees/inner-page.ts";
 import { KeySearch } from "../../../node/engine/trees/key-search.ts";
 import { elementAt, elementsContentBytes, findElement, viewKey } from "../../../node/engine/trees/leaf-page.ts";
@@ -43,6 +57,7 @@ class TreeCheck {
   readonly #seen = new Set<string>();
   readonly #search = new KeySearch();
   #lastKey: Buffer | undefined;
+  #leafKeys: Buffer[] = [];
   #hasChunk = false;
 
   constructor(tx: MapTransaction, tree: TreePages) {
@@ -56,17 +71,42 @@ class TreeCheck {
     assert.deepEqual({ count: tree.count, sizeBytes: tree.sizeBytes }, totals);
     const stored = [...this.#tx.pages.keys()].filter((name) => name.startsWith(`${tree.id}:`));
     assert.deepEqual(stored.toSorted(), [...this.#seen].toSorted());
-    if (tree.height > 0) assert.ok(slotCount(this.#page(tree.root)) > 1);
+    if (tree.height > 0 && !isBuffer(this.#page(tree.root))) assert.ok(slotCount(this.#page(tree.root)) > 1);
   }
 
   /** Checks the subtree of a page whose keys are not below `low`; returns what is in it. */
   #check(number: number, level: number, low: Buffer | undefined): Totals {
     const page = this.#page(number);
     this.#seen.add(`${this.#tree.id}:${number}`);
+    if (isBuffer(page)) return this.#checkBuffer(page, level, low);
     assert.equal(kindOf(page), this.#tree.kind);
     assert.equal(isInner(page), level > 0);
     assert.ok(freeBytes(page) >= 0);
     return level > 0 ? this.#checkInner(page, level, low) : this.#checkLeaf(page, number, low);
+  }
+
+  #checkBuffer(buffer: View, level: number, low: Buffer | undefined): Totals {
+    assert.ok(level === 1 && this.#tree.mayHaveBuffers && writtenBytes(buffer) <= 1.5 * limitBytes(buffer));
+    for (const number of pagesOfBuffer(buffer)) this.#seen.add(`${this.#tree.id}:${number}`);
+    this.#leafKeys = [];
+    const totals = this.#check(innerPageOf(buffer), 1, low);
+    const byHash = Map.groupBy(this.#leafKeys, (key) => key.readUInt32BE());
+    if (filterPageOf(buffer) !== 0) {
+      const filter = this.#page(filterPageOf(buffer));
+      assert.ok(byHash.keys().every((hash) => mayBeInFilter(filter, hash)));
+    }
+    const view = new View();
+    for (let i = 0; i < slotCount(buffer); i++) {
+      const spill = spillAt(buffer, i);
+      viewKey(spill === 0 ? buffer : this.#page(spillPageOf(buffer, spill)), offsetAt(buffer, i), view);
+      const key = view.buf.subarray(view.start, view.end);
+      assert.equal(key.readUInt32BE(), hashAt(buffer, i));
+      assert.ok(i === 0 ? low === undefined || low.compare(key) <= 0 : hashAt(buffer, i - 1) < hashAt(buffer, i));
+      assert.deepEqual(byHash.get(hashAt(buffer, i)), isAddedAt(buffer, i) ? undefined : [key]);
+      totals.count += Number(isAddedAt(buffer, i));
+      if (this.#lastKey && key.compare(this.#lastKey) > 0) this.#lastKey = key;
+    }
+    return { count: totals.count, sizeBytes: totals.sizeBytes + writtenBytes(buffer) };
   }
 
   #checkInner(page: View, level: number, low: Buffer | undefined): Totals {
@@ -101,6 +141,8 @@ class TreeCheck {
       if (this.#tree.kind !== BYTES) assert.ok(HEADER_BYTES + both > (3 * LEAF_MAX_BYTES) / 4);
       return;
     }
+    // A write buffer keeps its inner page from being merged.
+    if (level === 2 && this.#tree.mayHaveBuffers) return;
     const both =
       contentBytes(this.#page(childPage(page, index - 1))) + contentBytes(this.#page(childPage(page, index)));
     const joint = this.#separator(page, index)?.length ?? 0;
@@ -132,6 +174,7 @@ class TreeCheck {
       this.#search.begin(bytes, 0, bytes.length);
       assert.equal(findElement(page, this.#search), i);
       this.#lastKey = bytes;
+      this.#leafKeys.push(bytes);
     }
   }
 

@@ -7,7 +7,7 @@ import { createHash } from "node:crypto";
 import { PIECE_BYTES } from "../../../node/commands/multi-slot/paged-value.ts";
 import type { Decoded } from "../../support/clients/reply-decoder.ts";
 import type { RespClient, Words } from "../../support/clients/resp-client.ts";
-import { demand, list, type Place, transact, twinOf, unless, type Workload } from "./workload.ts";
+import { demand, list, type Place, scan, transact, twinOf, unless, type Workload } from "./workload.ts";
 
 /** Each large step precedes one in this many appends. */
 const PERIOD = 40;
@@ -107,4 +107,48 @@ const unread: Workload = {
   since: "0.5.0",
 };
 
-export const BULK_WORKLOADS = { renamed, unread } as const;
+/** Together they exceed the size from which a hash gets write buffers. */
+const BUFFERED_FIELDS = 4500;
+const CHANGED_FIELDS = 8;
+/** Append n changes the next fields in a ring, to values of changing lengths, and deletes the first of them. */
+const BUFFERED_SCRIPT = `local n = redis.call('RPUSH', KEYS[1], ARGV[1])
+local function put(field, n) redis.call('HSET', KEYS[2], field, n .. string.rep('b', 250 + n % 11)) end
+if n == 1 then for field = 0, ${BUFFERED_FIELDS - 1} do put(field, 0) end end
+for i = 1, ${CHANGED_FIELDS - 1} do put((n * ${CHANGED_FIELDS} + i) % ${BUFFERED_FIELDS}, n) end
+redis.call('HDEL', KEYS[2], n * ${CHANGED_FIELDS} % ${BUFFERED_FIELDS})
+return n`;
+
+function bufferedFieldsAfter(appendCount: number): Map<string, string> {
+  const fields = new Map<string, string>();
+  const put = (field: number, n: number) => fields.set(`${field % BUFFERED_FIELDS}`, n + "b".repeat(250 + (n % 11)));
+  for (let field = 0; appendCount > 0 && field < BUFFERED_FIELDS; field++) put(field, 0);
+  for (let n = 1; n <= appendCount; n++) {
+    for (let i = 1; i < CHANGED_FIELDS; i++) put(n * CHANGED_FIELDS + i, n);
+    fields.delete(`${(n * CHANGED_FIELDS) % BUFFERED_FIELDS}`);
+  }
+  return fields;
+}
+
+/** The list's length determines the whole content of a large hash. */
+const buffered: Workload = {
+  async append(connection, { key }, value) {
+    return Number(await connection.ask("EVAL", BUFFERED_SCRIPT, 2, key, `${key}:hash`, value));
+  },
+  readLast: list.readLast,
+  async readAll(connection, place) {
+    const all = await list.readAll(connection, place);
+    const wanted = bufferedFieldsAfter(all.length);
+    const name = `${place.key}:hash`;
+    const whole = (await connection.ask("HGETALL", name)) as string[];
+    for (const found of [whole, await scan(connection, ["HSCAN", name], "COUNT", 500)]) {
+      const right = new Set(found.filter((field, at) => at % 2 === 0 && wanted.get(field) === found[at + 1]));
+      demand(
+        found.length === 2 * wanted.size && right.size === wanted.size,
+        `${name} has ${found.length / 2} fields, and ${right.size} of the ${wanted.size} that were written`,
+      );
+    }
+    return all;
+  },
+};
+
+export const BULK_WORKLOADS = { renamed, unread, buffered } as const;

@@ -62,6 +62,13 @@ test("bloom fails if the filter lacks an item of its list, or counts another num
   await expect(read(":3\r\n")).rejects.toThrow("counts 3 items");
 });
 
+test("buffered fails if its hash does not match its list", async () => {
+  const read = async (...answers: string[]) => WORKLOADS.buffered.readAll(await connectTo(...answers), PLACE);
+  const nothing = ["*0\r\n", "*2\r\n+0\r\n*0\r\n"];
+  expect(await read("*0\r\n", ...nothing)).toEqual([]);
+  await expect(read("*1\r\n+7\r\n", ...nothing)).rejects.toThrow("has 0 fields, and 0 of the 4499");
+});
+
 test("renamed fails if the hash is under both names or none, or is not whole", async () => {
   const readLast = async (one: number, other: number) => {
     const exec = `+OK\r\n${QUEUED.repeat(3)}*3\r\n+7\r\n:${one}\r\n:${other}\r\n`;

@@ -1,7 +1,8 @@
 import { describe, expect, test } from "vitest";
 import { present } from "../../../../node/base/assert.ts";
 import { nextTurn } from "../../../../node/base/clock.ts";
-import { incomingGenerationRange } from "../../../../node/engine/format/key-codec.ts";
+import { incomingGenerationRange, pageKey } from "../../../../node/engine/format/key-codec.ts";
+import { makeBuffer } from "../../../../node/engine/trees/buffer-page.ts";
 import { INTERNAL_DATABASE } from "../../../../node/meta/tables/databases.ts";
 import { fillCopy, makeSource, STRINGS } from "../../../support/replication/source-copy.ts";
 import { TestDataPlane, TestDisk } from "../../../support/storage/test-data-plane.ts";
@@ -180,6 +181,16 @@ describe("a copy at a leader", () => {
     await copy.write(entries);
     await expect(copy.finish()).rejects.toMatchObject({ code: "NoRoom", message: expect.stringContaining("enlarge") });
     expect(await countIncoming(node)).toBe(0);
+  });
+
+  test("takes write buffers only from feature level 5 on", async () => {
+    const value = makeBuffer({ firstPage: 2, limitBytes: 1, hasFilter: false });
+    const write = async (level: number) => {
+      const [node, { state }] = [await startLeader({ level: () => level }), await makeSource()];
+      await (await node.replica(0).openCopy(state)).write([{ key: pageKey(1, 1, 1).subarray(8), value }]);
+    };
+    await expect(write(4)).rejects.toMatchObject({ code: "EntryTooNew", message: expect.stringContaining("level 5") });
+    await write(5);
   });
 
   test.each([[[]], [[9, 0, 0, 0, 0, 0]], [[2, 0]]])("refuses the key %j", async (key) => {

@@ -1,0 +1,153 @@
+/** WriteBuffer: a handle on one write buffer (buffer-page.ts), read and changed through its tree's transaction. */
+
+import { compareRanges, copyRange } from "../../base/bytes/bytes.ts";
+import { PageChange, type PageNumber, View } from "../transaction.ts";
+import {
+  addWrittenBytes,
+  BUFFER_SLOT_BYTES,
+  filterPageOf,
+  findSlot,
+  hashAt,
+  insertSlot,
+  limitBytes,
+  MAX_SPILLS,
+  mayBeInFilter,
+  offsetAt,
+  pointAtHeapEnd,
+  removeSlot,
+  spillAt,
+  spillCount,
+  spillPageOf,
+  splitOffHeap,
+  writtenBytes,
+} from "./buffer-page.ts";
+import type { KeySearch } from "./key-search.ts";
+import { elementContentBytes, type NewElement, viewKey, viewValue } from "./leaf-page.ts";
+import { capacityFor, heapEnd, KEYED, LEAF_MAX_BYTES, setHeapEnd, slotCount } from "./page.ts";
+import type { TreePages } from "./tree-pages.ts";
+
+/** A heap of this size becomes a spill. RocksDB keeps values from this size on in blob files, which most compactions leave alone. */
+const SPILL_BYTES = 2048;
+const MAX_SLOTS = 1024;
+/** A new key wastes no space, so it may exceed the buffer's limit by this factor. */
+const NEW_KEY_FACTOR = 1.5;
+
+export class WriteBuffer {
+  readonly page = new View();
+  number: PageNumber = 0;
+  /** The slot that `find` has found, or where it would be. */
+  index = 0;
+  /** Whether that slot has the hash. */
+  hasHash = false;
+  /** Of the element that `readsKey` has read. */
+  readonly value = new View();
+  readonly #tree: TreePages;
+  readonly #key = new View();
+  readonly #other = new View();
+  readonly #change = new PageChange();
+
+  constructor(tree: TreePages) {
+    this.#tree = tree;
+  }
+
+  open(number: PageNumber, page: View): void {
+    this.number = number;
+    this.#show(page);
+  }
+
+  find(search: KeySearch): void {
+    const { page } = this;
+    const count = slotCount(page);
+    this.index = findSlot(page, search.prefix, search.guessAmong(count));
+    this.hasHash = this.index < count && hashAt(page, this.index) === search.prefix;
+  }
+
+  /** The page that has the element which was found. */
+  get foundPage(): PageNumber {
+    const spill = spillAt(this.page, this.index);
+    return spill === 0 ? this.number : spillPageOf(this.page, spill);
+  }
+
+  /** Reads the element that was found. False if it has another key with the same hash. */
+  readsKey({ buf, start, end }: KeySearch): boolean {
+    const { tx, id } = this.#tree;
+    const page = this.#other;
+    const key = this.#key;
+    tx.readPage(id, this.foundPage, page);
+    const at = page.start + offsetAt(this.page, this.index);
+    viewKey(page, at, key);
+    viewValue(page, at, this.value);
+    return compareRanges(key.buf, key.start, key.end, buf, start, end) === 0;
+  }
+
+  /** False only if no leaf has a key with this hash. */
+  mayLeavesHave(hash: number): boolean {
+    const number = filterPageOf(this.page);
+    if (number === 0) return true;
+    this.#tree.tx.readPage(this.#tree.id, number, this.#other);
+    return mayBeInFilter(this.#other, hash);
+  }
+
+  /** Writes a value of the same length over `value`. */
+  overwrite({ valueBuf, valueStart, valueEnd }: NewElement): void {
+    const change = this.#change;
+    change.capacity = 0;
+    change.from = this.value.start - this.#other.start;
+    change.to = this.value.end - this.#other.start;
+    const page = this.#tree.tx.editPage(this.#tree.id, this.foundPage, change);
+    copyRange(valueBuf, valueStart, valueEnd, page.buf, page.start + change.from);
+  }
+
+  /** @param contentBytes what the element would take in a leaf. */
+  hasRoom(contentBytes: number, isNew: boolean): boolean {
+    const { page } = this;
+    const mostBytes = (isNew ? NEW_KEY_FACTOR : 1) * limitBytes(page);
+    if (contentBytes > LEAF_MAX_BYTES || writtenBytes(page) + contentBytes > mostBytes) return false;
+    return slotCount(page) < MAX_SLOTS && spillCount(page) < MAX_SPILLS;
+  }
+
+  /** Makes this the element of the hash that `find` was given. The buffer must be opened again afterwards. */
+  append(element: NewElement, hash: number, isAdded: boolean): void {
+    const { page, index } = this;
+    const heapBytes = element.heapBytes(KEYED);
+    this.#edit(heapBytes + BUFFER_SLOT_BYTES);
+    if (!this.hasHash) insertSlot(page, index, hash);
+    pointAtHeapEnd(page, index, isAdded);
+    setHeapEnd(page, element.write(KEYED, page.buf, page.start + heapEnd(page)) - page.start);
+    addWrittenBytes(page, elementContentBytes(KEYED, heapBytes));
+    if (heapEnd(page) < SPILL_BYTES) return;
+    const { tx, id } = this.#tree;
+    const { spill, rest } = splitOffHeap(page);
+    tx.writePage(id, spillPageOf(page, spillCount(page) + 1), spill);
+    tx.writePage(id, this.number, rest);
+  }
+
+  /** Forgets the element that was found. Its bytes stay until the next merge. */
+  remove(): void {
+    this.#edit(0);
+    removeSlot(this.page, this.index);
+  }
+
+  /** Makes the slots from `index` on editable, with room for `needBytes` more. */
+  #edit(needBytes: number): void {
+    const { page } = this;
+    const change = this.#change;
+    const length = page.end - page.start;
+    const slotsBytes = BUFFER_SLOT_BYTES * slotCount(page);
+    const wanted = heapEnd(page) + needBytes + slotsBytes;
+    const isGrowing = wanted > length;
+    change.capacity = isGrowing ? capacityFor(wanted, Number.POSITIVE_INFINITY) : 0;
+    change.from = length - slotsBytes;
+    change.to = isGrowing ? length : length - BUFFER_SLOT_BYTES * this.index;
+    this.#show(this.#tree.tx.editPage(this.#tree.id, this.number, change));
+    if (!isGrowing) return;
+    page.buf.copyWithin(page.end - slotsBytes, page.start + change.from, page.start + length);
+    page.buf.fill(0, page.start + heapEnd(page), page.end - slotsBytes);
+  }
+
+  #show({ buf, start, end }: View): void {
+    this.page.buf = buf;
+    this.page.start = start;
+    this.page.end = end;
+  }
+}
