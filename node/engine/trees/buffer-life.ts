@@ -27,6 +27,8 @@ const TO_GET = { leafCount: 16, elementsPerLeaf: 8 };
 const TO_KEEP = { leafCount: 12, elementsPerLeaf: 6 };
 /** A buffer takes so many average elements for each leaf, and at most this share of the leaves' size. */
 const LIMIT = { elementsPerLeaf: 10, share: 0.4 };
+/** New keys waste no space in a buffer. After a buffer that had only those, the limit is higher by this share. */
+const BONUS_FOR_NEW_KEYS = 0.5;
 /** Deletions end a buffer that has come to more than this share of its leaves. */
 const SHARE_AFTER_DELETIONS = 0.7;
 
@@ -102,6 +104,11 @@ export class DetachedBuffer {
     this.#heaps = [buffer, ...readTogether(tree, spillPagesOf(buffer)).map(copyOf)];
     for (const each of pages) tx.deletePage(id, each);
     tx.writePage(id, number, inner.buf);
+  }
+
+  /** Of the next buffer's limit. */
+  get nextScale(): number {
+    return 1 + (BONUS_FOR_NEW_KEYS * this.addedCount) / Math.max(1, this.count);
   }
 
   hashAt(index: number): number {

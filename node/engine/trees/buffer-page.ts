@@ -38,7 +38,7 @@ export function isBuffer(page: View): boolean {
 
 export interface BufferSettings {
   readonly firstPage: PageNumber;
-  /** An overwrite that would take the written bytes beyond this merges the buffer into the leaves. */
+  /** The buffer is merged into the leaves before its written bytes exceed this. */
   readonly limitBytes: number;
   readonly hasFilter: boolean;
 }

@@ -22,14 +22,20 @@ import { WriteBuffer } from "./write-buffer.ts";
 
 const HASH_BYTES = 4;
 
-/** The sizes of a tree from which writes are buffered. They are constants of WRITE_BUFFER_LEVEL. */
+/**
+ * Constants of WRITE_BUFFER_LEVEL. The leaves of a small tree are mostly cached and dirty anyway, and writing to them is then
+ * cheaper than a buffer.
+ */
 export interface BufferThresholds {
+  /** From this size on, a tree has buffers while it gets new keys. */
   readonly insertBytes: number;
-  /** For a value of the same length. Changing that in place is far cheaper while the leaves are cached and dirty anyway. */
+  /** From this size on, it has them for all writes. */
   readonly overwriteBytes: number;
 }
 
-const THRESHOLDS: BufferThresholds = { insertBytes: 2 ** 20, overwriteBytes: 16 * 2 ** 20 };
+const THRESHOLDS: BufferThresholds = { insertBytes: 4 * 2 ** 20, overwriteBytes: 16 * 2 ** 20 };
+/** Between the thresholds, an overwrite ends a buffer with fewer elements. Merging fuller ones early could stall a command. */
+const FEW_ELEMENTS = 8;
 
 export class BufferedTree extends KeyedTree {
   /** Whether writes may make buffers. Those that exist are always used. */
@@ -38,7 +44,8 @@ export class BufferedTree extends KeyedTree {
   readonly #buffer = new WriteBuffer(this);
   /** Set between the descent that took a buffer away and the merge of its elements. */
   #detached: DetachedBuffer | undefined;
-  #isFoundInBuffer = false;
+  /** By the last `get`. */
+  #hasMetBuffer = false;
   readonly #view = new View();
 
   constructor(thresholds: BufferThresholds = THRESHOLDS) {
@@ -57,19 +64,19 @@ export class BufferedTree extends KeyedTree {
   }
 
   override get(buf: Buffer, start: number, end: number, out: View): boolean {
-    this.#isFoundInBuffer = false;
+    this.#hasMetBuffer = false;
     if (!this.mayHaveBuffers || this.height === 0) return super.get(buf, start, end, out);
     const { search } = this;
     search.begin(buf, start, end);
     const page = this.#readLevelOne();
     if (!isBuffer(page)) return this.getBelow(page, 1, out);
+    this.#hasMetBuffer = true;
     const buffer = this.#openBuffer(page);
     if (!buffer.hasHash) {
       // A reader mostly asks for keys that exist, so the filter would only be one more page for it.
       return (!this.mayBuffer || buffer.mayLeavesHave(search.prefix)) && this.getBelow(this.#readInner(), 1, out);
     }
     if (!buffer.readsKey(search)) return false;
-    this.#isFoundInBuffer = true;
     out.buf = buffer.value.buf;
     out.start = buffer.value.start;
     out.end = buffer.value.end;
@@ -78,7 +85,7 @@ export class BufferedTree extends KeyedTree {
 
   /** The value must have the length of the old one, and the key that `get` was given must still lie where it did. */
   override replaceFound(value: Buffer, start: number, end: number): boolean {
-    if (!this.#isFoundInBuffer && !this.#buffersOverwrites) return super.replaceFound(value, start, end);
+    if (!this.#hasMetBuffer && !this.#buffersOverwrites) return super.replaceFound(value, start, end);
     return !this.put(this.search.buf, this.search.start, this.search.end, value, start, end);
   }
 
@@ -102,14 +109,9 @@ export class BufferedTree extends KeyedTree {
   }
 
   protected override putIn(page: View, level: number, edges: number): void {
-    if (level === 1 && isBuffer(page)) {
-      this.#putInBuffer(this.#openBuffer(page));
-      return;
-    }
-    super.putIn(page, level, edges);
-    if (level !== 1 || this.partCount > 0 || !this.#buffersInserts) return;
-    const isWanted = this.deltaSize !== 0 || (this.mayReplace && this.#buffersOverwrites);
-    if (isWanted && deservesBuffer(page, false)) this.#attach(page, false);
+    if (level === 1 && isBuffer(page)) this.#putInBuffer(this.#openBuffer(page));
+    else if (level === 1 && this.#buffersInserts) this.#putAndAttach(page, edges);
+    else super.putIn(page, level, edges);
   }
 
   protected override deleteIn(page: View, level: number): void {
@@ -167,6 +169,14 @@ export class BufferedTree extends KeyedTree {
     return this.read(innerPageOf(this.#buffer.page), 1);
   }
 
+  #putAndAttach(inner: View, edges: number): void {
+    const leafCount = slotCount(inner);
+    super.putIn(inner, 1, edges);
+    if (this.partCount > 0) return;
+    const isWanted = this.#buffersOverwrites ? this.mayReplace || this.deltaCount > 0 : slotCount(inner) > leafCount;
+    if (isWanted && deservesBuffer(inner, false)) this.#attach(inner);
+  }
+
   #putInBuffer(buffer: WriteBuffer): void {
     if (!buffer.hasHash) {
       if (buffer.mayLeavesHave(this.search.prefix)) this.#putOverLeaves();
@@ -175,18 +185,15 @@ export class BufferedTree extends KeyedTree {
     else if (this.mayReplace) {
       const { value } = buffer;
       const isSameLength = value.end - value.start === this.element.valueEnd - this.element.valueStart;
-      const isCheap = buffer.foundPage === buffer.number || !this.#buffersOverwrites;
-      if (isSameLength && isCheap) buffer.overwrite(this.element);
+      if (isSameLength && buffer.foundPage === buffer.number) buffer.overwrite(this.element);
       else this.#append(isAddedAt(buffer.page, buffer.index));
     }
   }
 
   #putOverLeaves(): void {
-    const { valueBuf, valueStart, valueEnd } = this.element;
     const inner = this.#readInner();
     const isThere = this.getBelow(inner, 1, this.#view);
     if (isThere && !this.mayReplace) return;
-    if (isThere && !this.#buffersOverwrites && super.replaceFound(valueBuf, valueStart, valueEnd)) return;
     if (this.#mayShareHash(inner, isThere)) this.#detach();
     else this.#append(!isThere);
   }
@@ -206,7 +213,8 @@ export class BufferedTree extends KeyedTree {
   #append(isAdded: boolean): void {
     const contentBytes = elementContentBytes(KEYED, this.element.heapBytes(KEYED));
     const isNew = isAdded && !this.#buffer.hasHash;
-    if (!this.#buffer.hasRoom(contentBytes, isNew)) {
+    const isMedium = this.sizeBytes < this.#thresholds.overwriteBytes;
+    if (!this.#buffer.hasRoom(contentBytes) || (!isNew && isMedium && slotCount(this.#buffer.page) < FEW_ELEMENTS)) {
       this.#detach();
       return;
     }
@@ -241,30 +249,31 @@ export class BufferedTree extends KeyedTree {
     const isNew = super.write(true);
     this.leaveLeaf();
     this.#detached = undefined;
-    if (!this.#buffersInserts) return isNew;
-    this.#attachAbove(element, detached.wantsFilter, detached.firstPage);
+    if (!(isNew ? this.#buffersInserts : this.#buffersOverwrites)) return isNew;
+    this.#attachAbove(element, detached, detached.firstPage);
     for (let i = 0; i < detached.count; i++) {
       const hash = detached.hashAt(i);
       if (hash >= this.search.low && hash <= this.search.high) continue;
       detached.show(i, element);
-      this.#attachAbove(element, detached.wantsFilter);
+      this.#attachAbove(element, detached);
     }
     return isNew;
   }
 
-  #attachAbove({ keyBuf, keyStart, keyEnd }: NewElement, hasFilter: boolean, ownPages?: PageNumber): void {
+  #attachAbove({ keyBuf, keyStart, keyEnd }: NewElement, last: DetachedBuffer, ownPages?: PageNumber): void {
     this.search.begin(keyBuf, keyStart, keyEnd);
     if (this.height === 0) return;
     const page = this.#readLevelOne();
-    if (!isBuffer(page) && deservesBuffer(page, true)) this.#attach(page, hasFilter, ownPages);
+    if (!isBuffer(page) && deservesBuffer(page, true)) this.#attach(page, last, ownPages);
   }
 
   /** @param ownPages the page numbers of the buffer that this one follows. */
-  #attach(inner: View, hasFilter: boolean, ownPages?: PageNumber): void {
+  #attach(inner: View, last?: DetachedBuffer, ownPages?: PageNumber): void {
     const firstPage = ownPages ?? this.reservePageNumbers(BUFFER_NUMBERS);
     if (firstPage === undefined) return;
     // All buffers of a tree fill at the same rate. Their first limits differ, or they would all be merged at once.
-    const scale = ownPages === undefined ? ((this.search.prefix % 56) + 9) / 64 : 1;
+    const scale = ownPages === undefined ? ((this.search.prefix % 56) + 9) / 64 : (last?.nextScale ?? 1);
+    const hasFilter = last?.wantsFilter ?? false;
     attachBuffer(this, inner, { number: this.numberOf(1), firstPage, hasFilter, scale });
     this.mayHaveBuffers = true;
     this.isChanged = true;

@@ -23,14 +23,12 @@ import {
 } from "./buffer-page.ts";
 import type { KeySearch } from "./key-search.ts";
 import { elementContentBytes, type NewElement, viewKey, viewValue } from "./leaf-page.ts";
-import { capacityFor, heapEnd, KEYED, LEAF_MAX_BYTES, setHeapEnd, slotCount } from "./page.ts";
+import { capacityFor, heapEnd, KEYED, setHeapEnd, slotCount } from "./page.ts";
 import type { TreePages } from "./tree-pages.ts";
 
 /** A heap of this size becomes a spill. RocksDB keeps values from this size on in blob files, which most compactions leave alone. */
 const SPILL_BYTES = 2048;
 const MAX_SLOTS = 1024;
-/** A new key wastes no space, so it may exceed the buffer's limit by this factor. */
-const NEW_KEY_FACTOR = 1.5;
 
 export class WriteBuffer {
   readonly page = new View();
@@ -99,10 +97,9 @@ export class WriteBuffer {
   }
 
   /** @param contentBytes what the element would take in a leaf. */
-  hasRoom(contentBytes: number, isNew: boolean): boolean {
+  hasRoom(contentBytes: number): boolean {
     const { page } = this;
-    const mostBytes = (isNew ? NEW_KEY_FACTOR : 1) * limitBytes(page);
-    if (contentBytes > LEAF_MAX_BYTES || writtenBytes(page) + contentBytes > mostBytes) return false;
+    if (writtenBytes(page) + contentBytes > limitBytes(page)) return false;
     return slotCount(page) < MAX_SLOTS && spillCount(page) < MAX_SPILLS;
   }
 

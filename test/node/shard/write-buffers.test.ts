@@ -53,7 +53,7 @@ test.each(seeds({ first: 1, count: 2 }))(
   { timeout: hangLimitMs() },
   async (seed) => {
     const random = new RandomSource(seed, "7.4");
-    const commands = new LargeCollections(random, 8000);
+    const commands = new LargeCollections(random);
     // With an even seed, the collections are those of an earlier release.
     let level = seed % 2 === 0 ? WRITE_BUFFER_LEVEL - 1 : WRITE_BUFFER_LEVEL;
     const [stepped, whole] = [await start(() => level, MIB / 2), await start(() => level)];
@@ -61,12 +61,12 @@ test.each(seeds({ first: 1, count: 2 }))(
     // A node draws a seed for each attempt, and these nodes need different numbers of attempts.
     let commandSeed = 0;
     for (const node of [stepped, whole, plain]) {
-      vi.spyOn(node.shard(0).node.deps.seeds, "nextUint32").mockImplementation(() => commandSeed);
+      vi.spyOn(node.seeds, "nextUint32").mockImplementation(() => commandSeed);
     }
     const first = commands.fill();
     for (const node of [stepped, whole, plain]) await fill(node, first);
     level = WRITE_BUFFER_LEVEL;
-    const mixed = Array.from({ length: 700 }, () => (random.chance(0.1) ? [drawOrdered(random)] : commands.draw()));
+    const mixed = Array.from({ length: 500 }, () => (random.chance(0.1) ? [drawOrdered(random)] : commands.draw()));
     const last = ["dump hash", "spop set 3000", "zpopmax zset 2500", "smembers set"].map((line) => line.split(" "));
     for (const words of [...mixed.flat(), ...last].filter(([name]) => name !== "eval")) {
       commandSeed++;
@@ -86,7 +86,7 @@ test.each(seeds({ first: 1, count: 2 }))(
 
 test("the slot's size follows the pages exactly, and deleting all elements leaves none", async () => {
   const node = await start(() => WRITE_BUFFER_LEVEL, MIB / 2);
-  const commands = new LargeCollections(new RandomSource(1), 12_000).fill().filter(([name]) => name === "hset");
+  const commands = new LargeCollections(new RandomSource(1), 24_000).fill().filter(([name]) => name === "hset");
   const restBytes = new Set<number>();
   for (let from = 0; from < commands.length; from += 20) {
     await fill(node, commands.slice(from, from + 20));

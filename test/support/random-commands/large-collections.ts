@@ -12,8 +12,8 @@ export class LargeCollections {
   readonly #random: RandomSource;
   readonly #count: number;
 
-  /** @param count elements of about 250 B in each collection. */
-  constructor(random: RandomSource, count = 6000) {
+  /** @param count elements of about 350 B in each collection. */
+  constructor(random: RandomSource, count = 16_000) {
     this.#random = random;
     this.#count = count;
   }
@@ -27,7 +27,7 @@ export class LargeCollections {
   /** One command, or a few that belong together. */
   draw(): Words[] {
     const random = this.#random;
-    if (random.chance(0.015)) return this.#whole();
+    if (random.chance(0.01)) return this.#whole();
     const length = random.chance(0.01) ? 2100 : random.pick([1, 1, 5, BATCH]);
     const numbers = Array.from({ length }, () => random.integer(0, 1.5 * this.#count));
     const put = random.pick(this.#puts(numbers));
@@ -101,5 +101,5 @@ export class LargeCollections {
 }
 
 function nameOf(number: number): string {
-  return `${number}`.padEnd(230, "-");
+  return `${number}`.padEnd(310, "-");
 }

@@ -108,6 +108,7 @@ export class TestDataPlane {
   readonly disk: TestDisk;
   readonly clock: VirtualClock;
   readonly plane: DataPlane;
+  readonly seeds = new Prng(7);
   readonly fatals: unknown[] = [];
   /** The errors that were logged, such as what commands threw. */
   readonly failures: unknown[] = [];
@@ -123,7 +124,12 @@ export class TestDataPlane {
     this.plane = createDataPlane(
       disk,
       { fsync: "always", segmentBytes: 10_000, ...options },
-      { clock: this.clock, logger: { ...silentLogger, error }, fatal: (cause) => this.fatals.push(cause) },
+      {
+        clock: this.clock,
+        seeds: this.seeds,
+        logger: { ...silentLogger, error },
+        fatal: (cause) => this.fatals.push(cause),
+      },
     );
   }
 

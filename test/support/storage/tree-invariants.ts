@@ -86,7 +86,7 @@ class TreeCheck {
   }
 
   #checkBuffer(buffer: View, level: number, low: Buffer | undefined): Totals {
-    assert.ok(level === 1 && this.#tree.mayHaveBuffers && writtenBytes(buffer) <= 1.5 * limitBytes(buffer));
+    assert.ok(level === 1 && this.#tree.mayHaveBuffers && writtenBytes(buffer) <= limitBytes(buffer));
     for (const number of pagesOfBuffer(buffer)) this.#seen.add(`${this.#tree.id}:${number}`);
     this.#leafKeys = [];
     const totals = this.#check(innerPageOf(buffer), 1, low);

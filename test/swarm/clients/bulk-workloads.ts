@@ -108,23 +108,24 @@ const unread: Workload = {
 };
 
 /** Together they exceed the size from which a hash gets write buffers. */
-const BUFFERED_FIELDS = 4500;
-const CHANGED_FIELDS = 8;
-/** Append n changes the next fields in a ring, to values of changing lengths, and deletes the first of them. */
+const BUFFERED_FIELDS = 15_000;
+const ADDED_FIELDS = 4;
+/** Each append adds fields. Some also overwrite a recent one, or delete a recent and an old one. */
 const BUFFERED_SCRIPT = `local n = redis.call('RPUSH', KEYS[1], ARGV[1])
-local function put(field, n) redis.call('HSET', KEYS[2], field, n .. string.rep('b', 250 + n % 11)) end
-if n == 1 then for field = 0, ${BUFFERED_FIELDS - 1} do put(field, 0) end end
-for i = 1, ${CHANGED_FIELDS - 1} do put((n * ${CHANGED_FIELDS} + i) % ${BUFFERED_FIELDS}, n) end
-redis.call('HDEL', KEYS[2], n * ${CHANGED_FIELDS} % ${BUFFERED_FIELDS})
+local last = ${BUFFERED_FIELDS} + ${ADDED_FIELDS} * n
+local function put(field) redis.call('HSET', KEYS[2], field, n .. string.rep('b', 300 + n % 11)) end
+for field = n == 1 and 1 or last - ${ADDED_FIELDS - 1}, last do put(field) end
+if n % 5 == 0 then put(last - 100) end
+if n % 3 == 0 then redis.call('HDEL', KEYS[2], n, last - 50) end
 return n`;
 
 function bufferedFieldsAfter(appendCount: number): Map<string, string> {
   const fields = new Map<string, string>();
-  const put = (field: number, n: number) => fields.set(`${field % BUFFERED_FIELDS}`, n + "b".repeat(250 + (n % 11)));
-  for (let field = 0; appendCount > 0 && field < BUFFERED_FIELDS; field++) put(field, 0);
-  for (let n = 1; n <= appendCount; n++) {
-    for (let i = 1; i < CHANGED_FIELDS; i++) put(n * CHANGED_FIELDS + i, n);
-    fields.delete(`${(n * CHANGED_FIELDS) % BUFFERED_FIELDS}`);
+  for (let n = 1, last = 0; n <= appendCount; n++) {
+    const put = (field: number) => fields.set(`${field}`, n + "b".repeat(300 + (n % 11)));
+    while (last < BUFFERED_FIELDS + ADDED_FIELDS * n) put(++last);
+    if (n % 5 === 0) put(last - 100);
+    if (n % 3 === 0) for (const field of [n, last - 50]) fields.delete(`${field}`);
   }
   return fields;
 }

@@ -126,7 +126,7 @@ test("a tree with buffers behaves as a sorted map while it grows, changes and sh
   const settings = fc.record({
     seed: fc.nat(),
     hashBits: fc.constantFrom(32, 19, 16, 13),
-    overwriteBytes: fc.constantFrom(0, 400_000, 1e9),
+    overwriteBytes: fc.constantFrom(0, 0, 400_000, 1e9),
     missEverything: fc.constantFrom(false, false, true),
   });
   const property = fc.property(fc.noShrink(settings), ({ seed, ...options }) => {
@@ -134,7 +134,7 @@ test("a tree with buffers behaves as a sorted map while it grows, changes and sh
     for (const [phase, deletedShare] of [0, 0.1, 0.4, 0.3, 0.9].entries()) {
       scene.stored.tree.mayBuffer = phase !== 3;
       for (let i = 0; i < 2000; i++) stir(scene, random, deletedShare);
-      if (phase === 1) expect(scene.bufferCount).toBeGreaterThan(1);
+      if (phase === 1 && options.overwriteBytes === 0) expect(scene.bufferCount).toBeGreaterThan(1);
       scene.check(random);
     }
     const left = [...scene.model.keys()];
@@ -202,6 +202,21 @@ test("endless overwrites take neither more page numbers nor much more space", ()
     return treeLastPage(descriptor, 0);
   });
   expect(new Set(lastPages.slice(2)).size).toBe(1);
+});
+
+test("a tree of medium size loses its buffers once it is only overwritten", () => {
+  const scene = new Scene({ overwriteBytes: 1e9 });
+  scene.put(range(4000), 100);
+  expect(scene.bufferCount).toBeGreaterThan(1);
+  for (const n of range(4000)) scene.replace(n);
+  expect(scene.bufferCount).toBe(0);
+});
+
+test.each([100, 5000])("the first overwrites of %i B after a fill merge few of the buffers", (length) => {
+  const scene = new Scene();
+  scene.put(range(40_000), 100);
+  scene.put(range(20), length);
+  expect(scene.stored.tx.lastChanges.size).toBeLessThan(scene.stored.tx.pages.size / 8);
 });
 
 test("large elements get no buffer", () => {
