@@ -20,7 +20,7 @@ const SLOW = [
   "node/engine/{ordered/key-scan,store/disk-store,trees/list-tree}",
   "node/{member/manager-agent,peers/peer-link,program/replace-data,program/run-node,status/table-metrics}",
   "node/quota/{ceiling,evictor,victim-search}",
-  "node/shard/{hash/slot-hash,long-runs/long-write,long-runs/stepped-run}",
+  "node/shard/{hash/slot-hash,long-runs/long-write,long-runs/stepped-run,write-buffers}",
   "node/storage/{lost-files,space/real-files}",
   "operator/manager/{consensus/keeper,manager,moves/move-writes,moves/mover,moves/node-steps}",
   "packaging/tagged-version",
