@@ -11,6 +11,8 @@ const ASYNCHRONOUS_ABOVE_US = 200;
 const SYNCHRONOUS_BELOW_US = 100;
 /** A read that takes longer has probably waited for the disk. */
 const DISK_READ_US = 50;
+/** A value from a blob file counts as such a read sooner. Even from the page cache, it can cost this thread more than the pool does. */
+const BLOB_READ = { fromBytes: 2048, slowUs: 20 };
 /** From this share of such reads on, it pays to overlap them. Unlike the mean, a share hardly moves when the thread loses its core. */
 const OVERLAP_FROM_SHARE = 1 / 3;
 /** Weight of one sample: the mean of some 32 reads. */
@@ -40,11 +42,12 @@ export interface ReadMode {
 export const FIRST_READ_MODE: ReadMode = { isAsynchronous: false, averageUs: 0, fullAverageUs: 0, diskShare: 0 };
 
 /** The mode after a synchronous read that took `sampleUs`. */
-export function nextReadMode(mode: ReadMode, sampleUs: number, isPoolBusy = false): ReadMode {
+export function nextReadMode(mode: ReadMode, sampleUs: number, { isPoolBusy = false, sizeBytes = 0 } = {}): ReadMode {
+  const slowUs = sizeBytes >= BLOB_READ.fromBytes ? BLOB_READ.slowUs : DISK_READ_US;
   const countedUs = Math.min(isPoolBusy ? QUEUED_SHARE * sampleUs : sampleUs, MAX_SAMPLE_US);
   const averageUs = mode.averageUs + (countedUs - mode.averageUs) * WEIGHT;
   const fullAverageUs = mode.fullAverageUs + (Math.min(sampleUs, MAX_SAMPLE_US) - mode.fullAverageUs) * WEIGHT;
-  const diskShare = mode.diskShare + (Number(sampleUs > DISK_READ_US) - mode.diskShare) * WEIGHT;
+  const diskShare = mode.diskShare + (Number(sampleUs > slowUs) - mode.diskShare) * WEIGHT;
   const limitUs = mode.isAsynchronous ? SYNCHRONOUS_BELOW_US : ASYNCHRONOUS_ABOVE_US;
   return { isAsynchronous: averageUs > limitUs, averageUs, fullAverageUs, diskShare };
 }

@@ -180,7 +180,10 @@ export class ReadPath {
       throw this.#failed(error);
     }
     const elapsedMs = this.#clock.monotonicMs() - startMs;
-    this.mode = nextReadMode(this.mode, 1000 * elapsedMs, this.#inFlightCount > 0);
+    this.mode = nextReadMode(this.mode, 1000 * elapsedMs, {
+      isPoolBusy: this.#inFlightCount > 0,
+      sizeBytes: value?.length ?? 0,
+    });
     this.#gatheringSinceMs += elapsedMs;
     this.syncReadCount++;
     return value;

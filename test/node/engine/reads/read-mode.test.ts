@@ -4,6 +4,7 @@ import {
   keysPerPoolRead,
   nextReadMode,
   type ReadMode,
+  shouldOverlap,
 } from "../../../../node/engine/reads/read-mode.ts";
 
 function after(mode: ReadMode, sampleUs: number, count: number): ReadMode {
@@ -29,7 +30,7 @@ test("three reads that took very long change nothing", () => {
 test("reads that only queue behind those of the pool come back, and those of a slow disk do not", () => {
   const beside = (sampleUs: number) =>
     Array.from({ length: 200 }).reduce<ReadMode>(
-      (mode) => nextReadMode(mode, sampleUs, true),
+      (mode) => nextReadMode(mode, sampleUs, { isPoolBusy: true }),
       after(FIRST_READ_MODE, 1000, 10),
     );
   expect([beside(300), beside(1000)].map(({ isAsynchronous }) => isAsynchronous)).toEqual([false, true]);
@@ -42,4 +43,10 @@ test.each([
 ])("with reads of $latencyUs µs, only a busy thread makes larger jobs", ({ latencyUs, idle, busy }) => {
   const mode = after(FIRST_READ_MODE, latencyUs, 1000);
   expect([keysPerPoolRead(mode, 30), keysPerPoolRead(mode, 510)]).toEqual([idle, busy]);
+});
+
+test("reads of 30 µs overlap only if they are of pages or large values", () => {
+  const read = (sizeBytes: number) =>
+    Array.from({ length: 100 }).reduce<ReadMode>((mode) => nextReadMode(mode, 30, { sizeBytes }), FIRST_READ_MODE);
+  expect([500, 3000].map(read).map(shouldOverlap)).toEqual([false, true]);
 });
