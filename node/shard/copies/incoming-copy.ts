@@ -8,6 +8,7 @@
  * 4. Once a batch has failed, so does the next call, and no other batch is begun.
  */
 
+import { assert } from "../../base/assert.ts";
 import { copyRange, writeU64 } from "../../base/bytes/bytes.ts";
 import { EntryView, withoutKeyPrefix } from "../../base/bytes/entry-view.ts";
 import { ScratchBuffer } from "../../base/bytes/scratch-buffer.ts";
@@ -58,6 +59,8 @@ export class IncomingCopy {
   /** Read and not looked at yet, the highest key first. */
   #ahead: SnapshotEntry[] = [];
   #staleKeys: Buffer[] = [];
+  /** Has what `append` has taken since the last write. */
+  #open: StoreBatch | undefined;
 
   constructor(generation: Generation, isResumed: boolean, deps: IncomingCopyDeps) {
     this.generation = generation;
@@ -91,19 +94,36 @@ export class IncomingCopy {
     await this.#writeBatch(all);
   }
 
+  /**
+   * In place of `write`, for a copy that was not resumed. It copies the entries at once, so that their buffers die young,
+   * and writes them when they come to `batchBytes`.
+   */
+  async append(entries: Iterable<SnapshotEntry>, batchBytes: number): Promise<void> {
+    assert(this.#isAllRead && this.#staleKeys.length === 0, "only a new copy is appended to");
+    const { store, pace } = this.#deps;
+    if (pace.isOver()) await pace.nextSlice();
+    this.#open ??= store.newBatch();
+    await this.#fill(this.#open, entries);
+    if (this.#open.sizeBytes >= batchBytes) await this.#sendOpen();
+  }
+
   /** Deletes what was left behind the snapshot's last key. */
   async finish(): Promise<void> {
     this.#markStale(await this.#takeThrough(undefined));
     if (this.#staleKeys.length > 0) await this.#writeBatch([]);
+    await this.#sendOpen();
     await this.#waitForBatches(0);
     if (this.#failure !== undefined) throw this.#failure.error;
   }
 
   /** Resolves with whether all that it was given is written. */
   async close(): Promise<boolean> {
+    const unsent = this.#open;
+    this.#open = undefined;
+    unsent?.discard();
     await this.#closeIterator();
     await this.#waitForBatches(0);
-    return this.#failure === undefined;
+    return this.#failure === undefined && unsent === undefined;
   }
 
   /** Waits until at most `leftCount` batches are in flight. */
@@ -155,13 +175,27 @@ export class IncomingCopy {
     // A resumed copy compares whatever it finds, so half a batch does no harm. A stale key may be put again, though.
     const mayBeSplit = this.#staleKeys.length === 0;
     for (const key of this.#staleKeys.splice(0)) batch.delete(this.#storeKey(key, 0, key.length));
-    let sliceEndBytes = SLICE_BYTES;
+    await this.#fill(batch, entries);
+    await this.#send(batch, mayBeSplit);
+  }
+
+  async #fill(batch: StoreBatch, entries: Iterable<SnapshotEntry>): Promise<void> {
+    let sliceEndBytes = batch.sizeBytes + SLICE_BYTES;
     for (const entry of entries) {
       this.#put(batch, entry);
       if (batch.operationCount % SLICE_ENTRIES > 0 && batch.sizeBytes < sliceEndBytes) continue;
       sliceEndBytes = batch.sizeBytes + SLICE_BYTES;
-      await pace.nextSlice();
+      await this.#deps.pace.nextSlice();
     }
+  }
+
+  async #sendOpen(): Promise<void> {
+    const batch = this.#open;
+    this.#open = undefined;
+    if (batch !== undefined) await this.#send(batch, true);
+  }
+
+  async #send(batch: StoreBatch, mayBeSplit: boolean): Promise<void> {
     await this.#waitForBatches(mayBeSplit && !this.#hasDeletionsInFlight ? MAX_BATCHES_IN_FLIGHT - 1 : 0);
     if (this.#failure !== undefined) {
       batch.discard();

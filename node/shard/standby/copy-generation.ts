@@ -21,6 +21,9 @@ import type { SlotShard } from "../slot-shard.ts";
 import { UPGRADE } from "./part-check.ts";
 import { refusal } from "./refusal.ts";
 
+/** The database commits nothing during a sync, so fewer and larger batches keep it busier. */
+const BATCH_BYTES = 2 * WRITE_BYTES;
+
 /** What the slot record says about the data of a generation. */
 export type GenerationContents = Omit<SlotRecord, "replica" | "applied" | "termEnds">;
 
@@ -30,7 +33,8 @@ export class CopyGeneration {
   readonly #deps: SlotCopiesDeps;
   #copy: IncomingCopy | undefined;
   #gathered: SnapshotEntry[] = [];
-  #gatheredBytes = 0;
+  /** Since the disk was last checked for room. */
+  #uncheckedBytes = 0;
 
   constructor(shard: SlotShard, state: SnapshotState, deps: SlotCopiesDeps) {
     this.#shard = shard;
@@ -39,7 +43,7 @@ export class CopyGeneration {
   }
 
   /**
-   * Keeps the entries until they fill a batch. It drops those of an ordered index, since the replica builds its own.
+   * Keeps the first entries until they show how the copy compresses. It drops those of an ordered index, since the replica builds its own.
    * @throws OperatingError BadEntries, EntryTooNew, NoRoom, and the errors of the database.
    */
   async write(entries: readonly SnapshotEntry[]): Promise<void> {
@@ -51,13 +55,14 @@ export class CopyGeneration {
       if (kind === KIND_PAGE) this.#checkLevel(entry);
       if (isDataKey(kind, keyBytes)) {
         this.#gathered.push(entry);
-        this.#gatheredBytes += sizeBytes;
+        this.#uncheckedBytes += sizeBytes;
       } else if (!isIndexKind(kind)) {
         const problem = `the copy of slot ${this.#shard.slot} has a key of kind ${kind} with ${keyBytes} bytes`;
         throw refusal("BadEntries", `${problem}; upgrade this cluster, or check the archive with pika backup verify`);
       }
     }
-    if (this.#gatheredBytes >= WRITE_BYTES) await this.#writeGathered();
+    if (this.#uncheckedBytes >= WRITE_BYTES) await this.#writeGathered();
+    else await this.#copy?.append(this.#gathered.splice(0), BATCH_BYTES);
   }
 
   /** All entries are durable when it resolves. */
@@ -105,11 +110,11 @@ export class CopyGeneration {
 
   async #writeGathered(): Promise<IncomingCopy> {
     const entries = this.#gathered;
-    this.#checkRoom(this.#gatheredBytes);
+    this.#checkRoom(this.#uncheckedBytes);
     this.#gathered = [];
-    this.#gatheredBytes = 0;
+    this.#uncheckedBytes = 0;
     this.#copy ??= await this.#create(entries);
-    if (entries.length > 0) await this.#copy.write(entries);
+    if (entries.length > 0) await this.#copy.append(entries, BATCH_BYTES);
     return this.#copy;
   }
 
