@@ -10,7 +10,7 @@ import { LargeCollections } from "../../support/random-commands/large-collection
 import { countBuffers, readPages } from "../../support/storage/stored-pages.ts";
 import { TestDataPlane, TestDisk } from "../../support/storage/test-data-plane.ts";
 import { TABLE } from "../../support/storage/test-log.ts";
-import { runWhole } from "../../support/storage/test-run.ts";
+import { runWhole, TestRun } from "../../support/storage/test-run.ts";
 
 const MIB = 2 ** 20;
 
@@ -123,6 +123,21 @@ test.each(["hset", "zadd"])("%s buffers values of the same length in a collectio
   }
   expect(states[0]?.bufferCount).toBeGreaterThan(10);
   expect(states[0]?.digest).toBe(states[1]?.digest);
+});
+
+test("a long read sees one moment, while merges use the buffers' page numbers again", async () => {
+  const node = await start(() => WRITE_BUFFER_LEVEL, MIB / 2);
+  const commands = new LargeCollections(new RandomSource(1), 50_000).fill().filter(([name]) => name === "hset");
+  await fill(node, commands.splice(0, 400));
+  const wanted = await runWhole(node.shard(0), ["HGETALL", "hash"]);
+  const run = new TestRun(node.shard(0), ["HGETALL", "hash"]);
+  while (run.parts.join("") === "") await run.step();
+  while ((await run.step()) !== "done" && commands.length > 0) {
+    await fill(node, commands.splice(0, 50));
+    await node.plane.save();
+  }
+  expect(commands).toEqual([]);
+  expect((await run.finish()) === wanted).toBe(true);
 });
 
 test("a buffer that is garbled, or has lost a page, is damage", async () => {

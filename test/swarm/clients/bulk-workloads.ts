@@ -107,14 +107,15 @@ const unread: Workload = {
   since: "0.5.0",
 };
 
-/** Together they exceed the size from which a hash gets write buffers. */
-const BUFFERED_FIELDS = 15_000;
+/** The first appends take a hash beyond the size from which it gets write buffers. Each fits the memory of the smallest node. */
+const FILL = { appends: 10, fields: 1500 };
 const ADDED_FIELDS = 4;
 /** Each append adds fields. Some also overwrite a recent one, or delete a recent and an old one. */
 const BUFFERED_SCRIPT = `local n = redis.call('RPUSH', KEYS[1], ARGV[1])
-local last = ${BUFFERED_FIELDS} + ${ADDED_FIELDS} * n
+local function lastOf(n) return ${FILL.fields} * math.min(n, ${FILL.appends}) + ${ADDED_FIELDS} * n end
+local last = lastOf(n)
 local function put(field) redis.call('HSET', KEYS[2], field, n .. string.rep('b', 300 + n % 11)) end
-for field = n == 1 and 1 or last - ${ADDED_FIELDS - 1}, last do put(field) end
+for field = lastOf(n - 1) + 1, last do put(field) end
 if n % 5 == 0 then put(last - 100) end
 if n % 3 == 0 then redis.call('HDEL', KEYS[2], n, last - 50) end
 return n`;
@@ -123,7 +124,7 @@ function bufferedFieldsAfter(appendCount: number): Map<string, string> {
   const fields = new Map<string, string>();
   for (let n = 1, last = 0; n <= appendCount; n++) {
     const put = (field: number) => fields.set(`${field}`, n + "b".repeat(300 + (n % 11)));
-    while (last < BUFFERED_FIELDS + ADDED_FIELDS * n) put(++last);
+    while (last < FILL.fields * Math.min(n, FILL.appends) + ADDED_FIELDS * n) put(++last);
     if (n % 5 === 0) put(last - 100);
     if (n % 3 === 0) for (const field of [n, last - 50]) fields.delete(`${field}`);
   }

@@ -66,7 +66,7 @@ test("buffered fails if its hash does not match its list", async () => {
   const read = async (...answers: string[]) => WORKLOADS.buffered.readAll(await connectTo(...answers), PLACE);
   const nothing = ["*0\r\n", "*2\r\n+0\r\n*0\r\n"];
   expect(await read("*0\r\n", ...nothing)).toEqual([]);
-  await expect(read("*1\r\n+7\r\n", ...nothing)).rejects.toThrow("has 0 fields, and 0 of the 15004");
+  await expect(read("*1\r\n+7\r\n", ...nothing)).rejects.toThrow("has 0 fields, and 0 of the 1504");
 });
 
 test("renamed fails if the hash is under both names or none, or is not whole", async () => {
