@@ -279,7 +279,7 @@ function endWithoutOutput(error: Error): void {
 
 /**
  * Ends with 0 where all was done, 2 where the command line is wrong, 1 where something failed, or with the code that the verb has set.
- * @param signal aborts when the program is told to end; its reason has the exit code of what is left undone by that.
+ * @param signal aborts when the program is asked to stop; its reason has the exit code of what is left undone by that.
  */
 export async function runProgram(signal: AbortSignal, environment: NodeJS.ProcessEnv): Promise<void> {
   process.stdout.on("error", endWithoutOutput);

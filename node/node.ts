@@ -287,7 +287,7 @@ class PikaNode implements RunningNode {
     });
     await this.#run(sweeper);
     const storage = this.#createStorage(directory, topology, sweeper);
-    // A conversion holds the directory until it has ended, so it is awaited even when the node is told to stop.
+    // A conversion holds the directory until it has ended, so it is awaited even when the node is asked to stop.
     const prepared = storage.prepare();
     this.#parts.push({ start: async () => {}, stop: () => prepared.catch(() => undefined) });
     await this.#wait.until(() => storage.progress, prepared);

@@ -1,4 +1,4 @@
-/** Tells the platform of a program or library from its header, so that a cross build cannot ship a foreign binary. */
+/** Reads the platform of a program or library from its header, so that a cross build cannot ship a foreign binary. */
 
 /** The architecture of this machine, as images and krew name it. */
 export const HOST_ARCHITECTURE = process.arch === "x64" ? "amd64" : process.arch;

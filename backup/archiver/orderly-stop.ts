@@ -1,6 +1,6 @@
 /**
  * The archiver's side of a stop of the cluster: it reads the last entries of each node that stops, and outlasts those nodes
- * when it is told to stop itself (docs/decisions/0062-archiving-at-a-stop.md). Every wait has a limit.
+ * when it is asked to stop itself (docs/decisions/0062-archiving-at-a-stop.md). Every wait has a limit.
  */
 
 import { once } from "node:events";

@@ -1,4 +1,4 @@
-/** Reads the history of one archived table: its changes, and where the archive cannot tell. */
+/** Reads the history of one archived table: its changes, and the archive's gaps. */
 
 import { readNewestLog } from "../archive/catalog.ts";
 import { intersect, type Spans, subtract, unite } from "../archive/core/spans.ts";

@@ -1,4 +1,4 @@
-/** Tells a moment that the retention has deleted from a damaged archive. */
+/** Distinguishes a moment that the retention has deleted from a damaged archive. */
 
 import { OperatingError } from "../../node/base/errors.ts";
 import { formatTime } from "../../node/base/text/format-time.ts";

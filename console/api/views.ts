@@ -384,7 +384,7 @@ export interface TableView extends Frame {
   readonly threadShares: readonly ThreadShareView[];
   /** In the order of their logins. */
   readonly users: readonly UserView[];
-  /** Keys that reads look up, which tells a table without reads from one whose hit rate is not reported. */
+  /** Keys that reads look up, which distinguishes a table without reads from one whose hit rate is not reported. */
   readonly lookupsPerSecond: number | null;
   /** null if the table is not archived. */
   readonly backup: BackupView | null;

@@ -161,7 +161,7 @@ export class ValueReader {
     });
   }
 
-  /** 0 if the source cannot tell. */
+  /** 0 if the source does not report it. */
   async #estimateBytes(key: Buffer): Promise<number> {
     if (this.#facts.product === "Kvrocks") return 0;
     return Number((await unlessRefused(this.#source.call(["MEMORY", "USAGE", key]))) ?? 0);

@@ -1,6 +1,6 @@
 /**
  * One attempt of a call on this node. It is synchronous, and for most calls it is their whole life. An executor's
- * outcomes are told apart here for all callers alike.
+ * outcomes are classified here for all callers alike.
  */
 
 import { present } from "../base/assert.ts";

@@ -155,7 +155,7 @@ export function mustPrecede(earlier: SlotCall, later: SlotCall): boolean {
 /** After a broken link each read of a pipeline is compared with each later write. */
 const knownKeys = new WeakMap<SlotCall, ReadonlySet<string>>();
 
-/** Empty where the call may concern any key. Databases need no telling apart: a SELECT waits for all calls before it. */
+/** Empty where the call may concern any key. Databases do not matter: a SELECT waits for all calls before it. */
 function keysOf(call: SlotCall): ReadonlySet<string> {
   let keys = knownKeys.get(call);
   if (keys === undefined) {

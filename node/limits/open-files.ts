@@ -23,7 +23,7 @@ export interface OpenFileBudget {
 
 /** Standard streams, two event loops, listening sockets, certificates that are read, the lock of the data directory. */
 const RUNTIME_FILES = 40;
-/** Connections beyond `maxclients`: 16 that are told so, 16 that may still log in as administrator, and 16 that have. */
+/** Connections beyond `maxclients`: 16 that get an error, 16 that may still log in as administrator, and 16 that have. */
 const REFUSED_SOCKETS = 48;
 /** The event loop of an I/O thread, and a socket that is being passed to it. */
 const IO_THREAD_FILES = 8;

@@ -49,7 +49,7 @@ export class LuaError {
 
 /** Says how long a machine may run and how much it may take. It ends a script by throwing. */
 export interface Supervisor {
-  /** Asked while Lua runs. True: pause, which only a script under `callPausable` may be told. */
+  /** Asked while Lua runs. True: pause, which is allowed only under `callPausable`. */
   wantsPause(): boolean;
   /** A pause was wanted while a host function runs, which must end first. */
   notePauseIsLate?(): void;

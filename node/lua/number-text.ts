@@ -2,7 +2,7 @@
 
 import { toInt64, toUint64 } from "./arguments.ts";
 
-/** Digits behind the first one that tell a tie from what is only close to one. */
+/** Digits behind the first one that distinguish a tie from what is only close to one. */
 const MANY_DIGITS = 60;
 
 /** `%.{precision}g`, for a precision of at most 15. */

@@ -15,7 +15,7 @@ import type { Topology } from "../meta/topology/topology.ts";
 import type { ManagerPort } from "../replication/manager-port.ts";
 import type { ManagerAgent } from "./manager-agent.ts";
 
-/** A pod is killed 60 s after it was told to end, and the rest of the stop needs time, too. */
+/** A pod is killed 60 s after it was asked to stop, and the rest of the stop needs time, too. */
 const RELIEF_LIMIT_MS = 15_000;
 /** How long a node that stops waits for managers that are electing a leader. */
 const ELECTION_WAIT_MS = 5000;

@@ -346,7 +346,7 @@ export class ManagerAgent implements Service, TopologySource {
       const { epoch } = await this.ask("POST", "/v1/topology", { schema: reportTopologyReplySchema, body });
       this.#deps.logger.info({ told: topology.epoch, epoch }, "sent this node's newer topology to the managers");
     } catch (error) {
-      // One of 0.1.0 or older cannot be told.
+      // One of 0.1.0 or older has no such call.
       throw codeOf(error) === "MethodNotAllowed" ? refusal : error;
     }
   }

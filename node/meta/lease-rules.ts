@@ -15,7 +15,7 @@ export const DEFAULT_DETECTION_MS = 2000;
 
 /**
  * From `epoch` on the node gets no grant. Once the bar is lifted, the node gets grants again if it has carried out the
- * topology of `epoch`, which tells it what it has lost.
+ * topology of `epoch`, which shows what it has lost.
  */
 export interface Bar {
   readonly epoch: number;

@@ -1,5 +1,5 @@
 /**
- * Tells a busy peer from one that is dead, stopped or cut off. A peer whose main thread is blocked sends nothing on its links,
+ * Distinguishes a busy peer from one that is dead, stopped or cut off. A peer whose main thread is blocked sends nothing on its links,
  * but its HTTP thread still answers `GET /pulse` with the duration of the stall.
  *
  * The answer is not authenticated, so it only postpones a timeout, and never by more than the manager postpones a failover.

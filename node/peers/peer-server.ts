@@ -1,6 +1,6 @@
 /**
  * The links that other nodes dial: accepts, proves, and keeps one for each node. With TLS the dialer must show a
- * certificate of the cluster's CA; one that does not is told why before its messages are read.
+ * certificate of the cluster's CA; one that does not gets the reason before its messages are read.
  * A newer link of a node replaces its older one: the dialer has only one, so the old one is half-open.
  * Limits: links that have not proved themselves and links in all; beyond them a dialer is turned away.
  */

@@ -1,5 +1,5 @@
 /**
- * Runs a node until it is told to stop: what `pika node` does. A node whose id was retired sets its data aside and
+ * Runs a node until it is asked to stop: what `pika node` does. A node whose id was retired sets its data aside and
  * joins as a new one, since a retired id is never a member again. So does one whose data are damaged, where its managers
  * find all of them elsewhere; else it goes on with what can be read. Every other fault ends it with its error, and whoever
  * supervises it starts it again.
@@ -19,7 +19,7 @@ import { DAMAGE_FOUND } from "../storage/damage-watch.ts";
 import { CrashCheck } from "./crash-check.ts";
 import { askToBeReplaced, isDataFault } from "./replace-data.ts";
 
-/** A pod is killed 60 s after it was told to end. */
+/** A pod is killed 60 s after it was asked to stop. */
 const STOP_LIMIT_MS = 45_000;
 /** Found by the look at the files: the node itself has not met it, and may go on. */
 const UNREADABLE = "FileUnreadable";
@@ -27,7 +27,7 @@ const DAMAGE_TEXT = "a database file cannot be read completely: the disk is fail
 const clock = new SystemClock({ keepsAlive: true });
 
 export interface RunDeps {
-  /** Aborts when the process is told to end. */
+  /** Aborts when the process is asked to stop. */
   readonly signal: AbortSignal;
   readonly programVersion: string;
   readonly poolThreads?: number | undefined;

@@ -349,7 +349,7 @@ const EXACT_SCALE = 2 ** 10;
 const EXACT_FRACTIONS = 2 ** 16;
 /** Significant digits that Redis 7.0 prints: C's `%.17g`. */
 const DIGITS = 17;
-/** Digits behind the first one that tell a tie from what is only close to one. */
+/** Digits behind the first one that distinguish a tie from what is only close to one. */
 const MANY_DIGITS = 60;
 
 /** A double as Redis 7.0 prints it: C's `%.17g`, or `inf`, `-inf`, `nan`. 0.1 is 0.10000000000000001. */

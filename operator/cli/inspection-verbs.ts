@@ -109,7 +109,7 @@ function addPrompt(program: Command, finder: ClusterFinder, deps: InspectionDeps
   });
 }
 
-/** Commander drops the `--`, which tells `cli -- ping` from `cli ping`. */
+/** Commander drops the `--`, which distinguishes `cli -- ping` from `cli ping`. */
 function splitOperands(operands: readonly string[], line: readonly string[]) {
   const dashes = line.indexOf("--");
   const hasTable = dashes < 0 || operands.length > line.length - dashes - 1;

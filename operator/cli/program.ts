@@ -36,7 +36,7 @@ export interface ProcessVerb {
   readonly options: OptionTable;
   /** Reads its options from flags and environment, and runs until the signal aborts. */
   readonly run: (layers: readonly OptionLayer[], signal: AbortSignal) => Promise<void>;
-  /** It fails if it is told to stop early, because others wait for its work. */
+  /** It fails if it is asked to stop early, because others wait for its work. */
   readonly endsByItself?: boolean;
 }
 
@@ -269,7 +269,7 @@ function addProcess(program: Command, verb: ProcessVerb, deps: ProgramDeps): voi
       { describe: environmentName, values: fromEnvironment },
     ];
     return verb.run(layers, deps.signal).catch((error: unknown) => {
-      // A server that is told to stop has not failed, however far its start had come.
+      // A server that is asked to stop has not failed, however far its start had come.
       if (verb.endsByItself || codeOf(error) !== "Stopped") throw error;
     });
   });

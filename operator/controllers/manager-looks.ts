@@ -43,7 +43,7 @@ const PASSING: ReadonlySet<string | undefined> = new Set(["ManagerUnavailable", 
 
 const JUST_ELECTED = "a manager was just elected and has not heard from all nodes yet";
 
-/** Where nothing moves, people are told by table what so many of the draining nodes hold. */
+/** Where nothing moves, the status lists by table what so many of the draining nodes hold. */
 const MAX_DESCRIBED = 4;
 
 const READS: ReadonlySet<string | symbol> = new Set([

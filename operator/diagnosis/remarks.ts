@@ -1,4 +1,4 @@
-/** Tells problems from mere remarks, and keeps the problems first when lists are joined. Pure. */
+/** Distinguishes problems from mere remarks, and keeps the problems first when lists are joined. Pure. */
 
 import type { Finding } from "../../node/meta/api/findings-api.ts";
 

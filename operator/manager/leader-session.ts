@@ -318,7 +318,7 @@ export class LeaderSession {
     return this.#deps.storeFault?.();
   }
 
-  /** The list of managers changed: nodes are told with their next call. */
+  /** The list of managers changed: nodes get it with their next call. */
   refreshManagers(): void {
     if (this.state !== undefined) this.#publish(this.state);
   }

@@ -29,7 +29,7 @@ import {
 const ORDERLY_STOP = { graceSeconds: 60, preStopSeconds: LEAVING_SECONDS + 5 };
 
 /**
- * The new pod is created as soon as the old one is told to end. Recreate would wait for ever for a pod on a dead machine, and
+ * The new pod is created as soon as the old one is asked to stop. Recreate would wait for ever for a pod on a dead machine, and
  * a surge for a ReadWriteOnce volume. Two archivers are harmless for that moment.
  */
 export const REPLACE_AT_ONCE = { type: "RollingUpdate", rollingUpdate: { maxSurge: 0, maxUnavailable: 1 } };

@@ -93,7 +93,7 @@ export class Controller implements Service {
     this.#pump();
   }
 
-  /** Takes nothing more, tells what is under way to end, and waits for it. */
+  /** Takes nothing more, cancels what is under way, and waits for it. */
   async stop(): Promise<void> {
     this.#isActive = false;
     this.#wakeUp?.cancel();

@@ -63,7 +63,7 @@ const HASH_ANNOTATION = "pika.io/intent-hash";
 const MAX_CONNECTIONS = 16;
 /** As the controllers of Kubernetes itself: another operator acts after 15 s of silence, we stop after 10. */
 const LEASE = { durationMs: 15_000, renewDeadlineMs: 10_000, retryMs: 2_000 };
-/** What people are told is sent at the stop, unless the API server is away. */
+/** Pending events are sent at the stop, unless the API server is away. */
 const EVENTS_FLUSH_MS = 3_000;
 
 export interface CacheSelection extends Selection {

@@ -1,5 +1,5 @@
 /**
- * Tells an archiver that falls behind from one that catches up. Pure.
+ * Distinguishes an archiver that falls behind from one that catches up. Pure.
  * A large lag alone proves nothing: every pause leaves one, and ends with one jump of it.
  */
 

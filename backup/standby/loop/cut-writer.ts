@@ -93,7 +93,7 @@ export class CutWriter {
     assert(!positions.includes(undefined), "a cut has a position for every slot");
     const cut = { number: table.drawNumber(), timeMs: this.#plan.timeMs, digest: digestOf(positions) };
     const steps = new Map(this.#plan.steps.map((step) => [step.slot, step]));
-    // A successor tells by its mark whether a slot is filled, so an unfilled one takes part even if it does not change.
+    // A successor sees by its mark whether a slot is filled, so an unfilled one takes part even if it does not change.
     const slots = new Set([...steps.keys(), ...this.#view.unfilledSlots]);
     if (slots.size === 0) slots.add(0);
     const parts = [...slots].map((slot) => ({

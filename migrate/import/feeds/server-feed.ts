@@ -238,7 +238,7 @@ class ServerFeed implements ChangeFeed {
       refuseLoss(findLoss(this.#states, states));
       return findChange(this.#states, states);
     }
-    // A table announces everything. Only an outage tells the loss of its data from a flush.
+    // A table announces everything. Only an outage distinguishes the loss of its data from a flush.
     const [before, now] = [sumOf(this.#states), sumOf(states)];
     if (this.#wasUnseen && hasShrunk(before, now)) refuseLoss({ who: "the source", before, now });
     return undefined;

@@ -13,7 +13,7 @@ const stateSchema = z.object({
   version: z.literal(1),
   /** Both URLs, without passwords. */
   job: z.string(),
-  /** The processes of the source's masters at the last start. Empty if they cannot be told from others. */
+  /** The processes of the source's masters at the last start. Empty if they cannot be distinguished from others. */
   sourceIdentity: z.string(),
   /** Part of the names of the target's markers. It is the source's first URL, which is also the default. */
   markerSalt: z.string().optional(),

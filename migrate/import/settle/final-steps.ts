@@ -30,7 +30,7 @@ export interface FinalStepsOptions {
   /** The user has passed --delete-extra. */
   readonly deletesExtra: boolean;
   readonly isResumed: boolean;
-  /** Tells this import's markers from those of another import into the same target. Default: the source's URL. */
+  /** Distinguishes this import's markers from those of another import into the same target. Default: the source's URL. */
   readonly markerSalt?: string;
   /** The memory for the names of unconfirmed writes, and separately for the names of streams. */
   readonly maxNameBytes?: number;

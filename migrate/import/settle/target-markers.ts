@@ -29,7 +29,7 @@ interface MarkerOptions {
   /** One for each database. The caller may append more between calls. */
   readonly servers: readonly Server[];
   readonly facts: ServerFacts;
-  /** Tells this import's markers from those of another import into the same target. */
+  /** Distinguishes this import's markers from those of another import into the same target. */
   readonly salt: string;
 }
 

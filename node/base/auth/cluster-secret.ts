@@ -39,7 +39,7 @@ export function splitSecrets(text: string): readonly string[] {
     .filter((line) => line !== "");
 }
 
-/** What may be told of a secret, so that one sees who has it: 16 hex digits that lead to nobody's secret. */
+/** What may be shown of a secret, so that one sees who has it: 16 hex digits that lead to nobody's secret. */
 export function secretIdOf(secret: string): string {
   return hmacSha256(secret, "pika-secret-id").slice(0, 16);
 }

@@ -8,7 +8,7 @@ import { hmacSha256 } from "./mac.ts";
 
 const PREFIX = "pika-read-only-";
 
-/** Managers that accept tokens set it on a refused proof. A caller can then tell an outdated token from an old manager. */
+/** Managers that accept tokens set it on a refused proof. A caller can then distinguish an outdated token from an old manager. */
 export const READ_ONLY_HEADER = "pika-read-only";
 
 export function readOnlyTokenOf(clusterSecret: string): string {

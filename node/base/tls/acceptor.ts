@@ -1,6 +1,6 @@
 /**
  * The TLS side of a port: takes accepted connections, and gives them on once their handshake is done, with what is wrong
- * with the caller's certificate. Who listens decides whether to talk to such a caller, so that it can be told why not.
+ * with the caller's certificate. Who listens decides whether to talk to such a caller, so that a refused one gets the reason.
  * Limits: a handshake takes as long as the settings allow; how many are under way is reported, so that who listens can turn others away.
  */
 

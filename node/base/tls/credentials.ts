@@ -1,7 +1,7 @@
 /**
  * The certificates by which processes of one cluster know each other: PEM texts, checked and made into what sockets take.
  * Refuses what is not PEM, a key of another certificate, and a certificate whose CA is not in the bundle:
- * half of what is being renewed must never be used. An expired certificate is none of that: who asks for one is told so.
+ * half of what is being renewed must never be used. An expired certificate is none of that: asking for one gives an error.
  */
 
 import { constants, createPrivateKey, X509Certificate } from "node:crypto";
@@ -82,7 +82,7 @@ export function createTlsCredentials(material: TlsMaterial, names: TlsMaterialNa
 
 /**
  * What a listening socket takes: callers are asked for a certificate, and whoever listens looks whether it is right, so
- * that they can be told why not. Each connection is checked anew: no sessions are resumed.
+ * that a refused caller gets the reason. Each connection is checked anew: no sessions are resumed.
  */
 export function listenerSettings({ material }: TlsCredentials): TlsOptions {
   return {

@@ -3,7 +3,7 @@
  * the leaders (commands/multi-slot/key-merge.ts).
  *
  * Invariants
- * 1. A leader is told which slots to merge, and calls each like any command. So the result is right whoever leads them by then.
+ * 1. A leader gets the list of slots to merge, and calls each like any command. So the result is right whoever leads them by then.
  * 2. As with SCAN, a key that exists from the beginning to the end is seen. Others may be.
  * 3. If any slot has no complete index, the command is answered without the index.
  */

@@ -4,7 +4,7 @@
  *
  * Invariants
  * 1. A monitor sees the tables that its connection could enter, which is checked again for each line.
- * 2. Lines never hold anything up. A monitor that does not read is closed, and a peer that is behind is told how many it missed.
+ * 2. Lines never hold anything up. A monitor that does not read is closed, and a peer that is behind learns how many it missed.
  */
 
 import type { Argv } from "../../base/argv.ts";
@@ -126,7 +126,7 @@ export class Monitors {
     }
   }
 
-  /** Tells the peers what the monitors of this node may see, if that has changed. */
+  /** Reports to the peers what the monitors of this node may see, if that has changed. */
   announce(): void {
     const { self } = this.#deps.calls.routes;
     const accesses = [...this.#own.keys()].map(({ access }) => access);

@@ -182,7 +182,7 @@ export class Access implements SessionAccess {
     }
     const table = this.#tables.named(user ?? DEFAULT_TABLE);
     if (user === undefined && table?.isOpen === true) return ERRORS.noPasswordSet;
-    // Compared for tables that do not exist, too: the time of the answer tells nobody which ones do.
+    // Compared for tables that do not exist, too: the time of the answer does not reveal which ones do.
     const isRight = matchesAny(table?.passwordHashes ?? [], password);
     if (table === undefined || !(table.isOpen || isRight)) return ERRORS.wrongPassword;
     const refusal = this.#logIn(table, undefined);

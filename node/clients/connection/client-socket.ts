@@ -82,7 +82,7 @@ export interface SocketHost extends Service {
   readonly isFull: boolean;
   /** For a port without TLS. */
   adopt(accepted: Socket): ClientSocket;
-  /** For a port with TLS: the first byte tells TLS from RESP. */
+  /** For a port with TLS: the first byte distinguishes TLS from RESP. */
   screen(accepted: Socket, events: ScreeningEvents): Screening;
   /** Calls back once the sockets have emitted what had reached them before this call. Only sockets on other threads need it. */
   catchUp?(done: () => void): void;

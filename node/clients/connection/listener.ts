@@ -30,7 +30,7 @@ const DRAIN_MS = 2_000;
 /** For so long of that time, a client that always has commands on their way is still read. */
 const DRAIN_READ_MS = 500;
 const SWEEP_MS = 1_000;
-/** Clients that are told so at once; more are closed without a word, since each of them is an open file. */
+/** Refused clients that get an error at the same time. More are just closed, since each of them is an open file. */
 const MAX_REFUSED = 16;
 /** Where open files are left, this part of `maxclients` may also wait for a handshake, and as many for a login. */
 const SPARE_PART = 1 / 20;

@@ -1,5 +1,5 @@
 /**
- * Who listens to what in the whole cluster. Each node tells all others how many listeners it has of each name: the
+ * Who listens to what in the whole cluster. Each node reports to all others how many listeners it has of each name: the
  * changes of a turn together, and everything in a greeting.
  * Invariant: an audience is here exactly while it has a listener at some node.
  */

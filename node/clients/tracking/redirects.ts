@@ -3,7 +3,7 @@
  * another node. Ids of clients are unique in a cluster (client-list.ts), so the other nodes are asked for one.
  *
  * Invariants
- * 1. A target that may have missed an invalidation is closed, which tells its client to forget all.
+ * 1. A target that may have missed an invalidation is closed, so that its client empties its cache.
  * 2. A target that has moved to another table gets no invalidation, and is not closed.
  * 3. An administrator's connection is a target only once an administrator has named it. A table's clients could flood it otherwise.
  */

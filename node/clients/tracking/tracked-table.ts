@@ -95,7 +95,7 @@ export class TrackedTable {
     }
   }
 
-  /** Tells the readers of a key to forget it. @param spared keeps the key: it may have read it again behind its write. */
+  /** Sends the readers of a key an invalidation. @param spared keeps the key: it may have read it again behind its write. */
   invalidate(name: string, spared?: Tracker): void {
     const found = this.#keys.get(name);
     if (found === undefined) return;
@@ -113,7 +113,7 @@ export class TrackedTable {
     for (const name of this.#keys.keys().take(count).toArray()) this.invalidate(name);
   }
 
-  /** Tells all who may have cached something to forget it. As in Redis, a flush is reported to the others, too. */
+  /** Invalidates all keys for every client that may have cached some. As in Redis, a flush is reported to the others, too. */
   invalidateAll(why: "flushed" | "lost"): void {
     this.#keys.clear();
     this.readerCount = 0;

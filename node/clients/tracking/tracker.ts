@@ -50,7 +50,7 @@ export class Tracker implements TrackingState {
   target: RedirectTarget | undefined;
   isRedirectBroken = false;
   isCachingSaid = false;
-  /** It has read something that it may cache since it was last told to forget all. */
+  /** It has read something that it may cache since all its keys were last invalidated. */
   mayCache = false;
   /** It has sent a command since then. */
   hasSpoken = true;

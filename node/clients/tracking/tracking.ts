@@ -4,7 +4,7 @@
  *
  * Invariants
  * 1. A key is noted, and its leader notified, before its read is made. So every change behind the read is heard of.
- * 2. Wherever a change may go unheard, the clients are told to forget all: a link to a leader ends or has a gap, a slot
+ * 2. Wherever a change may go unheard, the clients get an invalidation of all keys: a link to a leader ends or has a gap, a slot
  *    has another leader or term, or a leader steps down, loses its lease or undoes a turn.
  */
 
@@ -29,7 +29,7 @@ import { UncommittedChanges } from "./uncommitted-changes.ts";
 export const DEFAULT_MAX_KEYS = 1_000_000;
 /** The table that has the most keys loses this share beyond the excess, so that eviction is rare. */
 const EVICTED_SHARE = 1 / 256;
-/** While a leader cannot be reached, listeners of prefixes are told so often to forget all. */
+/** While a leader cannot be reached, listeners of prefixes get an invalidation of all keys at this interval. */
 const UNLINKED_REPEAT_MS = 1000;
 
 export interface TrackingDeps {

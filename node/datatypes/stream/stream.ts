@@ -148,7 +148,7 @@ export class Stream {
     return this.#firstId;
   }
 
-  /** How many entries are not above `id`. A reader that has seen them all is told so from the record alone. */
+  /** How many entries are not above `id`. For a reader that has seen them all, the record is enough. */
   countUpTo(id: StreamId): number {
     return id >= this.lastId ? this.length : this.entries.countBelow(id + 1n);
   }

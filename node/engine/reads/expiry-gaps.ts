@@ -1,6 +1,6 @@
 /**
  * The stretches of a slot's expiry index that eviction need not read again. The index also lists hashes with expiring fields and keys
- * that were deleted since the last flush, and only the record tells them from keys with an expiry. Gaps live in memory. Pure.
+ * that were deleted since the last flush, and only the record distinguishes them from keys with an expiry. Gaps live in memory. Pure.
  *
  * Invariant: no clean record that a list is for has its entry in a gap of that list. A flush splits the gaps that it writes one into.
  */

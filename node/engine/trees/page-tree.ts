@@ -71,7 +71,7 @@ class Part {
   count = 0;
   sizeBytes = 0;
   readonly page = new View();
-  /** Keyed trees: what tells it from the part before; of the first part, unused. */
+  /** Keyed trees: what distinguishes it from the part before; of the first part, unused. */
   readonly separator = new View();
 }
 

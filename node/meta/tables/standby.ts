@@ -27,7 +27,7 @@ export interface CutMark {
   readonly digest: Buffer;
 }
 
-/** What a slot holds ready for a cut, and applies when it is told to. */
+/** What a slot holds ready for a cut, and applies on request. */
 export interface StagedPart {
   readonly cut: CutMark;
   /** The slot's position in that cut. */

@@ -124,7 +124,7 @@ export interface SlotAssignment {
   readonly consensus?: Consensus;
 }
 
-/** What tells a topology's history from others of the same cluster: a copy of the metadata may have been put back. */
+/** What distinguishes a topology's history from others of the same cluster: a copy of the metadata may have been put back. */
 export interface TopologyHistory extends Gaps {
   /** The id that the next table gets. Those below it and in no gap were given. */
   readonly nextTable: number;

@@ -131,7 +131,7 @@ export class DialerHandshake implements Handshake {
 export interface AcceptorHandshakeOptions extends HandshakeOptions {
   /** A reason to refuse whoever dials: `stopping`, `busy`. */
   readonly refuseAll?: HandshakeRefusalCode | undefined;
-  /** What is wrong with the dialer's certificate: it is told that and nothing else. */
+  /** What is wrong with the dialer's certificate: it gets that error and nothing else. */
   readonly badCertificate?: string | undefined;
   /** Whether the topology says that a node id is retired. */
   readonly isRetired: (node: NodeId) => boolean;

@@ -1,4 +1,4 @@
-/** Tells followers what is committed, so that they may execute it. No reply waits for this, so a link's notices go together. */
+/** Sends followers the commit index, so that they may execute up to it. No reply waits for this, so a link's notices go together. */
 
 import type { Clock, Timer } from "../../base/clock.ts";
 import type { ReplicaLog } from "../../shard/replica/replica-log.ts";

@@ -272,7 +272,7 @@ export class Group {
     if (this.isLeaderless && this.campaign === undefined && !this.#isStopped) this.#campaignWhenDue();
   }
 
-  /** The leader that it may follow. One of a lower term is told so, once. */
+  /** The leader that it may follow. One of a lower term gets one refusal. */
   #findLeader(): ElectedLeader | undefined {
     const { announcements, dialled, self } = this.#world;
     const leader = announcements.leaderOf(this.name);

@@ -1,5 +1,5 @@
 /**
- * Notices a node whose volume was restored. Each node tells its peers how far its log is durable. A peer that later meets
+ * Notices a node whose volume was restored. Each node reports to its peers how far its log is durable. A peer that later meets
  * another process of that node with a shorter log says so, and counts none of its votes until it has confirmed that it knows.
  */
 

@@ -198,7 +198,7 @@ export class FollowerStream {
     if (this.#state === "opening") this.log.dropPartialCopy();
     const isFirst = this.#state === "opening";
     this.#state = "streaming";
-    // A new stream tells the leader nothing of what is durable here, and WAITAOF needs that also of an idle slot.
+    // A new stream does not report what is durable here, and WAITAOF needs that also of an idle slot.
     if (isFirst && (this.log.isConsistent || (!this.isFetch && this.log.last.index > 0))) this.#acknowledge();
     this.leaderLastIndex = message.lastIndex;
     const { entries } = message;

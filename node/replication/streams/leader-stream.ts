@@ -207,7 +207,7 @@ export class LeaderStream {
     return this.#sender?.answered(wants) ?? false;
   }
 
-  /** Tells the follower why it gets nothing more, and ends. */
+  /** Sends the follower the reason why it gets nothing more, and ends. */
   refuse(code: SyncRefusalCode, text: string): void {
     if (this.#isClosed) return;
     const { channel, id, epoch, term } = this.#options;

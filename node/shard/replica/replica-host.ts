@@ -32,7 +32,7 @@ export interface ReplicaHost {
   dropUnknown(isDeleted: (table: TableId) => boolean): Promise<number>;
   /** Every replica of this node, also those whose role is not known yet. */
   all(): Iterable<ReplicaLog>;
-  /** Makes empty replicas, which follow until told otherwise; there is none of these slots. Durable when it resolves. */
+  /** Makes empty replicas, which start as followers; there is none of these slots. Durable when it resolves. */
   create(placements: readonly ReplicaPlacement[]): Promise<void>;
   /** Forgets replicas: no client is served from the call on, their data are collected in the background. */
   drop(placements: readonly ReplicaPlacement[]): Promise<void>;

@@ -215,7 +215,7 @@ export interface ReplicaLog extends ConsistentLog {
   saveLostWrites(theirs: TermHistory, signal?: AbortSignal): Promise<void>;
   /**
    * Calls `listener` after each turn that put entries of this slot into the log's file, or failed to and dropped them:
-   * `last` tells. Returns how to forget it.
+   * `last` shows. Returns how to forget it.
    */
   onWritten(listener: () => void): () => void;
   /** Resolves when all entries up to the current `last` are durable. */

@@ -167,7 +167,7 @@ function lastErrorIn(logFile: string): string {
   }
 }
 
-/** What to tell a person once the cluster serves. @param restoring the tables that are still closed. */
+/** What to print once the cluster serves. @param restoring the tables that are still closed. */
 export function describeBackups(
   { backup }: LocalPlan,
   state: StateDirectory,

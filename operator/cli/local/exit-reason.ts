@@ -1,4 +1,4 @@
-/** How a process ended that was not told to, in words that say what to do about it. */
+/** How a process exited unexpectedly, in words that say what to do about it. */
 
 export interface ProcessExit {
   readonly code: number | null;

@@ -20,7 +20,7 @@ const LIFE_MS = 365 * DAY_MS;
 /** With less left, the next `up` or `apply` makes authority and certificate anew. */
 const RENEWAL_MS = 30 * DAY_MS;
 
-/** Before the nodes are told to use it. Where TLS is off the files stay, since a node may still be reading them. */
+/** Before the nodes begin to use it. Where TLS is off the files stay, since a node may still be reading them. */
 export async function writeCertificate(plan: LocalPlan, state: StateDirectory, nowMs: number): Promise<void> {
   if (plan.tls === undefined) return;
   writeClientCertificates(plan.clientCertificates, state);

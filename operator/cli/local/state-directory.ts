@@ -66,7 +66,7 @@ const clusterRecord = z.object({
   heldBackups: z.array(z.string()).optional(),
   /** The tables that were closed for a restore when the cluster became ready. */
   restoring: z.array(z.string()).optional(),
-  /** The tables that are or were standbys: the slots that they took from their source, what to tell a person, and whether the promotion in their manifest lacks data. */
+  /** The tables that are or were standbys: the slots that they took from their source, what to print, and whether the promotion in their manifest lacks data. */
   standbys: z
     .array(
       z.object({
@@ -79,7 +79,7 @@ const clusterRecord = z.object({
     .optional(),
   /** Why restores have given up. */
   failures: z.array(z.string()).optional(),
-  /** How processes ended that nobody had told to, the last time of each. */
+  /** How processes exited unexpectedly, the last time of each. */
   exits: z.array(z.object({ name: z.string(), how: z.string(), at: z.string() })).optional(),
 });
 

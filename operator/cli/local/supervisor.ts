@@ -61,7 +61,7 @@ interface Managed {
   startedAtMs: number;
   attempt: number;
   restart: Timer | undefined;
-  /** Set once it is told to end. */
+  /** Set once it is asked to stop. */
   ended: Promise<void> | undefined;
 }
 

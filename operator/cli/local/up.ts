@@ -439,12 +439,12 @@ class UpRun {
   }
 }
 
-/** What to tell a person while an `apply` cannot go on for a fault outside of the cluster. */
+/** What to print while an `apply` cannot go on for a fault outside of the cluster. */
 export function describeWaiting(fault: string): string {
   return `waiting, for at most ${STORE_DEADLINE_MS / 60_000} minutes: ${fault}`;
 }
 
-/** What to tell a person once the cluster serves. */
+/** What to print once the cluster serves. */
 export function describeReady(
   plan: LocalPlan,
   state: StateDirectory,

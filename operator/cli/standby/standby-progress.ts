@@ -44,7 +44,7 @@ function isFollowingMeanwhile({ state, problem }: StandbyStatus): boolean {
   return state === "Promoting" && (problem?.reason === "PromotionPassed" || problem?.reason === "WaitingForArchive");
 }
 
-/** Tells a problem that needs a person from one that passes. */
+/** Distinguishes a problem that needs a person from one that passes. */
 export class StandbyStall {
   readonly #clock: Clock;
   #progress = "";

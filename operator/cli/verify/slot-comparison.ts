@@ -33,7 +33,7 @@ export interface SlotAttempt {
   readonly silent: readonly NodeId[];
 }
 
-/** @throws the signal's reason, once the nodes were told to cancel. */
+/** @throws the signal's reason, once the nodes were asked to cancel. */
 export async function compareSlot(sender: StepSender, target: ComparedSlot, signal: AbortSignal): Promise<SlotAttempt> {
   const leader = new RemoteJob(sender, target, target.leader);
   const followers = target.followers.map((replica) => new RemoteJob(sender, target, replica));

@@ -128,7 +128,7 @@ async function evict(
 /** The answer for a node that has not registered, and so has no replicas. */
 const UNKNOWN: RestartSafetyReply = { isSafe: true, blockers: [], blockerCount: 0 };
 
-/** Undefined where no manager can tell at this moment. */
+/** Undefined where no manager knows at this moment. */
 async function askSafety(port: ManagerPort, node: string): Promise<RestartSafetyReply | undefined> {
   try {
     return await port.restartSafety(node);

@@ -178,7 +178,7 @@ export class TableReconciler implements Reconciler {
     return { unfinished: left, tooSoonMs: await say(left) };
   }
 
-  /** What the manager refuses; undefined where it does what it is told. */
+  /** What the manager refuses; undefined if it accepts everything. */
   async #callManager(
     call: (port: ManagerPort) => Promise<unknown>,
     { live, spec, cluster }: Pick<TableObservation, "live" | "spec" | "cluster">,

@@ -1,5 +1,5 @@
 /**
- * Tells an election that a failed leader has caused from any other, such as one after a restart of all nodes or a contested one.
+ * Distinguishes an election that a failed leader has caused from any other, such as one after a restart of all nodes or a contested one.
  * A leader has failed only if its successor ran beside it and then lost it. Only reports to people depend on this.
  */
 

@@ -1,6 +1,6 @@
 /**
  * What nodes know and the metadata do not, since an older copy of them was put back: who is asked for their topology,
- * until when placements wait for it, and what people are told (docs/operations/metadata.md).
+ * until when placements wait for it, and what the status reports (docs/operations/metadata.md).
  * Invariants: no node is sent a topology before all that it knows was taken over (`isUnknown`); a node that cannot report
  * holds placements up for a while only, and keeps what it has.
  */

@@ -1,4 +1,4 @@
-/** Tells a client's write from an expiry, which a server announces in the same way. Pure. */
+/** Distinguishes a client's write from an expiry, which a server announces in the same way. Pure. */
 
 /** What is cheap to read of any key. */
 export interface KeyShape {

@@ -12,7 +12,7 @@ export interface Notice {
   /** The type of the condition that shows it. */
   readonly condition: string;
   readonly reason: string;
-  /** What tells it from others of its reason, such as names of nodes. A new subject is a new event. */
+  /** What distinguishes it from others of its reason, such as names of nodes. A new subject is a new event. */
   readonly subjects: readonly string[];
   /** A new subject is no new event, since this problem reaches one node after another. */
   readonly isOneEvent?: boolean;

@@ -75,7 +75,7 @@ export function planSpread(observation: ClusterObservation): SpreadPlan {
   const wantedCount = wantedNodeCount(observation);
   const grown = growSpread(current, zones, wantedCount + replaced);
   const { spread, lacking, unfilled } = planZoneFill(observation, grown);
-  // Without a manager, a zone whose StatefulSet was deleted cannot be told from one that is added.
+  // Without a manager, a zone whose StatefulSet was deleted cannot be distinguished from one that is added.
   const mayFill = hasMoves && manager.kind === "Leads";
   const joined = placedMembers(observation).filter(({ place }) => zones.includes(place.zone)).length;
   let awaited: string | undefined;

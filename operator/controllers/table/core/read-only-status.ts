@@ -18,7 +18,7 @@ export function judgeReadOnly(observation: TableObservation, plan: TablePlan): C
 function describeCondition(observation: TableObservation, { known, unfinished }: TablePlan): Condition {
   const { live, manager } = observation;
   const before = live.status?.conditions?.find(({ type }) => type === READ_ONLY);
-  // The nodes need no manager for it, and the condition is removed before the managers are told to lift it.
+  // The nodes need no manager for it, and the condition is removed before the managers are asked to lift it.
   if (manager.kind === "Away" && before?.status === "True") return before;
   // If an earlier generation switched it off, that request may still reach managers that do not have this one.
   const isSettled = before?.status === "True" || (known?.generation ?? 0) >= (live.metadata.generation ?? 0);

@@ -34,7 +34,7 @@ export type TablesView =
   | {
       readonly kind: "Leads";
       readonly clusterId: string;
-      /** The managers have not been told yet what the cluster shall be. */
+      /** The managers do not have the cluster's spec yet. */
       readonly isUndeclared?: boolean;
       /** They accept tables that need up to this feature level: the cluster has it, or holds nothing yet and rises for such a table. */
       readonly acceptedLevel?: number;

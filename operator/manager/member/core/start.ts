@@ -21,7 +21,7 @@ export function chooseStart(facts: { readonly hasLog: boolean; readonly isBootst
 /** etcd's flags by their names. */
 export type EtcdFlags = Readonly<Record<string, string | number | boolean>>;
 
-/** What etcd must be told so that it joins the cluster that is there. */
+/** The settings with which etcd joins the cluster that is there. */
 export function joining(
   flags: EtcdFlags,
   members: readonly { readonly name: string; readonly peerUrls: readonly string[] }[],
