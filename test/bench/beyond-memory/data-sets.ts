@@ -92,7 +92,7 @@ export const LARGE_DATA: DataSet = {
     {
       name: "large-hashes",
       title: "large hashes: half HGET, half HSET",
-      limits: { goal: 1.3 },
+      limits: { floor: 0.85, goal: 1.3 },
       itemCount: 30_000,
       itemBytes: 12_000,
       describe: (count) => `16 hashes with ${(100 * count).toLocaleString("en")} fields of 100 B in all`,
@@ -100,7 +100,7 @@ export const LARGE_DATA: DataSet = {
     {
       name: "large-sorted-sets",
       title: "large sorted sets: half ZRANGEBYSCORE, half ZADD",
-      limits: { goal: 1.3 },
+      limits: { floor: 0.75, goal: 1.3 },
       itemCount: 30_000,
       itemBytes: 3000,
       describe: (count) => `16 sorted sets with ${(100 * count).toLocaleString("en")} members in all`,
