@@ -107,7 +107,7 @@ const unread: Workload = {
   since: "0.5.0",
 };
 
-/** The first appends take a hash beyond the size from which it gets write buffers. Each fits the memory of the smallest node. */
+/** The first appends take a hash beyond the size from which it gets write buffers. */
 const FILL = { appends: 10, fields: 1500 };
 const ADDED_FIELDS = 4;
 /** Each append adds fields. Some also overwrite a recent one, or delete a recent and an old one. */
@@ -151,6 +151,7 @@ const buffered: Workload = {
     }
     return all;
   },
+  needsMemory: true,
 };
 
 export const BULK_WORKLOADS = { renamed, unread, buffered } as const;
