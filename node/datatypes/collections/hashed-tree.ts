@@ -18,6 +18,8 @@ import type { HashOrder, IndexedElements } from "./hash-order.ts";
 import { TreeKey } from "./tree-key.ts";
 
 const HASH_BYTES = 4;
+/** What a leaf takes for a short element beside its key and value: a slot and two lengths. */
+const ELEMENT_OVERHEAD_BYTES = 8;
 const HASH_LIMIT = 2 ** 32;
 const NO_KEY: HashKey = { k0: 0, k1: 0 };
 
@@ -91,7 +93,7 @@ export class HashedTree {
     const { key, value } = cursor;
     const copySome = (): boolean => {
       for (let sizeBytes = 0; sizeBytes < LEAF_MAX_BYTES; ) {
-        sizeBytes += value.end - key.start;
+        sizeBytes += ELEMENT_OVERHEAD_BYTES + value.end - key.start;
         if (isKept(key.buf, key.start + HASH_BYTES, key.end)) {
           const at = appender.begin(key.end - key.start, value.end - value.start);
           copyRange(key.buf, key.start, value.end, appender.target, at);
