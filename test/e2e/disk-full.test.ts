@@ -112,7 +112,7 @@ describe.skipIf(!canMount())("a full disk", () => {
   test("to the last byte: a node that was killed starts on its reserve, and makes it again", async () => {
     const { cluster, disk, node, start } = await startAlone(1);
     const reserve = join(disk.path, "reserve");
-    const reserveBytes = (SIZE_MIB / 16) * MIB;
+    const reserveBytes = 8 * MIB;
     const isReserved = () => statSync(reserve, { throwIfNoEntry: false })?.blocks === reserveBytes / 512;
     await waitFor(isReserved, { timeoutMs: 60_000, what: "the reserve" });
     const writer = new ListWriter({ name: "w", port: node.port, padding: "x".repeat(10_000), pauseMs: 1 });

@@ -19,8 +19,11 @@ const MIB = 1024 * 1024;
 const OPEN_BYTES = 48 * MIB;
 /** The same for larger memtables, as a share of the reserve, which grows with them. */
 const OPEN_SHARE = 3 / 4;
-/** The reserve takes no more than this share of a disk. */
+/** The reserve takes no more than this share of a disk, except on a very small one. */
 const RESERVE_SHARE = 1 / 16;
+/** Each opening of RocksDB preallocates 4 MiB for a new manifest, before it recovers its memtables and removes the old one. */
+const SMALL_RESERVE_BYTES = 8 * MIB;
+const SMALL_RESERVE_SHARE = 1 / 4;
 /** Copies leave this much room to clients, or the reserve's share of a small disk. */
 const COPY_MARGIN_BYTES = 256 * MIB;
 
@@ -36,7 +39,7 @@ export interface DiskRoomOptions {
   readonly directory: string;
   /** Bytes that must be available for writes; by default 512 MiB or a twentieth of the disk, whichever is more. */
   readonly watermarkBytes: number | undefined;
-  /** Most bytes kept in reserve; at most a sixteenth of the disk is. 0: no reserve. */
+  /** The largest reserve. A small disk gets less, and 0 means none. */
   readonly reserveLimitBytes: number;
 }
 
@@ -204,7 +207,8 @@ export class DiskRoom {
   }
 
   #reserveTargetBytes(diskBytes: number): number {
-    return Math.floor(Math.min(this.#options.reserveLimitBytes, diskBytes * RESERVE_SHARE));
+    const leastBytes = Math.min(SMALL_RESERVE_BYTES, diskBytes * SMALL_RESERVE_SHARE);
+    return Math.floor(Math.min(this.#options.reserveLimitBytes, Math.max(leastBytes, diskBytes * RESERVE_SHARE)));
   }
 
   #setFull(what: string): void {

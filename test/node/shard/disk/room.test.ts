@@ -95,6 +95,22 @@ describe("with a reserve", () => {
     expect(heldBytes(started(3 * MIB - 1).files)).toBe(0);
   });
 
+  test.each([
+    [16, 4],
+    [64, 8],
+    [256, 16],
+  ])("of a disk of %i MiB has %i MiB", (diskMib, reserveMib) => {
+    const [files, clock] = [new MemoryFileSystem(), new VirtualClock()];
+    files.makeDirectory("/data");
+    files.room = () => ({ availableBytes: diskMib * MIB, sizeBytes: diskMib * MIB });
+    const options = { directory: "/data", watermarkBytes: MIB, reserveLimitBytes: 64 * MIB };
+    const room = new DiskRoom(options, { files, clock, logger });
+    room.prepareStart();
+    room.start();
+    clock.advance(64_000);
+    expect(heldBytes(files)).toBe(reserveMib * MIB);
+  });
+
   test("given up when the disk is full, it is no room for clients, and is made again once there is some", () => {
     const { files, clock, room } = started(3 * MIB);
     clock.advance(1000);
