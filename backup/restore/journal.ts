@@ -16,7 +16,7 @@ import { OperatingError } from "../../node/base/errors.ts";
 import { inlineStringOf, type StoredRecord } from "../../node/commands/keys/stored-key.ts";
 import { RECORD_STRING } from "../../node/engine/format/record-format.ts";
 import { countSchema } from "../../node/meta/schemas.ts";
-import type { Command } from "../../operator/redis/connection.ts";
+import type { Command } from "../../operator/redis/command-socket.ts";
 import { interrupted } from "../../operator/redis/link.ts";
 import type { ImportDeps } from "../../operator/redis/patience.ts";
 import type { Lane } from "../../operator/redis/routed-server.ts";

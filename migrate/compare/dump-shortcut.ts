@@ -4,7 +4,7 @@
  */
 
 import type { Side } from "../../operator/redis/address.ts";
-import type { Command } from "../../operator/redis/connection.ts";
+import type { Command } from "../../operator/redis/command-socket.ts";
 import type { ByteBudget } from "../import/byte-budget.ts";
 import { toOtherWay } from "../import/dump-copier.ts";
 import { MEMORY_SAMPLES } from "../import/preflight.ts";

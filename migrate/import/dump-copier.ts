@@ -8,7 +8,7 @@
 
 import { RDB_TYPE } from "../../node/base/bytes/rdb-payload.ts";
 import { codeOf, OperatingError } from "../../node/base/errors.ts";
-import type { Command } from "../../operator/redis/connection.ts";
+import type { Command } from "../../operator/redis/command-socket.ts";
 import { SMALL_REPLY_BYTES } from "../../operator/redis/link.ts";
 import { isDocumentPayload } from "../../operator/redis/writer/documents.ts";
 import type { CopyOutcome, KeyTask, KeyWriter } from "../../operator/redis/writer/key-writer.ts";

@@ -1,7 +1,7 @@
 /** Reads a stream from a server in pages. Entries and deliveries that come after the stream was opened are left out. */
 
 import { formatId, MAX_ID, makeId, type StreamId } from "../../node/datatypes/stream/id.ts";
-import type { Command } from "../../operator/redis/connection.ts";
+import type { Command } from "../../operator/redis/command-socket.ts";
 import type { Reply } from "../../operator/redis/reply-parser.ts";
 import { fieldsOf, itemsOf, type Server, stringsOf } from "../../operator/redis/server.ts";
 import type { ServerFacts } from "../../operator/redis/survey.ts";

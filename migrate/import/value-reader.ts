@@ -9,7 +9,7 @@ import { codeOf, OperatingError } from "../../node/base/errors.ts";
 import { MAX_DOCUMENT_BYTES } from "../../node/datatypes/json/limits.ts";
 import { FIELD_EXPIRY_RDB_VERSION, MAX_FIELD_EXPIRY_MS } from "../../node/meta/field-expiry.ts";
 import { BLOOM_TYPE_NAME, JSON_TYPE_NAME } from "../../node/meta/module-types.ts";
-import type { Command } from "../../operator/redis/connection.ts";
+import type { Command } from "../../operator/redis/command-socket.ts";
 import { elementCursorOf } from "../../operator/redis/kvrocks.ts";
 import type { Reply } from "../../operator/redis/reply-parser.ts";
 import { itemsOf, type Server, stringsOf, unlessRefused } from "../../operator/redis/server.ts";

@@ -3,7 +3,8 @@
 import type { Clock } from "../../node/base/clock.ts";
 import { OperatingError } from "../../node/base/errors.ts";
 import type { Address, HostAndPort } from "./address.ts";
-import { type Command, Connection } from "./connection.ts";
+import type { Command } from "./command-socket.ts";
+import { Connection } from "./connection.ts";
 import { ErrorReply } from "./reply-parser.ts";
 
 export interface ClusterNode extends HostAndPort {

@@ -7,7 +7,7 @@
 import { OperatingError } from "../../node/base/errors.ts";
 import { REDIS_SLOT_COUNT, redisSlotOf } from "../../node/meta/slot.ts";
 import type { KeyRanges } from "../../node/meta/tables/key-ranges.ts";
-import type { Command } from "./connection.ts";
+import type { Command } from "./command-socket.ts";
 import { type ClusterNode, interrupted, type Link, toError } from "./link.ts";
 import { ErrorReply, type Reply } from "./reply-parser.ts";
 import { askCluster, errorReplyOf, itemsOf, Server, unlessRefused } from "./server.ts";

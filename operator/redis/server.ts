@@ -10,7 +10,7 @@ import type { Clock } from "../../node/base/clock.ts";
 import { codeOf, OperatingError } from "../../node/base/errors.ts";
 import { redisSlotOf } from "../../node/meta/slot.ts";
 import { type Address, type HostAndPort, parseAnnounced } from "./address.ts";
-import type { Command } from "./connection.ts";
+import type { Command } from "./command-socket.ts";
 import { type ClusterNode, isClusterDisabled, type Link, openLink, SMALL_REPLY_BYTES, toError } from "./link.ts";
 import { ErrorReply, type Reply } from "./reply-parser.ts";
 

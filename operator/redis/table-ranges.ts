@@ -1,7 +1,7 @@
 /** The ranges of a table with `distribution: Range`, as a client learns them. CLUSTER SLOTS shows such a table as one node. */
 
 import { KeyRanges } from "../../node/meta/tables/key-ranges.ts";
-import type { Command } from "./connection.ts";
+import type { Command } from "./command-socket.ts";
 import type { ClusterNode } from "./link.ts";
 import type { Reply } from "./reply-parser.ts";
 import { itemsOf, stringsOf } from "./server.ts";

@@ -11,7 +11,7 @@
  */
 
 import { OperatingError } from "../../../node/base/errors.ts";
-import type { Command } from "../../../operator/redis/connection.ts";
+import type { Command } from "../../../operator/redis/command-socket.ts";
 import { toError } from "../../../operator/redis/link.ts";
 import { ErrorReply, type Reply } from "../../../operator/redis/reply-parser.ts";
 import { type Lane, type Result, repliesOf } from "../../../operator/redis/routed-server.ts";

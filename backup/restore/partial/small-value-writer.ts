@@ -5,7 +5,7 @@
 
 import type { OperatingError } from "../../../node/base/errors.ts";
 import { redisSlotOf } from "../../../node/meta/slot.ts";
-import type { Command } from "../../../operator/redis/connection.ts";
+import type { Command } from "../../../operator/redis/command-socket.ts";
 import type { Result } from "../../../operator/redis/routed-server.ts";
 import { errorReplyOf } from "../../../operator/redis/server.ts";
 import type { WholeValue } from "../../../operator/redis/writer/key-writer.ts";

@@ -5,7 +5,7 @@
 
 import { createHash, type Hash } from "node:crypto";
 import { formatId, MAX_ID, type StreamId } from "../../../node/datatypes/stream/id.ts";
-import type { Command } from "../../../operator/redis/connection.ts";
+import type { Command } from "../../../operator/redis/command-socket.ts";
 import type { Reply } from "../../../operator/redis/reply-parser.ts";
 import { fieldsOf } from "../../../operator/redis/server.ts";
 import {

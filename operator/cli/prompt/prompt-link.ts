@@ -1,36 +1,27 @@
-/** One connection of the prompt. It reads from the socket only while a reply is wanted, and waits for one without a deadline. */
+/** The prompt's use of a socket. It reads only while a reply is wanted, and waits for one without a deadline. */
 
-import type { Socket } from "node:net";
 import { codeOf, messageOf, OperatingError } from "../../../node/base/errors.ts";
 import type { Address, HostAndPort } from "../../redis/address.ts";
-import { dial } from "../../redis/connection.ts";
+import { CommandSocket } from "../../redis/command-socket.ts";
 import { ReplyReader, type ShownReply } from "./reply-reader.ts";
 
-export type Words = readonly (string | Buffer)[];
-
-export class PromptLink {
-  readonly #socket: Socket;
+export class PromptLink extends CommandSocket {
   readonly #chunks: AsyncIterator<Buffer>;
   readonly #reader = new ReplyReader();
   /** The next one is last. */
   #replies: ShownReply[] = [];
   #failure: unknown;
 
-  /** Begins to connect. Commands may be sent at once. */
   constructor(address: Address, node: HostAndPort) {
-    this.#socket = dial(address, node).on("error", (error) => {
+    super(address, node);
+    this.socket.on("error", (error) => {
       this.#failure ??= error;
     });
-    this.#chunks = this.#socket[Symbol.asyncIterator]();
+    this.#chunks = this.socket[Symbol.asyncIterator]();
   }
 
   get isClosed(): boolean {
-    return this.#socket.destroyed;
-  }
-
-  send(words: Words): void {
-    const parts = words.flatMap((word) => [`$${Buffer.byteLength(word)}\r\n`, word, "\r\n"]);
-    this.#socket.write(Buffer.concat([`*${words.length}\r\n`, ...parts].map((part) => Buffer.from(part))));
+    return this.socket.destroyed;
   }
 
   /** @throws OperatingError `Interrupted` if the connection ends, what the reader throws, or the signal's reason. Each closes it. */
@@ -56,6 +47,6 @@ export class PromptLink {
   }
 
   close(): void {
-    this.#socket.destroy();
+    this.socket.destroy();
   }
 }

@@ -6,8 +6,9 @@
 import { type Clock, delay } from "../../../node/base/clock.ts";
 import { codeOf, messageOf, OperatingError } from "../../../node/base/errors.ts";
 import { type HostAndPort, parseAnnounced } from "../../redis/address.ts";
+import type { Command } from "../../redis/command-socket.ts";
 import type { TableAccess } from "../cluster-finder.ts";
-import { PromptLink, type Words } from "./prompt-link.ts";
+import { PromptLink } from "./prompt-link.ts";
 import type { ShownReply } from "./reply-reader.ts";
 
 const LOGIN_MS = 15_000;
@@ -25,7 +26,7 @@ export class PromptSession {
   readonly #clock: Clock;
   #isWatching = false;
   #isResp3 = false;
-  #login: Words | undefined;
+  #login: Command | undefined;
   #loginTable: string;
   #link: PromptLink | undefined;
 
@@ -118,7 +119,7 @@ export class PromptSession {
     const reason = new OperatingError("Interrupted", `no answer within ${LOGIN_MS / 1000} s`);
     const timer = this.#clock.after(LOGIN_MS, () => late.abort(reason));
     const signal = AbortSignal.any([outer, late.signal]);
-    const steps: (Words | false)[] = [
+    const steps: (Command | false)[] = [
       this.#login ?? ["PING"],
       this.#isResp3 && ["HELLO", "3"],
       this.table !== this.#loginTable && ["SELECT", this.table],
@@ -173,7 +174,7 @@ export class PromptSession {
   }
 }
 
-function ask(link: PromptLink, words: Words, signal: AbortSignal): Promise<ShownReply> {
+function ask(link: PromptLink, words: Command, signal: AbortSignal): Promise<ShownReply> {
   link.send(words);
   return link.next(signal);
 }

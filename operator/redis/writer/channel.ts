@@ -1,7 +1,7 @@
 /** How the writer's commands reach the target, and whether they are confirmed against a failover at once. */
 
 import { OperatingError } from "../../../node/base/errors.ts";
-import type { Command } from "../connection.ts";
+import type { Command } from "../command-socket.ts";
 import type { Reply } from "../reply-parser.ts";
 import { type Lane, REPLY_BYTES, type Result } from "../routed-server.ts";
 import type { Server } from "../server.ts";

@@ -5,7 +5,7 @@
 
 import { OperatingError } from "../../../node/base/errors.ts";
 import { MAX_COMMAND_EXPIRY_MS } from "../../../node/meta/field-expiry.ts";
-import type { Command } from "../connection.ts";
+import type { Command } from "../command-socket.ts";
 import type { Reply } from "../reply-parser.ts";
 import { errorReplyOf, itemsOf, type Server } from "../server.ts";
 import { isAtLeast, type ServerFacts } from "../survey.ts";

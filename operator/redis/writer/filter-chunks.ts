@@ -1,7 +1,7 @@
 /** Moves a table's Bloom filter in the chunks of BF.SCANDUMP and BF.LOADCHUNK. Memory holds one batch of chunks. */
 
 import { createHash, hash } from "node:crypto";
-import type { Command } from "../connection.ts";
+import type { Command } from "../command-socket.ts";
 import type { Reply } from "../reply-parser.ts";
 import { itemsOf } from "../server.ts";
 import { lostPieces, type PieceWriter } from "./piece-writer.ts";

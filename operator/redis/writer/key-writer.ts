@@ -8,7 +8,7 @@
 
 import type { Clock } from "../../../node/base/clock.ts";
 import { codeOf, OperatingError } from "../../../node/base/errors.ts";
-import type { Command } from "../connection.ts";
+import type { Command } from "../command-socket.ts";
 import { interrupted } from "../link.ts";
 import { type Result, repliesOf } from "../routed-server.ts";
 import { errorReplyOf, unlessRefused } from "../server.ts";

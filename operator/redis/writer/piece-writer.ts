@@ -7,7 +7,7 @@
  */
 
 import { OperatingError } from "../../../node/base/errors.ts";
-import type { Command } from "../connection.ts";
+import type { Command } from "../command-socket.ts";
 import type { Reply } from "../reply-parser.ts";
 import { type Result, repliesOf } from "../routed-server.ts";
 import { errorReplyOf } from "../server.ts";

@@ -8,7 +8,7 @@
 
 import { OperatingError } from "../../../node/base/errors.ts";
 import { formatId, MAX_ID, type StreamId } from "../../../node/datatypes/stream/id.ts";
-import type { Command } from "../connection.ts";
+import type { Command } from "../command-socket.ts";
 import { fieldsOf, itemsOf } from "../server.ts";
 import { isAtLeast, type ServerFacts } from "../survey.ts";
 import { lostPieces, type PieceWriter } from "./piece-writer.ts";
