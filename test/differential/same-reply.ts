@@ -106,19 +106,22 @@ function withoutFields(reply: string, names: RegExp): string {
   return `[${pairs.sort().join("")}]`;
 }
 
+/** Gives one spelling to the bulk strings that match, whose number is the first group. */
+function asNumbers(pattern: RegExp): Normalize {
+  return (reply) => reply.replaceAll(pattern, (_, text) => `$${`${Number(text)}`.length}\r\n${Number(text)}`);
+}
+
 /** What differs from one version alone. These come before the others. */
 const BY_VERSION: Readonly<Record<RedisVersion, Readonly<Record<string, Normalize>>>> = {
   "7.0": {
+    // Of a small sorted set, its ZSCAN prints the integer that it stores, where its other commands print an exponent.
+    zscan: asNumbers(/\$\d+\r\n(-?\d{18,19}|-?[\d.]+e\+1[78])(?=\r\n)/g),
     xinfo: withoutIdleConsumers,
     xgroup: (reply, [, subcommand]) => (subcommand === "createconsumer" ? kindOnly(reply, []) : reply),
   },
   "7.4": {
     // Of a large sorted set, its ZSCAN still prints scores as 7.0 does.
-    zscan: (reply) =>
-      reply.replaceAll(
-        /\$\d+\r\n(-?\d[\d.e+-]*)(?=\r\n)/g,
-        (_, text) => `$${`${Number(text)}`.length}\r\n${Number(text)}`,
-      ),
+    zscan: asNumbers(/\$\d+\r\n(-?\d[\d.e+-]*)(?=\r\n)/g),
   },
   "8": {
     xread: (reply) => reply.replace("ID, '+', or", "ID or"),
