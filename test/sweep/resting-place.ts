@@ -41,7 +41,7 @@ export interface RestingPlace {
 }
 
 /** Resolves when all is at rest: nothing was written in the time of three looks. */
-export async function restingPlace(ground: OperatorGround, clock?: Clock): Promise<RestingPlace> {
+export async function restingPlace(ground: OperatorGround, fastClock?: Clock): Promise<RestingPlace> {
   const place = await ground.place({ isPatient: true });
   const data = { k: Buffer.from("secret").toString("base64") };
   await place.api.apply(place.path("v1", "secrets", "password"), {
@@ -52,7 +52,7 @@ export async function restingPlace(ground: OperatorGround, clock?: Clock): Promi
   });
   const deception = new Deception();
   const wrapTransport = deception.wrap.bind(deception);
-  const operator = await place.operator({ wrapTransport, ...(clock === undefined ? {} : { clock }) });
+  const operator = await place.operator({ wrapTransport, ...(fastClock && { clock: fastClock }) });
   const count = (controller: string) => sumOf(operator.metrics, "controller_runtime_reconcile_total", { controller });
   const looks = async () => ({ pikacluster: await count("pikacluster"), pikatable: await count("pikatable") });
   const listAgain = async (): Promise<void> => {
@@ -64,8 +64,10 @@ export async function restingPlace(ground: OperatorGround, clock?: Clock): Promi
   await place.apply(manifests());
   await place.ready("pikaclusters", "demo");
   for (const table of ["default", "locked"]) await place.ready("pikatables", table);
-  await place.until("pikatables", "wide", { type: "Ready", status: "Unknown", reason: "InsufficientCapacity" });
-  await place.until("pikatables", "lonely", { type: "Ready", status: "Unknown", reason: "ClusterNotFound" });
+  // On a fast clock, the deadline of these two may have passed already.
+  const status = fastClock ? "False" : "Unknown";
+  await place.until("pikatables", "wide", { type: "Ready", status, reason: "InsufficientCapacity" });
+  await place.until("pikatables", "lonely", { type: "Ready", status, reason: "ClusterNotFound" });
   await place.until("pikaclusters", "refused", { type: "Stalled", status: "True", reason: "NotSupported" });
   await untilRest(operator);
   return { place, operator, deception, looks, listAgain };
