@@ -57,7 +57,7 @@ export class DiskRoom {
   sizeBytes = 0;
   /** What the database says that its largest compaction needs. It raises the default watermark. */
   compactionBytes = 0;
-  /** The part of that which is written to blob files. Copies leave it free, whatever the watermark. */
+  /** The part of that which may soon be written to blob files. Copies leave it free, whatever the watermark. */
   blobCompactionBytes = 0;
   #watermarkBytes: number | undefined;
   readonly #options: DiskRoomOptions;

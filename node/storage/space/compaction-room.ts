@@ -1,7 +1,7 @@
 /** How much free space compactions need. One that fills the disk fails, and stops deletes too. Pure. */
 
 import { LEVEL_TABLE_BYTES } from "../../engine/engine-options.ts";
-import { blobCompactionBytes, type FileUse } from "../../engine/rocksdb/blob-files.ts";
+import { blobCompactionBytes, FILES_PER_REWRITTEN_FILE, type FileUse } from "../../engine/rocksdb/blob-files.ts";
 
 const MIB = 1024 * 1024;
 /** LevelDB's largest compaction writes 25 SST files before it deletes any. */
@@ -14,6 +14,16 @@ const SLACK_BYTES = 8 * MIB;
 /** The free space that clients must leave. It exceeds `stepBytes`, so that a node which refuses writes can still compact. */
 export function watermarkBytes(use: FileUse): number {
   return blobCompactionBytes(use) + HEADROOM_BYTES;
+}
+
+/**
+ * The free space that copies must leave, also under a lower watermark. The files that a copy adds can bring a large file
+ * into the oldest quarter, so the present need is not enough.
+ */
+export function keptFromCopiesBytes(use: FileUse): number {
+  const newer = use.blobs.slice(Math.ceil(use.blobs.length / FILES_PER_REWRITTEN_FILE));
+  const largestBytes = newer.reduce((most, { liveBytes }) => Math.max(most, liveBytes), 0);
+  return blobCompactionBytes(use) + Math.min(largestBytes, HEADROOM_BYTES);
 }
 
 /**

@@ -9,7 +9,7 @@ import { droppedGenerationKey, type Generation, generationRange } from "../../en
 import { blobCompactionBytes, type FileUse } from "../../engine/rocksdb/blob-files.ts";
 import { ignoreDamage } from "../../engine/store/store.ts";
 import type { NodeStore } from "../node-store.ts";
-import { stepBytes, watermarkBytes } from "./compaction-room.ts";
+import { keptFromCopiesBytes, stepBytes, watermarkBytes } from "./compaction-room.ts";
 import { DiskReclaimer } from "./disk-reclaimer.ts";
 
 /** As often as the free space is measured, because a running compaction turns reserved space into used space. */
@@ -83,7 +83,7 @@ export class DiskSpace implements Service {
     this.#use = use;
     this.#skipCount = Math.floor(use.blobs.length / FILES_PER_SKIP);
     this.#plane.room.compactionBytes = watermarkBytes(use);
-    this.#plane.room.blobCompactionBytes = blobCompactionBytes(use);
+    this.#plane.room.blobCompactionBytes = keptFromCopiesBytes(use);
   }
 
   #slotSizes(): Map<Generation, number> {

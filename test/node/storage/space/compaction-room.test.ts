@@ -1,0 +1,18 @@
+import { expect, test } from "vitest";
+import { blobCompactionBytes } from "../../../../node/engine/rocksdb/blob-files.ts";
+import { keptFromCopiesBytes, watermarkBytes } from "../../../../node/storage/space/compaction-room.ts";
+
+const useOf = (...sizesMib: number[]) => ({
+  sstBytes: 0,
+  unfinishedBytes: 0,
+  blobs: sizesMib.map((mib, number) => ({ number, liveBytes: mib * 2 ** 20, deadBytes: 0 })),
+});
+
+test("a copy leaves room for the large file that its next flush brings into the oldest quarter", () => {
+  expect(keptFromCopiesBytes(useOf(2, 80, 2, 2))).toBe(blobCompactionBytes(useOf(2, 80, 2, 2, 2)));
+});
+
+test("under the default watermark, a copy leaves no more than clients do", () => {
+  const use = useOf(2, 600, 2, 2);
+  expect(keptFromCopiesBytes(use)).toBe(watermarkBytes(use));
+});
