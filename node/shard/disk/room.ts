@@ -22,8 +22,8 @@ const OPEN_SHARE = 3 / 4;
 /** The reserve takes no more than this share of a disk, except on a very small one. */
 const RESERVE_SHARE = 1 / 16;
 /** Each opening of RocksDB preallocates 4 MiB for a new manifest, before it recovers its memtables and removes the old one. */
-const SMALL_RESERVE_BYTES = 8 * MIB;
-const SMALL_RESERVE_SHARE = 1 / 4;
+const SMALL_DISK_RESERVE_BYTES = 8 * MIB;
+const SMALL_DISK_RESERVE_SHARE = 1 / 4;
 /** Copies leave this much room to clients, or the reserve's share of a small disk. */
 const COPY_MARGIN_BYTES = 256 * MIB;
 
@@ -207,7 +207,7 @@ export class DiskRoom {
   }
 
   #reserveTargetBytes(diskBytes: number): number {
-    const leastBytes = Math.min(SMALL_RESERVE_BYTES, diskBytes * SMALL_RESERVE_SHARE);
+    const leastBytes = Math.min(SMALL_DISK_RESERVE_BYTES, diskBytes * SMALL_DISK_RESERVE_SHARE);
     return Math.floor(Math.min(this.#options.reserveLimitBytes, Math.max(leastBytes, diskBytes * RESERVE_SHARE)));
   }
 
