@@ -270,7 +270,7 @@ export class LocalCluster {
         const isQuiet = isShrunk && isMoved && (moves === undefined || (await this.#isInPlace(plan, moves)));
         quietMs = isQuiet ? quietMs + MOVES_POLL_MS : 0;
         // The status is of the manager's last plan, whereas the list of moves is made anew.
-        if (isQuiet && (!moves?.isBalanced || quietMs > REPLAN_MS || (await manager.moves()).count === 0))
+        if (isQuiet && (moves === undefined || quietMs > REPLAN_MS || (await manager.moves()).count === 0))
           return { ...status, notes: [...(await this.#listBlockers(plan)), ...status.notes] };
         const rest = isShrunk ? "waiting for links and leaders" : LEAVING;
         const text = moves && !isMoved ? `moves: ${describeMoves(moves)}` : rest;
