@@ -35,7 +35,8 @@ test("a run goes on after a failure, and a resumed one repeats only what has not
   const resumed = NightlyRun.resume(folder);
   expect(await resumed.run(names, make("", ""))).toBe(true);
   const soak = "soak MINUTES=30 TEST_SEED=77";
-  expect(calls).toEqual([soak, "test-long PART=prometheus", soak, soak, "test-long PART=image"]);
+  const long = (part: string) => `test-long PART=${part} TEST_SEED=77`;
+  expect(calls).toEqual([soak, long("prometheus"), soak, soak, long("image")]);
   expect(resumed.summary().at(-1)).toBe(`3 passed, 0 failed, ${Object.keys(PARTS).length - 3} skipped`);
   expect(NightlyRun.begin(folder, DRAW).summary().at(-1)).toMatch(/^0 passed/);
 });

@@ -18,7 +18,7 @@ function seeded(call: string, count: number): Part {
 }
 
 function long(part: string, ...variables: readonly string[]): Part {
-  return () => ["test-long", `PART=${part}`, ...variables];
+  return (draw) => ["test-long", `PART=${part}`, ...variables, `TEST_SEED=${draw.seed}`];
 }
 
 function compared(version: string): Part {
@@ -29,7 +29,7 @@ function compared(version: string): Part {
 /** The first word of a name is its group: `sim` selects `sim-consistent` too. */
 export const PARTS: Readonly<Record<string, Part>> = {
   swarm: seeded("swarm", 10),
-  "swarm-ordered": (draw) => long("ordered-keys", `ARGS=--minutes ${times(2, draw)}`, `TEST_SEED=${draw.seed}`)(draw),
+  "swarm-ordered": (draw) => long("ordered-keys", `ARGS=--minutes ${times(2, draw)}`)(draw),
   soak: (draw) => ["soak", `MINUTES=${times(30, draw)}`, `TEST_SEED=${draw.seed}`],
   "sim-asynchronous": seeded("sim", 200),
   "sim-consistent": seeded("sim STORY=consistent", 200),
@@ -41,7 +41,7 @@ export const PARTS: Readonly<Record<string, Part>> = {
   "large-asynchronous": (draw) => ["sim", "PART=large", `FIRST=${draw.seed}`],
   "large-consistent": (draw) => ["sim", "PART=large", "CONSISTENT=1", `FIRST=${draw.seed}`],
   "large-processes": () => ["bench", "PART=many-nodes"],
-  properties: (draw) => long("properties", `TEST_SEED=${draw.seed}`, `TEST_BUDGET=${draw.length}`)(draw),
+  properties: (draw) => long("properties", `TEST_BUDGET=${draw.length}`)(draw),
   stalls: long("properties", "TEST_STALLS=1"),
   "differential-7.0": compared("7.0"),
   "differential-7.4": compared("7.4"),
