@@ -1,6 +1,7 @@
 /** What became of the keys of a partial restore, and the lines that say so. */
 
-import { formatKeys, formatNumber } from "../../../operator/redis/writer/progress.ts";
+import { andMore } from "../../../node/base/text/list-some.ts";
+import { formatKeys } from "../../../operator/redis/writer/progress.ts";
 import { addMissing, listMissing, type Missing, missingKey, nameKey } from "../missing-keys.ts";
 
 /** `kept`: the target had the key. `replaced` is known only in a dry run. */
@@ -18,8 +19,7 @@ class NamedCount {
 
   /** Example: `: "a", "b" and 5 more`. Empty for none. */
   get examples(): string {
-    const others = this.count > NAMED_COUNT ? ` and ${formatNumber(this.count - NAMED_COUNT)} more` : "";
-    return this.count === 0 ? "" : `: ${this.#names.join(", ")}${others}`;
+    return this.count === 0 ? "" : [`: ${this.#names.join(", ")}`, ...andMore(this.count - NAMED_COUNT)].join(" ");
   }
 }
 

@@ -4,6 +4,7 @@
  */
 
 import { formatBytes } from "../../../node/base/text/format-bytes.ts";
+import { andMore } from "../../../node/base/text/list-some.ts";
 import type { NamedBackup } from "../../../node/meta/api/backup-api.ts";
 import type { DrainPreview, HandOverPreview } from "../../../node/meta/api/insight-api.ts";
 import type { NodeReply, StatusReply } from "../../../node/meta/api/manager-api.ts";
@@ -201,7 +202,7 @@ function listRoutes(moves: Moves["moves"]): string[] {
     const tables = joinNames([...new Set(group.map(({ table }) => table))]);
     return `${route}: ${formatCount(group.length, "replica")} of ${tables} (${formatBytes(bytes)})`;
   });
-  const more = when(routes.length > MAX_ROUTES, `and ${routes.length - MAX_ROUTES} more pairs of nodes`);
+  const more = andMore(routes.length - MAX_ROUTES).map((line) => `${line} pairs of nodes`);
   return [...routes.slice(0, MAX_ROUTES), ...more];
 }
 
