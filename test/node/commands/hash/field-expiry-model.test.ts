@@ -13,6 +13,7 @@ import { type Parts, runWhole } from "../../../support/storage/test-run.ts";
 
 const KEYS = ["a", "b", "c"];
 const STEP_COUNT = 700;
+const RETRY_PAUSE_MS = 500;
 /** A small cache, so that commands miss. */
 const OPTIONS = { cacheBytes: 96 * 1024, segmentBytes: 1024 * 1024, level: () => MAX_FEATURE_LEVEL };
 /** The kind of a page's key in the database, behind the generation (docs/formats/keys.md). */
@@ -196,13 +197,21 @@ const ACTIONS: readonly ((world: World) => Promise<void>)[] = [
 ];
 
 /** Lets the expirer and the collector do all that is due. Returns how many entries of each kind the database has then. */
-async function collect({ node }: World): Promise<Record<string, number>> {
+async function collect({ node, model }: World): Promise<Record<string, number>> {
   const { engine } = node.plane;
-  node.replica(0).shard.advanceTime();
-  await node.endTurn();
-  while (!(await engine.expirer.runRound()));
-  await node.endTurn();
-  await node.plane.save();
+  const { shard } = node.replica(0);
+  // While writes wait for a flush, the expirer leaves fields alone, and comes back after a pause.
+  for (let mustRetry = true; mustRetry; ) {
+    shard.advanceTime();
+    await node.endTurn();
+    mustRetry = shard.data.relief() !== undefined;
+    while (!(await engine.expirer.runRound()));
+    mustRetry ||= shard.data.relief() !== undefined;
+    await node.endTurn();
+    await node.plane.save();
+    node.clock.stall(RETRY_PAUSE_MS);
+    model.nowMs += RETRY_PAUSE_MS;
+  }
   while (!(await engine.garbage.runRound()));
   const iterator = node.disk.store.iterate({ gte: Buffer.of(0, 0, 0, 0, 0, 0, 0, 1), lt: Buffer.of(1) });
   const kinds = (await iterator.next(1_000_000)).map(({ key }) => key[KIND.at]);
