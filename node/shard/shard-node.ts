@@ -99,14 +99,15 @@ export class ShardNode {
   readonly events = new KeyspaceEvents(this);
   readonly sampler = new KeySampler((table, slot) => this.findSlot(table, slot)?.data);
   readonly stamp: MutableStamp = { nowMs: 0, seed: 0, level: 1, mayMiss: true };
-  readonly #emptyPolls = new EmptyPolls();
+  readonly emptyPolls = new EmptyPolls();
   /** `tx` is set before each use. */
   readonly context: MutableContext = {
     argv: new Argv(),
     reply: new ReplyWriter(),
     tx: undefined as never,
     table: 0 as TableId,
-    emptyPolls: this.#emptyPolls,
+    emptyPolls: this.emptyPolls,
+    forgetPolls: (database, key) => this.emptyPolls.forgetKeys({ table: this.context.table, database }, key),
     part: WHOLE_REPLY,
     stamp: this.stamp,
     frequencyOf: (position) => this.sampler.frequencyOf(this.context.table, this.context.argv, position),
@@ -118,7 +119,8 @@ export class ShardNode {
     reply: this.context.reply,
     tx: undefined as never,
     table: 0 as TableId,
-    emptyPolls: this.#emptyPolls,
+    emptyPolls: this.emptyPolls,
+    forgetPolls: (database, key) => this.emptyPolls.forgetKeys({ table: this.shortContext.table, database }, key),
     part: new ReplyPart("short"),
     stamp: this.stamp,
     frequencyOf: (position) => this.sampler.frequencyOf(this.shortContext.table, this.shortContext.argv, position),

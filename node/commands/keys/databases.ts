@@ -36,7 +36,7 @@ export function readDatabase(argv: Argv, index: number): number | string {
   return typeof value === "string" || isDatabase(value) ? value : ERRORS.invalidDatabase;
 }
 
-function executeMove({ argv, reply, tx }: DataContext): void {
+function executeMove({ argv, reply, tx, forgetPolls }: DataContext): void {
   const from = tx.database;
   const to = readDatabase(argv, 2);
   if (typeof to === "string" || to === from) {
@@ -49,10 +49,11 @@ function executeMove({ argv, reply, tx }: DataContext): void {
   if (isMoved) giveValue(tx, source, target);
   tx.database = from;
   if (isMoved) source.deleteKeepingTrees(tx);
+  if (isMoved) forgetPolls?.(to, argv.view(1));
   reply.integer(Number(isMoved));
 }
 
-function executeSwapdb({ argv, reply, tx }: DataContext): void {
+function executeSwapdb({ argv, reply, tx, forgetPolls }: DataContext): void {
   const one = readIndex(argv, 1);
   const other = readIndex(argv, 2);
   if (typeof one === "string") reply.error("ERR invalid first DB index");
@@ -60,6 +61,7 @@ function executeSwapdb({ argv, reply, tx }: DataContext): void {
   else if (!isDatabase(one) || !isDatabase(other)) reply.error(ERRORS.invalidDatabase);
   else {
     tx.swapDatabases(one, other);
+    if (one !== other) for (const database of [one, other]) forgetPolls?.(database);
     reply.ok();
   }
 }

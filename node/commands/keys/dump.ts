@@ -113,6 +113,7 @@ function* executeRestore(context: DataContext, record: LiveRecord): Steps<AtComm
     reply.error(store);
     return;
   }
+  context.forgetPolls?.(tx.database, argv.view(1));
   const unit = options.isAbsolute ? UNIX_MILLISECONDS : MILLISECONDS;
   const expiryFrom = (nowMs: number) => (ttl === 0 ? 0 : (toAbsoluteMs(ttl, unit, nowMs) ?? Number.MAX_SAFE_INTEGER));
   const expireAtMs = expiryFrom(tx.nowMs);

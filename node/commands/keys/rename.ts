@@ -24,7 +24,7 @@ const { source, target } = makeRecords();
 const DB = optionWord("DB");
 const REPLACE = optionWord("REPLACE");
 
-function executeRename({ argv, reply, tx }: DataContext): void {
+function executeRename({ argv, reply, tx, forgetPolls }: DataContext): void {
   if (!source.findArgument(tx, argv, 1)) {
     reply.error(ERRORS.noSuchKey);
     return;
@@ -32,11 +32,12 @@ function executeRename({ argv, reply, tx }: DataContext): void {
   if (!isSameArgument(argv, 1, 2)) {
     target.findArgument(tx, argv, 2);
     moveValue(tx, source, target);
+    forgetPolls?.(tx.database, argv.view(2));
   }
   reply.ok();
 }
 
-function executeRenamenx({ argv, reply, tx }: DataContext): void {
+function executeRenamenx({ argv, reply, tx, forgetPolls }: DataContext): void {
   if (!source.findArgument(tx, argv, 1)) {
     reply.error(ERRORS.noSuchKey);
     return;
@@ -46,6 +47,7 @@ function executeRenamenx({ argv, reply, tx }: DataContext): void {
     return;
   }
   moveValue(tx, source, target);
+  forgetPolls?.(tx.database, argv.view(2));
   reply.integer(1);
 }
 
@@ -72,7 +74,7 @@ function storedBytesOf(record: LiveRecord): number {
 }
 
 function* executeCopy(
-  { argv, reply, tx, stamp }: DataContext,
+  { argv, reply, tx, stamp, forgetPolls }: DataContext,
   { source, target }: ReturnType<typeof makeRecords>,
 ): Steps {
   const from = tx.database;
@@ -90,6 +92,7 @@ function* executeCopy(
   tx.database = options.to;
   const isCopied = isThere && (!target.findArgument(tx, argv, 2) || options.isReplacing);
   if (isCopied && tx.mayShareTrees !== true) requireMemory(reply, "copy", storedBytesOf(source));
+  if (isCopied) forgetPolls?.(options.to, argv.view(2));
   if (isCopied) yield* copyValue(tx, source, target);
   tx.database = from;
   reply.integer(Number(isCopied));

@@ -93,7 +93,7 @@ function executePutPages({ argv, reply, tx }: DataContext): void {
   reply.ok();
 }
 
-function executeSetPages({ argv, reply, tx }: DataContext): void {
+function executeSetPages({ argv, reply, tx, forgetPolls }: DataContext): void {
   const sizeBytes = Number(argv.text(3));
   // The commit copies all pieces of this entry to the cache, also in a replay.
   if (argv.view(2).equals(ENTRY_STAGE)) requireMemory(reply, "setpages", sizeBytes);
@@ -109,6 +109,7 @@ function executeSetPages({ argv, reply, tx }: DataContext): void {
   tx.database = argv.database;
   target.findArgument(tx, argv, 1);
   target.discardTrees(tx);
+  forgetPolls?.(argv.database, argv.view(1));
   tx.writeRecord(target.key, value.subarray(0, start), value, start, value.length);
   reply.ok();
 }

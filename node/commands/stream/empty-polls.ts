@@ -4,8 +4,10 @@
  * Invariants
  * 1. A time here is less than UNLOGGED_MS after the consumer's stored time, so forgetting it costs at most that much.
  * 2. It counts only while that stored time is unchanged. No write depends on it, so all replicas stay equal.
+ * 3. It is forgotten when another value is moved to its key, because a consumer of that stream may have the same stored time.
  */
 
+import { present } from "../../base/assert.ts";
 import { SharedLimit } from "../../base/shared-limit.ts";
 
 /** An empty poll is logged if the consumer's stored time is at least this old. */
@@ -15,15 +17,26 @@ export const MAX_POLL_BYTES = 4 * 1024 * 1024;
 /** Counted for a consumer beside its name. */
 const POLL_BYTES = 150;
 
-interface Poll {
+interface Place {
   readonly table: number;
+  readonly database: number;
+}
+
+interface Poll extends Place {
+  readonly key: string;
   readonly storedMs: number;
   readonly polledMs: number;
+}
+
+function databaseNameOf({ table, database }: Place): string {
+  return `${table} ${database}`;
 }
 
 export class EmptyPolls {
   /** The consumer that polled longest ago comes first. */
   readonly #polls = new Map<string, Poll>();
+  /** The names in `#polls`, by table and database, and then by key. */
+  readonly #names = new Map<string, Map<string, Set<string>>>();
   readonly #room = new SharedLimit(MAX_POLL_BYTES);
 
   /** Remembers a poll. False if it has to be logged instead. @param name identifies the consumer on this node. */
@@ -33,8 +46,18 @@ export class EmptyPolls {
     this.#forget(name);
     if (!this.#makeRoom(name.length + POLL_BYTES, poll)) return false;
     this.#polls.set(name, poll);
+    const byKey = this.#names.getOrInsertComputed(databaseNameOf(poll), () => new Map());
+    byKey.getOrInsertComputed(poll.key, () => new Set()).add(name);
     this.#room.add(poll.table, name.length + POLL_BYTES);
     return true;
+  }
+
+  /** Forgets the polls of one key, or without a key those of the whole database. */
+  forgetKeys(place: Place, key?: Buffer): void {
+    const byKey = this.#polls.size > 0 ? this.#names.get(databaseNameOf(place)) : undefined;
+    if (byKey === undefined) return;
+    const sets = key === undefined ? byKey.values() : [byKey.get(key.toString("latin1")) ?? []];
+    for (const names of sets) for (const name of names) this.#forget(name);
   }
 
   /** The time of the consumer's last attempt, given the stored one. */
@@ -57,6 +80,11 @@ export class EmptyPolls {
     const poll = this.#polls.get(name);
     if (poll === undefined) return;
     this.#polls.delete(name);
+    const byKey = present(this.#names.get(databaseNameOf(poll)), "the keys of a poll's database");
+    const names = present(byKey.get(poll.key), "the polls of a key");
+    names.delete(name);
+    if (names.size === 0) byKey.delete(poll.key);
+    if (byKey.size === 0) this.#names.delete(databaseNameOf(poll));
     this.#room.add(poll.table, -name.length - POLL_BYTES);
   }
 }

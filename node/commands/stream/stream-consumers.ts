@@ -42,7 +42,8 @@ export function showsEmptyVisit(context: DataContext, group: StreamGroup, at: Co
   if (consumer === undefined) return true;
   if (!reply.isRedis74) return false;
   const name = pollNameOf(context, at.keyIndex, [group.name, argv.view(at.nameIndex)]);
-  return !emptyPolls?.note(name, { table: context.table ?? 0, storedMs: consumer.triedMs, polledMs: tx.nowMs });
+  const place = { table: context.table ?? 0, database: argv.database, key: argv.text(at.keyIndex) };
+  return !emptyPolls?.note(name, { ...place, storedMs: consumer.triedMs, polledMs: tx.nowMs });
 }
 
 /** When a consumer of the stream in argument 2, as XINFO has it, last tried to read or claim. */

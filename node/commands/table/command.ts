@@ -48,6 +48,8 @@ export interface DataContext {
   /** The table of `tx`, and the node's unlogged polls of stream consumers. Absent where every poll is logged. */
   readonly table?: number;
   readonly emptyPolls?: EmptyPolls;
+  /** For a command that moves a value to this key, or without a key replaces the whole database. */
+  readonly forgetPolls?: ((database: number, key?: Buffer) => void) | undefined;
   /**
    * For a write whose growth depends on the data. Only a table with a quota asks `wouldGrow`. A replay must not call this.
    * @throws `CommandRefused` if the write would grow a table that is above its hard ceiling. That ends the whole transaction.

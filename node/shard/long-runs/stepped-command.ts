@@ -16,6 +16,7 @@ import { Prng } from "../../base/prng.ts";
 import type { Steps } from "../../base/steps.ts";
 import { type AtCommit, steppingOf } from "../../commands/steps/in-steps.ts";
 import { WHOLE_REPLY } from "../../commands/steps/reply-part.ts";
+import type { DataContext } from "../../commands/table/command.ts";
 import { Scratch } from "../../datatypes/scratch.ts";
 import {
   descriptorsOffset,
@@ -73,6 +74,7 @@ export type StepStamp = Omit<TransactionStamp, "mayMiss">;
 export class SteppedCommand {
   readonly trial: TrialTransaction;
   readonly #stamp: StepStamp;
+  readonly #forgetPolls: DataContext["forgetPolls"];
   readonly #data: SlotData;
   readonly #readers = new Map<number, SlotReader>();
   #atCommit: AtCommit | void = undefined;
@@ -81,7 +83,7 @@ export class SteppedCommand {
   #treeIds: readonly TreeId[] = [];
   #changesOldTrees = false;
 
-  constructor(slots: StepSlots, stamp: StepStamp) {
+  constructor(slots: StepSlots, stamp: StepStamp, forgetPolls?: DataContext["forgetPolls"]) {
     const data = slots.dataOf(slots.home);
     const reading = { ...stamp, mayMiss: false };
     data.begin(reading);
@@ -93,6 +95,7 @@ export class SteppedCommand {
       return reader;
     };
     this.#stamp = stamp;
+    this.#forgetPolls = forgetPolls;
     this.#data = data;
     this.trial = new TrialTransaction(
       { slotOf: slots.slotOf, transactionOf },
@@ -109,7 +112,7 @@ export class SteppedCommand {
 
   /** Executes the command. @param tx the trial, or a wrapper of it. @throws MISS only while the database is closed. */
   *execute({ command, argv }: BatchStep, reply: ReplyWriter, tx: Transaction = this.trial): Steps {
-    const context = { argv, reply, tx, part: WHOLE_REPLY, stamp: this.#stamp };
+    const context = { argv, reply, tx, part: WHOLE_REPLY, stamp: this.#stamp, forgetPolls: this.#forgetPolls };
     const stepping = steppingOf(command);
     tx.database = argv.database;
     if (stepping === undefined) command.execute(context);

@@ -320,7 +320,9 @@ export class SteppedRun extends SlotRun {
   }
 
   #newCommand(slots: StepSlots, stamp: StepStamp): SteppedCommand {
-    const stepped = new SteppedCommand(slots, stamp);
+    const stepped = new SteppedCommand(slots, stamp, (database, key) =>
+      this.node.emptyPolls.forgetKeys({ table: this.host.log.table, database }, key),
+    );
     this.#earlierUntilMs = this.#validUntilMs();
     this.#commands.push(stepped);
     return stepped;

@@ -74,6 +74,37 @@ describe("in a table", () => {
     await expectEqualReplicas(leader, follower);
   });
 
+  // Large streams are moved in steps.
+  describe.each([0, 6000])("with %i entries", (length) => {
+    it.each([
+      "RENAME b a",
+      "COPY b a REPLACE",
+      "COPY b {a}x, RENAME {a}x a",
+      "COPY b {a}x, COPY {a}x a REPLACE",
+      "COPY b {a}x, DEL a, RENAMENX {a}x a",
+      "COPY b a DB 1, DEL a, SELECT 1, MOVE a 0, SELECT 0",
+      "COPY b a DB 1, SWAPDB 0 1",
+      "RESTORE",
+    ])("a poll does not count for another stream that takes its key: %s", async (lines) => {
+      const [leader] = await start();
+      const fill = "for i = 1, ARGV[1] do redis.call('XADD', KEYS[1], '*', 'f', ARGV[2]) end";
+      await leader.eval(fill, 1, "b", length, "v".repeat(400));
+      nowMs = 100;
+      await run(leader, "XREADGROUP GROUP g c STREAMS a >");
+      if (lines === "RESTORE") await leader.restore("a", 0, await leader.dumpBuffer("b"), "REPLACE");
+      else for (const line of lines.split(", ")) await run(leader, line);
+      expect(fieldOf("idle", await run(leader, "XINFO CONSUMERS a g"))).toBe(100);
+    });
+  });
+
+  it("a poll still counts after commands that have left its stream in place", async () => {
+    const [leader] = await start();
+    nowMs = 100;
+    await run(leader, "XREADGROUP GROUP g c STREAMS a >");
+    for (const line of ["COPY b a", "RENAME a a", "COPY b a DB 1", "SWAPDB 0 0", "SWAPDB 1 2"]) await run(leader, line);
+    expect(fieldOf("idle", await run(leader, "XINFO CONSUMERS a g"))).toBe(0);
+  });
+
   it("replicas stay equal when a command has logged and unlogged polls", async () => {
     const [leader, follower] = await start();
     nowMs = 100;
@@ -93,21 +124,23 @@ describe("in a table", () => {
 
 it("a poll counts only for the stored time that it was made at", () => {
   const polls = new EmptyPolls();
-  expect(polls.note("c", { table: 1, storedMs: 5, polledMs: 9 })).toBe(true);
+  expect(polls.note("c", { table: 1, database: 0, key: "k", storedMs: 5, polledMs: 9 })).toBe(true);
   expect([polls.lastAttemptMs("c", 5), polls.lastAttemptMs("c", 3), polls.lastAttemptMs("d", 5)]).toEqual([9, 3, 5]);
 });
 
 it("a table that has filled the room leaves some for the polls of others", () => {
   const polls = new EmptyPolls();
-  for (let i = 0; polls.note(`1 ${i}`, { table: 1, storedMs: 0, polledMs: 1 }); i++);
-  expect(polls.note("2 consumer", { table: 2, storedMs: 0, polledMs: 1 })).toBe(true);
+  for (let i = 0; polls.note(`1 ${i}`, { table: 1, database: 0, key: "k", storedMs: 0, polledMs: 1 }); i++);
+  expect(polls.note("2 consumer", { table: 2, database: 0, key: "k", storedMs: 0, polledMs: 1 })).toBe(true);
 });
 
 it("without room a poll is logged, until other consumers have stopped polling", () => {
   const polls = new EmptyPolls();
   const [first, second] = ["a", "b"].map((letter) => letter.repeat(MAX_POLL_BYTES / 2)) as [string, string];
-  expect(polls.note(first, { table: 1, storedMs: 0, polledMs: 1 })).toBe(true);
-  expect(polls.note(second, { table: 1, storedMs: 0, polledMs: 2 })).toBe(false);
-  expect(polls.note(second, { table: 1, storedMs: UNLOGGED_MS, polledMs: UNLOGGED_MS + 1 })).toBe(true);
+  expect(polls.note(first, { table: 1, database: 0, key: "k", storedMs: 0, polledMs: 1 })).toBe(true);
+  expect(polls.note(second, { table: 1, database: 0, key: "k", storedMs: 0, polledMs: 2 })).toBe(false);
+  expect(
+    polls.note(second, { table: 1, database: 0, key: "k", storedMs: UNLOGGED_MS, polledMs: UNLOGGED_MS + 1 }),
+  ).toBe(true);
   expect(polls.lastAttemptMs(first, 0)).toBe(0);
 });
