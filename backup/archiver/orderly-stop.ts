@@ -5,18 +5,16 @@
 
 import { once } from "node:events";
 import { type Clock, delay, every } from "../../node/base/clock.ts";
-import { BACKUP_REPORT_INTERVAL_MS } from "../../node/meta/api/backup-api.ts";
 import { ALL_TABLES, ARCHIVE_END_MS } from "../../node/wire/replication/archive.ts";
 import type { NodeEnding, NodeLinks } from "./node-links.ts";
 import type { TableArchiver } from "./table-archiver.ts";
 
 const HOLD_MS = 500;
 const POLL_MS = 50;
-/** How long an archiver that stops waits for a node to say that it stops too. */
+/** How long an archiver that stops waits for a node or the managers to stop too. */
 const SIGNAL_SKEW_MS = 2000;
-/** The same if the managers are gone, which suggests that the whole cluster stops. */
+/** How long it waits for a node if the managers are gone, which suggests that the whole cluster stops. */
 const UNMANAGED_SKEW_MS = 8000;
-const MANAGER_SILENCE_MS = 1.5 * BACKUP_REPORT_INTERVAL_MS;
 /** With the pod's preStop hook and the last upload, this stays within its grace period. */
 const STAY_LIMIT_MS = 35_000;
 
@@ -65,8 +63,9 @@ export class OrderlyStop {
     for (let lastStopMs = startMs; links.linkedNodes.size > 0 && tables().length > 0; ) {
       const nowMs = clock.monotonicMs();
       if (links.hasStoppingNode) lastStopMs = nowMs;
-      const skewMs = nowMs - this.#managerHeardMs < MANAGER_SILENCE_MS ? SIGNAL_SKEW_MS : UNMANAGED_SKEW_MS;
-      if (nowMs - lastStopMs >= skewMs || nowMs - startMs >= STAY_LIMIT_MS) return;
+      // An earlier answer proves nothing, because the managers may get their signal late too.
+      const isClusterRunning = this.#managerHeardMs - lastStopMs >= SIGNAL_SKEW_MS;
+      if (isClusterRunning || nowMs - lastStopMs >= UNMANAGED_SKEW_MS || nowMs - startMs >= STAY_LIMIT_MS) return;
       await delay(clock, POLL_MS, signal);
     }
   }

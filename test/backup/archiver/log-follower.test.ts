@@ -46,6 +46,36 @@ test("an archiver that is told to stop first stays for as long as a node is stop
   expect(await world.restore(lastMs)).toEqual(await world.current());
 });
 
+test.each([0, 500, 1000, 1500, 1900])(
+  "an archiver stays for the nodes if the managers stop %i ms after it",
+  async (afterMs) => {
+    const { world, running } = await startWorld();
+    const stopped = running.signalStop();
+    await world.clock.advanceAsync(afterMs);
+    world.isManagerUp = false;
+    const untilMs = world.clock.wallMs() + 4000;
+    await world.until(() => world.clock.wallMs() > untilMs);
+    const lastMs = await world.write();
+    for (const node of [0, 1, 2]) await stopNode(world, node);
+    await world.finish(stopped);
+    expect(await world.restore(lastMs)).toEqual(await world.current());
+  },
+);
+
+test.each([
+  { isManagerUp: true, limitMs: 3000 },
+  { isManagerUp: false, limitMs: 8000 },
+])("an archiver that stops alone follows the log for at most $limitMs ms", async ({ isManagerUp, limitMs }) => {
+  const { world, running } = await startWorld();
+  world.isManagerUp = isManagerUp;
+  const stopped = running.signalStop();
+  await world.clock.advanceAsync(1900);
+  expect(running.archiver.report.tables).toHaveLength(1);
+  await world.clock.advanceAsync(limitMs + 100 - 1900);
+  expect(running.archiver.report.tables).toEqual([]);
+  await world.finish(stopped);
+});
+
 test("an archiver does not stay for ever for a node that never ends its stop", async () => {
   const { world, running } = await startWorld();
   world.endsOf(0).announceStop();
