@@ -297,6 +297,7 @@ export const LIMIT_SOURCES: Record<string, readonly (string | number | typeof ME
     "base/steps: SHORT_PAUSES * PAUSE_BYTES",
   ],
   "it runs without pauses": ["stepped-run: MAX_RESTARTS"],
+  "A long command keeps its work": ["MAX_UNSERVED_MS"],
 
   // When a client times out
   "is *abandoned*": ["abandoned-calls: GIVE_UP_MS"],

@@ -77,6 +77,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
           ],
         ],
       },
+      { file: "node/shard/long-runs/long-run.ts", edits: [[" ?? this.#awaitServing()", ""]] },
       {
         file: "node/shard/long-runs/stages.ts",
         edits: [

@@ -2,6 +2,7 @@
 
 import type { Argv } from "../../base/argv.ts";
 import { assert } from "../../base/assert.ts";
+import { delay } from "../../base/clock.ts";
 import type { SlotLog } from "../../binlog/log-index.ts";
 import type { DataCommand, DataContext } from "../../commands/table/command.ts";
 import type { ReplyWriter } from "../../resp/reply.ts";
@@ -9,6 +10,10 @@ import type { LongRun, SlotExecutor, StepOutcome } from "../executor.ts";
 import type { KeyspaceCounts } from "../keyspace-counts.ts";
 import type { ShardNode } from "../shard-node.ts";
 import type { SlotData } from "../slot-data.ts";
+
+/** How long a run keeps its work while its leader does not serve. */
+const MAX_UNSERVED_MS = 2000;
+const SERVING_POLL_MS = 2;
 
 /** The last step of a long write, which is one transaction of the slot. */
 export interface PreparedWrite {
@@ -19,13 +24,14 @@ export interface PreparedWrite {
 }
 
 /** What a run needs of its SlotShard. */
-export interface RunHost extends Pick<SlotExecutor, "onTouched"> {
+export interface RunHost extends Pick<SlotExecutor, "onTouched" | "isServing"> {
   readonly data: SlotData;
   readonly log: SlotLog;
   readonly keyspace: KeyspaceCounts;
   /** Grows whenever the data may change other than by a command of this leader. */
   readonly interruptionCount: number;
   readonly isConsistent: boolean;
+  readonly isLeading: boolean;
   nowMs(): number;
   /** See `Leaderships.noteUse`. */
   noteUse(): void;
@@ -44,6 +50,7 @@ export abstract class SlotRun implements LongRun {
   protected readonly argv: Argv;
   #loading: Promise<void> = Promise.resolve();
   #interruptionCount: number | undefined;
+  #unservedSinceMs: number | undefined;
   #isEnded = false;
 
   constructor(host: RunHost, node: ShardNode, call: { readonly command: DataCommand; readonly argv: Argv }) {
@@ -87,9 +94,23 @@ export abstract class SlotRun implements LongRun {
     return "miss";
   }
 
+  /**
+   * A leader pauses when a renewal of its lease is late, or while much of a consistent table is uncommitted.
+   * A run that began again at each such pause might never end.
+   */
+  #awaitServing(): Promise<void> | undefined {
+    if (this.host.isServing || !this.host.isLeading) {
+      this.#unservedSinceMs = undefined;
+      return undefined;
+    }
+    const { clock } = this.node.deps;
+    this.#unservedSinceMs ??= clock.monotonicMs();
+    return clock.monotonicMs() - this.#unservedSinceMs < MAX_UNSERVED_MS ? delay(clock, SERVING_POLL_MS) : undefined;
+  }
+
   #attempt(reply: ReplyWriter): StepOutcome {
     const { host } = this;
-    const holding = this.holdOn();
+    const holding = this.holdOn() ?? this.#awaitServing();
     if (holding !== undefined) return this.waitFor(holding);
     if (!host.admits(this.command)) return "refused";
     this.#interruptionCount ??= host.interruptionCount;
