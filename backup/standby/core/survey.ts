@@ -30,8 +30,8 @@ export interface TableView {
 export type Verdict =
   /** These parts complete a cut. Apply them, and survey again. */
   | { readonly kind: "finish"; readonly parts: readonly Part[] }
-  /** What `leftovers` have staged completes no cut. */
-  | { readonly kind: "settled"; readonly view: TableView; readonly leftovers: readonly number[] };
+  /** The `leftovers` complete no cut. */
+  | { readonly kind: "settled"; readonly view: TableView; readonly leftovers: readonly Part[] };
 
 export interface SurveyOptions {
   readonly digestOf: (positions: Positions) => Buffer;
@@ -93,7 +93,7 @@ export function surveySlots(statuses: readonly StandbySlotStatus[], { digestOf, 
     unfilledSlots: new Set(statuses.flatMap(({ cut }, slot) => ((cut?.timeMs ?? 0) === 0 ? [slot] : []))),
     seal: isSealed ? (reached ?? findNewest(seals)) : undefined,
   };
-  return { kind: "settled", view, leftovers: staged.map(({ slot }) => slot) };
+  return { kind: "settled", view, leftovers: staged };
 }
 
 /**

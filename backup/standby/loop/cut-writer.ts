@@ -152,8 +152,9 @@ export class CutWriter {
   /** Returns the parts that are still to be staged. */
   async #resumeRepair(parts: readonly PlannedPart[]): Promise<readonly PlannedPart[]> {
     const { table } = this.#deps;
-    const unstaged = await table.findUnstaged(parts);
-    // Unlike entries, a copy is staged without a check of the slot's position.
+    // Unlike entries, a copy is staged without a check of the slot's position. It also erases the part before,
+    // so the followers must have applied that.
+    const unstaged = await table.confirmParts(parts);
     if (table.hasLostTrack) throw lostPart();
     const progress = present(this.progress, "a repair's progress");
     progress.doneSlots = progress.totalSlots - unstaged.filter((part) => this.#isReplayed(part)).length;

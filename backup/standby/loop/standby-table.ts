@@ -124,8 +124,12 @@ export class StandbyTable {
       verdict = surveySlots(statuses, { digestOf, limitMs });
     }
     const { view, leftovers } = verdict;
+    // A follower that lags may still need the part before, which a discard would erase if that follower took over.
+    if ((await this.confirmParts(leftovers)).length > 0) throw lostPart();
     this.#view = view;
-    await runLimited(leftovers, CONCURRENT_CALLS, (slot) => this.call(slot, (leader) => leader.discard(this.claim)));
+    await runLimited(leftovers, CONCURRENT_CALLS, ({ slot }) =>
+      this.call(slot, (leader) => leader.discard(this.claim)),
+    );
     this.#expected = new Map(view.positions.entries());
     this.#hasLostTrack = false;
     this.advance(view);
@@ -136,10 +140,10 @@ export class StandbyTable {
   async confirmParts<P extends Part>(parts: readonly P[]): Promise<P[]> {
     await this.#confirm(parts.map(({ slot }) => slot));
     // The leader that has confirmed may not be the one that staged.
-    return this.findUnstaged(parts);
+    return this.#findUnstaged(parts);
   }
 
-  async findUnstaged<P extends Part>(parts: readonly P[]): Promise<P[]> {
+  async #findUnstaged<P extends Part>(parts: readonly P[]): Promise<P[]> {
     const unstaged: P[] = [];
     await runLimited(parts, CONCURRENT_CALLS, async (part) => {
       const { staged, cut } = await this.#readStatus(part.slot);

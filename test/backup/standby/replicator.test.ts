@@ -4,9 +4,10 @@ import { describe, expect, test } from "vitest";
 import { present } from "../../../node/base/assert.ts";
 import { tagOfPromotion } from "../../../node/meta/api/promotion-tag.ts";
 import { type Process, StandbyWorld } from "../../sim/standby/world.ts";
+import { seeds } from "../../support/random-budget.ts";
 
-async function follow(slotCount = 3): Promise<{ world: StandbyWorld; process: Process }> {
-  const world = new StandbyWorld({ seed: 1, slotCount });
+async function follow(slotCount = 3, seed = 1): Promise<{ world: StandbyWorld; process: Process }> {
+  const world = new StandbyWorld({ seed, slotCount });
   const process = world.start();
   await world.until(120_000, () => world.report?.reachedMs !== undefined);
   await world.pass(3000);
@@ -122,6 +123,40 @@ describe("following", () => {
       await world.until(30_000, () => world.promoted);
       expect(source.counts.opened).toBe(7);
       expect(world.promoted?.shortfall).toBeUndefined();
+    },
+  );
+
+  test.each(["discard", "stage", "stageCopy"])(
+    "a %s that meets a failover keeps the part that the new leader has yet to apply",
+    async (erasing) => {
+      for (const seed of seeds({ first: 1, count: 15 })) {
+        const { world } = await follow(2, seed);
+        let awaited: string | undefined = "apply";
+        world.onCall = ({ slot, method }) => {
+          if (slot !== 0 || method !== awaited) return;
+          awaited = method === "apply" ? erasing : undefined;
+          if (method === erasing) {
+            world.failOver(0);
+            world.slot(0).leaderlessUntilMs = 0;
+            return;
+          }
+          // The follower is late, but within the time that the replicator waits for it.
+          world.slot(0).follower = "stuck";
+          world.clock.after(1500, () => Object.assign(world.slot(0), { follower: "live" }));
+          world.source.write([0, 1]);
+          world.clock.after(1, () => {
+            world.source.upload();
+            if (erasing === "discard") world.slot(1).refusal = "NoRoom";
+            if (erasing === "stageCopy") world.source.cutLog(0);
+          });
+        };
+        await world.until(30_000, () => awaited === undefined);
+        await world.pass(20);
+        world.setStore("failing");
+        world.promote({});
+        await world.until(60_000, () => world.promoted);
+        expect(world.promoted?.shortfall?.reason).not.toBe("SlotsApart");
+      }
     },
   );
 

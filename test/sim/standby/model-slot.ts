@@ -47,6 +47,7 @@ export class ModelSlot implements StandbySlot {
   follower: "live" | "stuck" | "down" = "live";
   /** The answer to every `stage` and `stageCopy`. */
   refusal: StandbyRefusal | undefined;
+  leaderlessUntilMs = 0;
   readonly #clock: Clock;
   readonly #random: Prng;
   readonly #onChange: () => void;
@@ -55,7 +56,6 @@ export class ModelSlot implements StandbySlot {
   #stream: Buffer[] | undefined;
   #copy: Copy | undefined;
   #term = 0;
-  #leaderlessUntilMs = 0;
   #lastCall: Promise<unknown> = Promise.resolve();
 
   constructor({ clock, random, onChange }: { clock: Clock; random: Prng; onChange: () => void }) {
@@ -212,7 +212,7 @@ export class ModelSlot implements StandbySlot {
 
   #run<T>(call: () => T | Promise<T>): Promise<T> {
     const result = this.#lastCall.then(() => {
-      if (this.#clock.monotonicMs() < this.#leaderlessUntilMs) throw refuse("NotLeading");
+      if (this.#clock.monotonicMs() < this.leaderlessUntilMs) throw refuse("NotLeading");
       this.#replicate();
       return call();
     });
@@ -284,7 +284,7 @@ export class ModelSlot implements StandbySlot {
     this.#copy = undefined;
     this.#term++;
     // A hand-over takes no time that a caller would notice.
-    this.#leaderlessUntilMs = this.#clock.monotonicMs() + this.#random.nextBelow(2) * this.#random.nextBelow(2000);
+    this.leaderlessUntilMs = this.#clock.monotonicMs() + this.#random.nextBelow(2) * this.#random.nextBelow(2000);
   }
 }
 

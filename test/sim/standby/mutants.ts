@@ -43,7 +43,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
   },
   "staged-part-not-checked": {
     file: TABLE,
-    edits: [["return this.findUnstaged(parts);", "return [];"]],
+    edits: [["return this.#findUnstaged(parts);", "return [];"]],
     finder: "simulation",
     foundBy: UNREACHABLE,
   },
