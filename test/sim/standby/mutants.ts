@@ -42,8 +42,8 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     foundBy: UNREACHABLE,
   },
   "staged-part-not-checked": {
-    file: TABLE,
-    edits: [["return this.#findUnstaged(parts);", "return [];"]],
+    file: WRITER,
+    edits: [["(await table.confirmParts(parts)).length > 0", "(await table.confirmParts(parts)).length < 0"]],
     finder: "simulation",
     foundBy: UNREACHABLE,
   },
