@@ -63,7 +63,7 @@ export class OverlayTransaction implements Transaction {
   readonly #changes: SlotChanges;
   readonly #isBeside: boolean;
   readonly #isLasting: boolean;
-  readonly #overlay = new Overlay();
+  readonly #overlay: Overlay;
   readonly #databases = new DatabaseOverlay();
   readonly #edits: PageEdits;
   readonly #commit: OverlayCommit;
@@ -95,6 +95,7 @@ export class OverlayTransaction implements Transaction {
     this.#isBeside = deps.isBeside ?? false;
     this.#isLasting = deps.isLasting ?? false;
     this.#cache = deps.cache;
+    this.#overlay = new Overlay({ isBeside: this.#isBeside });
     this.#edits = new PageEdits(deps.cache);
     this.#commit = new OverlayCommit(this.#overlay, deps.cache, this.#edits);
     this.#reads = deps.reads;

@@ -11,8 +11,8 @@ import { OVERLAY_DELETED, OVERLAY_LOADED, OVERLAY_VOID, OVERLAY_WRITTEN, Overlay
 /** Up to this many entries a search one by one is faster than the table. */
 const LINEAR_ENTRIES = 8;
 const FIRST_TABLE_PLACES = 64;
-/** A larger pool is let go after the transaction that needed it. */
-const MAX_POOLED_ENTRIES = 4096;
+/** A larger pool is let go after the transaction that needed it. Dozens of side transactions are kept, each with its pool. */
+const MAX_POOLED_ENTRIES = { first: 4096, beside: 64 };
 const EMPTY = Buffer.alloc(0);
 
 export type TouchedVisitor = (buf: Buffer, start: number, end: number, database: number) => void;
@@ -28,6 +28,11 @@ export class Overlay {
   /** Pages among the first `#groupedCount` entries, by tree; made once a tree is discarded. */
   readonly #pagesOf = new Map<TreeId, OverlayEntry[]>();
   #groupedCount = 0;
+  readonly #maxPooledCount: number;
+
+  constructor({ isBeside = false } = {}) {
+    this.#maxPooledCount = isBeside ? MAX_POOLED_ENTRIES.beside : MAX_POOLED_ENTRIES.first;
+  }
 
   at(index: number): OverlayEntry {
     return this.#pool[index] as OverlayEntry;
@@ -120,7 +125,7 @@ export class Overlay {
     }
     if (!this.#isIndexed) return;
     this.#isIndexed = false;
-    if (this.#pool.length > MAX_POOLED_ENTRIES) {
+    if (this.#pool.length > this.#maxPooledCount) {
       this.#pool = [];
       this.#table = new Int32Array(0);
     }

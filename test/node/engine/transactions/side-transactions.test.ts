@@ -1,0 +1,26 @@
+import { expect, onTestFinished, test, vi } from "vitest";
+import { OverlayEntry } from "../../../../node/engine/transactions/overlay-entry.ts";
+import { hashLayout } from "../../../../node/meta/slot.ts";
+import { ReplyWriter } from "../../../../node/resp/reply.ts";
+import { TestDataPlane, TestDisk } from "../../../support/storage/test-data-plane.ts";
+import { callOf } from "../../../support/storage/test-run.ts";
+
+const SLOT_COUNT = 16;
+const KEY_COUNT = 3200;
+const MIB = 1024 * 1024;
+
+test("a large transaction over many slots leaves the pooled entries of only one slot on the heap", async () => {
+  const node = await new TestDataPlane(new TestDisk(), { cacheBytes: 32 * MIB }).lead(SLOT_COUNT);
+  const reach = { ...hashLayout(SLOT_COUNT), hasOrderedKeys: false, isTogether: true };
+  const batch = Array.from({ length: KEY_COUNT }, (_, i) => callOf(["SET", `key:${i}`, i]));
+  const start = vi.spyOn(OverlayEntry.prototype, "startRecord");
+  onTestFinished(() => start.mockRestore());
+  const listUsedEntries = () => {
+    start.mockClear();
+    expect(node.shard(0).executeAll(batch, new ReplyWriter(), reach)).toBe("done");
+    return new Set(start.mock.contexts);
+  };
+  const first = listUsedEntries();
+  expect(first.size).toBe(KEY_COUNT);
+  expect(first.intersection(listUsedEntries()).size).toBeLessThan((2 * KEY_COUNT) / SLOT_COUNT);
+});
