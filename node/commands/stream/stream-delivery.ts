@@ -1,11 +1,14 @@
-/** What XREADGROUP gives a consumer of one stream: entries that are new to the group, or its own pending ones again. */
+/**
+ * What XREADGROUP gives a consumer of one stream: entries that are new to the group, or its own pending ones again.
+ * All entries are read before the first is marked as pending, because a command starts again when it misses the cache.
+ */
 
 import type { Pending, StreamGroup } from "../../datatypes/stream/consumer-group.ts";
 import { readId, type StreamId } from "../../datatypes/stream/id.ts";
 import { advanceGroup, advanceGroupAtLevel2, LAG_LEVEL } from "../../datatypes/stream/lag.ts";
 import type { Stream } from "../../datatypes/stream/stream.ts";
 import type { DataContext } from "../table/command.ts";
-import { type Positions, replyEntryAt, replyEntryOf } from "./stream-reply.ts";
+import { type Positions, replyEntries, replyEntryOf } from "./stream-reply.ts";
 
 interface Recipient {
   readonly stream: Stream;
@@ -23,12 +26,11 @@ export function deliverNew(
   const { entries } = stream;
   const { cursor } = entries;
   const advance = (stamp?.level ?? LAG_LEVEL) >= LAG_LEVEL ? advanceGroup : advanceGroupAtLevel2;
-  reply.array(to - from);
+  replyEntries(reply, entries, { from, to });
   for (let rank = from; rank < to; rank++) {
     if (rank === from) entries.seek(from);
     else cursor.next();
     const id = readId(cursor.key.buf, cursor.key.start);
-    replyEntryAt(reply, cursor);
     advance(stream, group, { id, rank });
     // After XGROUP SETID the entry may be pending already, also for another consumer.
     if (!isAcknowledged)
@@ -46,8 +48,8 @@ export function deliverAgain(
   const chosen: Pending[] = [];
   for (const pending of group.pending(first, owner)) if (chosen.push(pending) === maxCount) break;
   reply.array(chosen.length);
-  for (const pending of chosen) {
-    if (!replyEntryOf(reply, stream.entries, pending.id)) continue;
+  const delivered = chosen.filter(({ id }) => replyEntryOf(reply, stream.entries, id));
+  for (const pending of delivered) {
     group.putPending({ ...pending, deliveredMs: tx.nowMs, deliveryCount: pending.deliveryCount + 1n }, pending);
   }
 }
