@@ -6,13 +6,23 @@ import type { Fault } from "../faults/fault.ts";
 import { FAULTS } from "../faults/faults.ts";
 import { parseForced } from "./forced.ts";
 import { describePlan, drawPlan, type Plan, planForVersion, setupsOf } from "./plan.ts";
-import { valueAt } from "./setup.ts";
+import { CLUSTER, isValid, nodeName, valueAt, ZONES } from "./setup.ts";
 
 const PLANS = Array.from({ length: 100 }, (_, seed) => drawPlan(seed));
 
 test("a seed repeats its plan, also after JSON, and other seeds have other plans", () => {
   expect(JSON.parse(JSON.stringify(drawPlan(7)))).toStrictEqual(PLANS[7]);
   expect(new Set(PLANS.map((plan) => describePlan({ ...plan, seed: 0 }))).size).toBe(PLANS.length);
+});
+
+test.each([
+  [[0, 1, 2], 3, true],
+  [[0, 1, 3], 2, true],
+  [[0, 1, 3], 3, false],
+])("a table in three zones on the nodes %j with %i replicas may be drawn: %s", (nodes, replicas, expected) => {
+  const cluster = { nodes: { replicas: 6, zones: ZONES.map((name) => ({ name })) } };
+  const one = { clusterRef: { name: CLUSTER }, replicas, placement: { zones: ZONES, nodes: nodes.map(nodeName) } };
+  expect(isValid({ cluster, tables: { one } })).toBe(expected);
 });
 
 test("a hundred seeds have every fault, errand, workload and kind of connection", () => {

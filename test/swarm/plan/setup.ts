@@ -157,9 +157,11 @@ function isValidTable(setup: Setup, table: string): boolean {
   const { priority = "Normal", quota, modules = [] } = parsed.data.spec;
   // A held cluster stays at level 3.
   if (isLevelHeld && (priority !== "Normal" || quota?.maxConnections !== undefined || modules.length > 0)) return false;
+  const zoneOf = (index: number) => (hasZones ? (ZONES[index % ZONES.length] ?? "") : "");
   const isAllowed = (index: number) =>
-    (zones?.includes(hasZones ? (ZONES[index % ZONES.length] ?? "") : "") ?? true) &&
-    (nodes?.includes(nodeName(index)) ?? true);
-  const allowedCount = Array.from({ length: nodeCount }, (_, index) => index).filter(isAllowed).length;
-  return minInSyncReplicas < replicas && replicas <= allowedCount;
+    (zones?.includes(zoneOf(index)) ?? true) && (nodes?.includes(nodeName(index)) ?? true);
+  const allowed = Array.from({ length: nodeCount }, (_, index) => index).filter(isAllowed);
+  // Otherwise the product reports TooFewZones.
+  const hasEnoughZones = new Set(allowed.map(zoneOf)).size >= Math.min(replicas, zones?.length ?? 0);
+  return minInSyncReplicas < replicas && replicas <= allowed.length && hasEnoughZones;
 }
