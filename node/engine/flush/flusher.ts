@@ -18,6 +18,7 @@
 
 import { type Clock, delay, every, nextTurn, type Timer } from "../../base/clock.ts";
 import { codeOf, OperatingError } from "../../base/errors.ts";
+import { SerialQueue } from "../../base/serial-queue.ts";
 import type { Pace } from "../../base/time/pace.ts";
 import { makeRoom } from "../../resp/memory-shortage.ts";
 import type { RecordCache } from "../cache/record-cache.ts";
@@ -127,7 +128,7 @@ export class Flusher {
   #isRunning = false;
   #isStopped = false;
   #isScheduled = false;
-  #running: Promise<void> = Promise.resolve();
+  readonly #jobs = new SerialQueue();
   /** The callers that wait for the work under way to end. */
   #waitingCount = 0;
   /** The last job, ended or not. */
@@ -176,7 +177,7 @@ export class Flusher {
   async stop(): Promise<void> {
     this.#isStopped = true;
     this.#timer?.cancel();
-    await this.#running;
+    await this.#jobs.settled();
   }
 
   /** Runs `work` while no job is under way and the database is open: after a full disk it may not be for a while. */
@@ -354,14 +355,11 @@ export class Flusher {
   }
 
   async #exclusively(work: () => Promise<void>): Promise<void> {
-    const before = this.#running;
     this.#waitingCount++;
-    const done = before.then(() => {
+    await this.#jobs.run(() => {
       this.#waitingCount--;
       return work();
     });
-    this.#running = done.catch(() => {});
-    await done;
   }
 
   #schedule(): void {
