@@ -126,11 +126,12 @@ export class Invariants {
   }
 
   #checkStreams({ machine, peering }: NodeProcess): void {
-    for (const { table, slot, last, term } of machine.data.host.all()) {
+    for (const { table, slot, last } of machine.data.host.all()) {
       const stream = peering?.replication.follower.streamOf(table, slot);
       const leader = this.#leaders.get(slot)?.node;
       const led = leader?.process.isAlive ? leader.plane?.replicas.find(table, slot) : undefined;
-      if (stream?.state !== "streaming" || led?.role !== "leader" || led.term !== term) continue;
+      // A candidate's replica is still in the old leader's term while its stream fetches for the next one.
+      if (stream?.state !== "streaming" || led?.role !== "leader" || led.term !== stream.term) continue;
       if (last.index > led.last.index || (led.positionAt(last.index) ?? last).crc !== last.crc)
         this.#world.fail(`diverged stream: ${machine.host} has index ${last.index} of slot ${slot}`);
     }
