@@ -371,7 +371,7 @@ export class DataPlane implements Service {
       fatal,
       refuseForRoom: () => room.refuse(),
       diskReadCount: () => this.engine.diskReadCount,
-      onCommandFailed: (error) => logger.error({ error }, "a command failed: its client was told"),
+      onCommandFailed: (error) => logger.error({ error }, "a command failed, and its client got an error"),
     });
     const shards = new Shards(node);
     const { engine } = this;

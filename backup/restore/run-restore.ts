@@ -1,5 +1,5 @@
 /**
- * `pika restore`: finds the moment, closes the target for clients, claims the journal, copies the slots and opens the target.
+ * `pika restore`: finds the moment, closes the target for clients, takes the journal, copies the slots and opens the target.
  * It refuses a target that has keys, unless they are those of the same restore, which it then resumes. If the target refuses
  * keys, it stays closed with its journal until the user accepts the loss. partial/ restores single keys instead.
  */
@@ -112,7 +112,7 @@ class Restore {
         const offer = { moment, token: this.#request.restoreToken };
         await offerSeed(lane, offer, new Patience(this.#request.patience, this.#deps));
       }
-      const journal = await this.#claim(lane, moment, found);
+      const journal = await this.#takeJournal(lane, moment, found);
       this.#chooseStart(journal, lane.target.nowMs());
       await this.#copy(lane, source, journal);
       await this.#checkRoom(lane);
@@ -188,7 +188,7 @@ class Restore {
     return source;
   }
 
-  async #claim(lane: Lane, moment: FixedMoment, found: FoundJournal | undefined): Promise<Journal> {
+  async #takeJournal(lane: Lane, moment: FixedMoment, found: FoundJournal | undefined): Promise<Journal> {
     const { folder, timeMs, logKey, backup, isCheckpoint } = moment;
     const journal = new Journal(
       { request: found?.entry.request ?? this.#choice, moment: { folder, timeMs, logKey, backup, isCheckpoint } },
@@ -225,7 +225,7 @@ class Restore {
       const remedy = found === undefined ? "" : `; it holds one of ${found.entry.request}`;
       throw new OperatingError("NothingToAccept", `${problem}${remedy}`);
     }
-    const journal = await this.#claim(lane, found.entry.moment, found);
+    const journal = await this.#takeJournal(lane, found.entry.moment, found);
     this.#hasBegunSlots = true;
     this.#showResult(found.entry);
     await this.#finish(lane, journal);

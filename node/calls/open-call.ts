@@ -12,8 +12,8 @@
  *    whose leader has ended, in a table where a failover may lose the last writes anyway.
  * 3. It waits for a leader or a link until a deadline. For room it waits without one, as a client of Redis does.
  *    For a blocking command that a leader has given back, that deadline starts when its own timeout is over.
- * 4. A read waits only with ids that the node of its client knows. A leader tells a peer what `$` stands for instead of
- *    waiting, and is asked again with those ids. So the read misses nothing wherever it goes on.
+ * 4. A read waits only with ids that the node of its client knows. Instead of waiting, a leader sends a peer the ids that
+ *    `$` stands for, and is asked again with those. So the read misses nothing wherever it goes on.
  * 5. Only a leader that serves the keys replies to a timeout. The command takes the rest of its time to each new leader.
  */
 

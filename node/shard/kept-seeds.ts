@@ -11,7 +11,7 @@ import { hash32 } from "../base/bytes/hash.ts";
 
 /** Kept at most: of clients that left while their records were read. The oldest go first. */
 const MAX_KEPT = 1024;
-/** What tells commands apart: of more and longer arguments the rest is left out. Two that look alike may exchange seeds. */
+/** Commands are compared only up to these limits. Two that differ beyond them may exchange seeds. */
 const COMPARED_ARGUMENTS = 16;
 const COMPARED_BYTES = 64;
 const HASH_KEY = { k0: 0x72616e64, k1: 0x6f6d6c79 };

@@ -9,7 +9,7 @@ export interface WorkKindRow {
   readonly sliceMs: number;
 }
 
-/** The names are the label values of `pika_node_background_seconds_total`. Of two equal claims, the earlier row wins. */
+/** The names are the label values of `pika_node_background_seconds_total`. In a tie, the earlier row goes first. */
 export const WORK_KINDS = {
   /** The backlog: heavy commands, steps of long commands, and what they read or leave to do. */
   command: { priority: "high", sliceMs: 3 },
