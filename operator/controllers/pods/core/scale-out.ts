@@ -59,10 +59,10 @@ export function planScaleOut(
   const { live, spec, manager } = observation;
   const nodeCount = wantedNodeCount(observation);
   if (spec.nodes.maxReplicas === undefined || spec.suspend) return { nodeCount, conditions: [] };
-  const waiting = { nodeCount, ...keepConditions(live.status, (type) => CONDITIONS.includes(type)) };
-  if (manager.kind === "Away" || !plan) return waiting;
   // A person has changed the number, so the conditions are outdated.
   if (nodeCount !== live.status?.nodes?.desired) return { nodeCount, conditions: [] };
+  const waiting = { nodeCount, ...keepConditions(live.status, (type) => CONDITIONS.includes(type)) };
+  if (manager.kind === "Away" || !plan) return waiting;
   const { moves, pressure } = manager.status;
   if (!moves || !pressure) return waiting;
   const wait = (until: string): ScaleOut => ({ nodeCount, ...reportWait(observation, manager, { facts, until }) });

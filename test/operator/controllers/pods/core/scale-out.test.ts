@@ -441,6 +441,16 @@ describe("three nodes that have become five", () => {
   });
 });
 
+test("nodes that a person adds while the managers are down are not reported as the last step", () => {
+  const cluster = fill(new Growing(3, 8));
+  cluster.reconcile();
+  expect([cluster.says, cluster.events.length]).toEqual(["DisksFilling", 1]);
+  cluster.hasManager = false;
+  cluster.nodes.replicas = 6;
+  cluster.reconcile();
+  expect([cluster.status.nodes?.desired, cluster.says, cluster.events.length]).toEqual([6, "", 1]);
+});
+
 test("the spare nodes of a change of zones do not count as added", () => {
   const cluster = new Growing(4, 12, "ab");
   cluster.nodes.zones = [{ name: "a" }, { name: "c" }];
