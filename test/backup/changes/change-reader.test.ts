@@ -61,11 +61,14 @@ test.each(seeds({ first: 1, count: 30 }).flatMap((seed) => [false, true].map((fa
     // A consumer's copy. It reads a key when that is named, and a whole slot at a gap.
     const copy = new Set<string>();
     const refresh = (key: string) => (exists(key) ? copy.add(key) : copy.delete(key));
-    const lastIn = [0, 0];
+    let lastAtCursor = [0, 0];
     const given = new Set<string>();
     const consume = async (batchCount: number) => {
       let left = batchCount;
+      // A read goes on at the cursor, where a second archiver may have stored an earlier object since the last read.
+      const lastIn = [...lastAtCursor];
       for await (const events of reader.read()) {
+        if (events.length === 0) lastAtCursor = [...lastIn];
         for (const event of events) {
           if (event.type === "gap") {
             expect(hasLostLog || failsBack).toBe(true);
@@ -94,8 +97,16 @@ test.each(seeds({ first: 1, count: 30 }).flatMap((seed) => [false, true].map((fa
       if (random.nextBelow(4) === 0) await consume(1 + random.nextBelow(6));
       if (random.nextBelow(4) === 0) reader = restart(archive.store, reader.cursor);
     }
-    for (const archiver of archive.archivers) await archive.catchUp(archiver);
-    await consume(Number.POSITIVE_INFINITY);
+    const catchUp = async () => {
+      for (const archiver of archive.archivers) await archive.catchUp(archiver);
+      await consume(Number.POSITIVE_INFINITY);
+    };
+    await catchUp();
+    // Once the archiver that last confirmed a slot's end is gone, only time shows that the others do not merely lag.
+    if (reader.cursor.slots.some((slot) => !archive.archivers.some(({ run }) => run === slot?.archiver))) {
+      archive.nowMs += MAX_CLOCK_OFFSET_MS + 1;
+      await catchUp();
+    }
     expect([...written.keys()].filter((key) => exists(key) && !copy.has(key))).toEqual([]);
     // A read at a gap may have seen a write that was lost before it was archived.
     expect([...copy].filter((key) => !exists(key) && given.has(key))).toEqual([]);
