@@ -6,17 +6,19 @@ import { SetOptions } from "./set-options.ts";
 
 const options = new SetOptions();
 
-export function emitSet(run: CommandEvents, hasExpiry: boolean, story = run.stories[0]): void {
+/** @param expire when to publish that event. Redis publishes it first for MSETEX, and last for the other commands. */
+export function emitSet(run: CommandEvents, expire: "first" | "last" | "never", story = run.stories[0]): void {
   if (story?.wasLive === false) run.made(story);
+  if (expire === "first") run.emit("g", "expire", story);
   run.emit("$", "set", story);
-  if (hasExpiry) run.emit("g", "expire", story);
+  if (expire === "last") run.emit("g", "expire", story);
   // A value that has already expired is not stored, so nothing else would publish its event.
   if (story?.isLive === false) run.emit("x", "expired", story);
 }
 
 export const setEvents: EventRule = (run) => {
   options.readForSet(run.argv);
-  if (!wasSetRefused(run)) emitSet(run, options.unit !== undefined);
+  if (!wasSetRefused(run)) emitSet(run, options.unit === undefined ? "never" : "last");
 };
 
 function wasSetRefused(run: CommandEvents): boolean {
@@ -29,7 +31,7 @@ function wasSetRefused(run: CommandEvents): boolean {
 export const msetexEvents: EventRule = (run) => {
   const stories = run.count === 1 ? run.keys() : [];
   options.readForMsetex(run.argv, 2 + 2 * stories.length);
-  for (const story of stories) emitSet(run, options.unit !== undefined, story);
+  for (const story of stories) emitSet(run, options.unit === undefined ? "never" : "first", story);
 };
 
 export const setPairsEvents: EventRule = (run) => {

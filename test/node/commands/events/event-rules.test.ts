@@ -169,6 +169,11 @@ describe.each([
       ];
       expect(await findDifferences(lines.map((line) => [line.split(" ")]))).toEqual([]);
     });
+
+    it("of MSETEX, which publishes expire before set", async () => {
+      const lines = ["msetex 2 {t}a 1 {t}b 2 ex 1000", "msetex 1 {t}a 3 keepttl", "msetex 1 {t}a 4 exat 99999999999"];
+      expect(await findDifferences(lines.map((line) => [line.split(" ")]))).toEqual([]);
+    });
     return;
   }
 
