@@ -4,7 +4,7 @@
  * The highest feature level that this program knows: forms of log entries, metadata and messages. The one place that says it.
  * The cluster's own level rises to it once every process knows it (operator/manager/level-raiser.ts).
  */
-export const MAX_FEATURE_LEVEL = 5;
+export const MAX_FEATURE_LEVEL = 6;
 
 /** The level that brought leases, failover, hand-overs, `minInSyncReplicas` and version 2 of the assignment. */
 export const FAILOVER_LEVEL = 2;
@@ -15,6 +15,9 @@ export const NEW_COMMANDS_LEVEL = 2;
 /** The level that brought stop records. */
 export const STOP_RECORD_LEVEL = 4;
 
+/** The level that brought collections of some kB in one record, and long records stored as a head and a body. */
+export const LONG_RECORDS_LEVEL = 6;
+
 /** The release that first knew each level. */
 const RELEASE_OF_LEVEL: Readonly<Record<number, string>> = {
   1: "0.1.0",
@@ -22,6 +25,7 @@ const RELEASE_OF_LEVEL: Readonly<Record<number, string>> = {
   3: "0.3.0",
   4: "0.4.0",
   5: "0.5.0",
+  6: "0.6.0",
 };
 
 /** The oldest release that can run a cluster at this level. Undefined for a level that this program does not know. */
