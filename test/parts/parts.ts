@@ -82,6 +82,7 @@ const SIM: Readonly<Record<string, Part>> = {
 /** The parts that test/bench/run.ts does not have. */
 const BENCH: Readonly<Record<string, Part>> = {
   against: script("bench/against.ts", "the CPU of GET and SET against another checkout: ARGS=CHECKOUT"),
+  shapes: script("bench/shapes/run.ts", 'ordinary data beyond memory, beside Kvrocks: ARGS="--shapes feeds,pages"'),
   ordered: script("bench/ordered/run.ts", 'ordered keys: ARGS="prefix --keys 1000000"'),
   import: script("bench/import/run.ts", 'import --follow: ARGS="CHECKOUT --keys 100000"'),
   quotas: script("bench/cluster/quotas.ts", "quotas, and the hit rate of eviction"),

@@ -1,11 +1,14 @@
 /** Runs one load on several servers in short slices. The host's speed changes within minutes, so they must meet the same moments. */
 
 import { spreadOf } from "../harness/statistics.ts";
-import type { LimitedServer, LoadFlags, SliceResult, Usage } from "./servers.ts";
+import type { LoadFlags } from "./load.ts";
+import type { LimitedServer, SliceResult, Usage } from "./servers.ts";
 
 /** The usage is for one command, and includes the compactions that the load has caused. */
 export interface LoadResult extends Usage {
   readonly rate: number;
+  /** The rate of each slice. */
+  readonly rates: readonly number[];
   /** The median over the slices. */
   readonly p99Ms: number;
   /** The highest RssAnon that was seen. */
@@ -40,6 +43,7 @@ function sumUp(results: readonly SliceResult[], before: Usage, after: Usage): Lo
   const each = (name: keyof Usage): number => (after[name] - before[name]) / commandCount;
   return {
     rate: commandCount / results.reduce((sum, one) => sum + one.seconds, 0),
+    rates: results.map((one) => one.commandCount / one.seconds),
     p99Ms: spreadOf(results.map((one) => one.p99Ms)).median,
     peakBytes: Math.max(...results.map((one) => one.peakBytes)),
     cpuUs: each("cpuUs"),

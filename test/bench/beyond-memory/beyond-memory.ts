@@ -3,7 +3,8 @@
 import { formatJudgement, type Judged } from "../harness/judgement.ts";
 import { alternate, type LoadResult } from "./alternate.ts";
 import { type DataSet, type Limits, type Load, scaleData } from "./data-sets.ts";
-import { KVROCKS, LimitedServer, type LoadFlags, PIKA, RIVAL } from "./servers.ts";
+import type { LoadFlags } from "./load.ts";
+import { KVROCKS, LimitedServer, PIKA, RIVAL } from "./servers.ts";
 
 const LIMIT_MIB = 1024;
 const SMALL_LIMIT_MIB = 256;

@@ -27,6 +27,8 @@ var (
 	size    = flag.Int("bytes", 500, "of each string")
 	from    = flag.Int64("from", 0, "the first item that a fill writes")
 	to      = flag.Int64("to", math.MaxInt64, "the item at which a fill stops, unless -keys is lower")
+	ttl     = flag.Int64("ttl", 1, "the seconds for which the keys of the load \"expiring\" live")
+	cursor  = flag.String("cursor", "0", "where the load \"scan\" continues")
 	filled  atomic.Int64
 )
 
@@ -37,22 +39,28 @@ const fields, members = 10, 200
 const largeCount, batch = 16, 100
 
 type client struct {
+	socket net.Conn
 	out    []byte
 	in     *bufio.Reader
 	random *rand.ChaCha8
 	draw   *rand.Rand
+	// The number of commands in out.
+	pending int
+	// Whether an empty array, or the integer 0, means that a key is missing.
+	refusesEmpty, refusesZero bool
 	result
 }
 
 type result struct {
 	Commands, Errors, Misses int64
 	Seconds, P99Ms, MaxMs    float64
+	Cursor                   string
 	waitsMs                  []float64
 }
 
 type load struct {
 	connections, pipeline int
-	// Appends one command, or returns false at the end of the load.
+	// Appends the commands of one operation, or returns false at the end of the load.
 	add func(c *client) bool
 }
 
@@ -137,11 +145,17 @@ func (c *client) useSortedSet(key []byte) bool {
 	return c.command("ZRANGEBYSCORE", key, c.score(), []byte("+inf"), []byte("LIMIT"), number(0), number(10))
 }
 
-// Neighbouring numbers give keys that are far apart in any order.
-func keyOf(prefix string, i int64) []byte {
+const idBytes = 16
+
+// Neighbouring numbers give ids that are far apart in any order.
+func appendID(out []byte, i int64) []byte {
 	const step = 0x9e3779b97f4a7c15
-	return hex.AppendEncode([]byte(prefix), binary.BigEndian.AppendUint64(nil, uint64(i)*step))
+	var id [idBytes / 2]byte
+	binary.BigEndian.PutUint64(id[:], uint64(i)*step)
+	return hex.AppendEncode(out, id[:])
 }
+
+func keyOf(prefix string, i int64) []byte { return appendID([]byte(prefix), i) }
 
 func number(n int64) []byte        { return strconv.AppendInt(nil, n, 10) }
 func (c *client) writes() bool     { return c.draw.Uint32()&1 == 0 }
@@ -157,13 +171,19 @@ func (c *client) zipf(of int64) int64 {
 }
 
 // Random bytes twice, so that a value compresses to about half.
-func (c *client) value(length int) []byte {
-	half := make([]byte, length/2, length)
-	c.random.Read(half)
-	return append(half, half...)
+func (c *client) appendValue(out []byte, length int) []byte {
+	start := len(out)
+	out = slices.Grow(out, length)[:start+length]
+	middle := start + (length+1)/2
+	c.random.Read(out[start:middle])
+	copy(out[middle:], out[start:middle])
+	return out
 }
 
+func (c *client) value(length int) []byte { return c.appendValue(nil, length) }
+
 func (c *client) command(name string, args ...[]byte) bool {
+	c.pending++
 	c.line('*', 1+len(args))
 	for _, arg := range append([][]byte{[]byte(name)}, args...) {
 		c.line('$', len(arg))
@@ -179,11 +199,23 @@ func (c *client) line(kind byte, n int) {
 func (c *client) skipReplies(count int) {
 	for ; count > 0; count-- {
 		line := must(c.in.ReadSlice('\n'))
+		if line[0] == '+' {
+			continue
+		}
 		length, _ := strconv.Atoi(string(line[1 : len(line)-2]))
 		switch line[0] {
 		case '-':
-			c.Errors++
+			if c.Errors++; c.Errors == 1 {
+				log.Printf("%s", line)
+			}
+		case ':':
+			if length == 0 && c.refusesZero {
+				c.Misses++
+			}
 		case '*':
+			if length <= 0 && c.refusesEmpty {
+				c.Misses++
+			}
 			count += max(0, length)
 		case '$':
 			if length < 0 {
@@ -200,19 +232,27 @@ func run(what load, until time.Time) result {
 	var seed [32]byte
 	binary.BigEndian.PutUint64(seed[:], rand.Uint64())
 	random := rand.NewChaCha8(seed)
-	c := &client{in: bufio.NewReaderSize(socket, 1<<16), random: random, draw: rand.New(random)}
+	c := &client{socket: socket, in: bufio.NewReaderSize(socket, 1<<16), random: random, draw: rand.New(random)}
+	if *name == "scan" {
+		c.scan(until)
+		return c.result
+	}
 	for count := what.pipeline; count == what.pipeline && time.Now().Before(until); {
-		c.out = c.out[:0]
+		c.out, c.pending = c.out[:0], 0
 		for count = 0; count < what.pipeline && what.add(c); {
 			count++
 		}
 		sent := time.Now()
 		must(socket.Write(c.out))
-		c.skipReplies(count)
-		c.waitsMs = append(c.waitsMs, float64(time.Since(sent))/1e6)
-		c.Commands += int64(count)
+		c.skipReplies(c.pending)
+		c.record(count, sent)
 	}
 	return c.result
+}
+
+func (c *client) record(count int, sent time.Time) {
+	c.waitsMs = append(c.waitsMs, float64(time.Since(sent))/1e6)
+	c.Commands += int64(count)
 }
 
 func must[T any](value T, err error) T {
@@ -236,6 +276,7 @@ func main() {
 	for range what.connections {
 		one := <-results
 		all.Commands, all.Errors, all.Misses = all.Commands+one.Commands, all.Errors+one.Errors, all.Misses+one.Misses
+		all.Cursor = one.Cursor
 		all.waitsMs = append(all.waitsMs, one.waitsMs...)
 	}
 	all.Seconds = time.Since(start).Seconds()

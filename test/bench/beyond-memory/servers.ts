@@ -7,14 +7,15 @@ import { promisify } from "node:util";
 import { installCondaProgram } from "../../support/conda.ts";
 import { MemoryGroup } from "../../support/limits/memory-group.ts";
 import { pause, pikaNode, type ServerCommand, ServerProcess } from "../harness/server-process.ts";
+import { buildLoad, type LoadFlags, type LoadReport, sendLoad } from "./load.ts";
 
 export const KVROCKS = { name: "kvrocks", version: "2.14.0" };
 const MIB = 2 ** 20;
 /** A server that uses less of a core than this has finished its compactions. */
 const IDLE_SHARE = 0.15;
-const SETTLE_STEP_MS = 500;
+const SETTLE_STEP_MS = 250;
 const SAMPLE_MS = 100;
-const MAX_SETTLE_STEPS = 600;
+const MAX_SETTLE_STEPS = 1200;
 
 export interface Contender {
   readonly command: (limitMib: number) => ServerCommand;
@@ -38,16 +39,6 @@ export const RIVAL: Contender = {
   }),
 };
 
-/** The flags of load.go. */
-export interface LoadFlags {
-  readonly load: string;
-  readonly keys: number;
-  readonly bytes: number;
-  readonly seconds: number;
-  readonly from?: number;
-  readonly to?: number;
-}
-
 /** What a server has used since it started. */
 export interface Usage {
   readonly cpuUs: number;
@@ -57,10 +48,7 @@ export interface Usage {
   readonly writtenBytes: number;
 }
 
-export interface SliceResult {
-  readonly commandCount: number;
-  readonly seconds: number;
-  readonly p99Ms: number;
+export interface SliceResult extends LoadReport {
   /** The highest RssAnon that was seen. */
   readonly peakBytes: number;
 }
@@ -69,6 +57,8 @@ export class LimitedServer {
   readonly process: ServerProcess;
   readonly #contender: Contender;
   readonly #group: MemoryGroup;
+  /** Each SCAN continues the previous one. Short scans from the start would find their keys in the page cache. */
+  #cursor = "0";
 
   private constructor(contender: Contender, group: MemoryGroup, server: ServerProcess) {
     this.#contender = contender;
@@ -85,8 +75,12 @@ export class LimitedServer {
       args: (port, directory) => ["-c", `${group.entrance}; exec "$@"`, "sh", command, ...args(port, directory)],
     };
     const server = await ServerProcess.start(limited);
-    execFileSync("go", ["build", "-o", join(server.directory, "load"), join(import.meta.dirname, "load.go")]);
+    buildLoad(server.directory);
     return new LimitedServer(contender, group, server);
+  }
+
+  get isNode(): boolean {
+    return this.#contender.database === PIKA.database;
   }
 
   /** Restarts the server over its data with another limit. */
@@ -98,16 +92,13 @@ export class LimitedServer {
 
   /** @throws if a command failed, or a key that was written is missing. */
   async send(flags: LoadFlags): Promise<SliceResult> {
-    const { port, directory, name } = this.process;
-    const args = Object.entries({ port, ...flags }).map(([flag, value]) => `-${flag}=${value}`);
     let peakBytes = 0;
     using _sampler = setInterval(() => {
       if (existsSync(`/proc/${this.process.pid}`)) peakBytes = Math.max(peakBytes, this.process.rssAnonBytes());
     }, SAMPLE_MS);
-    const { stdout } = await promisify(execFile)(join(directory, "load"), args);
-    const { Commands, Errors, Misses, Seconds, P99Ms } = JSON.parse(stdout);
-    if (Errors + Misses > 0) throw new Error(`${name}, ${flags.load}: ${Errors} errors and ${Misses} missing keys`);
-    return { commandCount: Commands, seconds: Seconds, p99Ms: P99Ms, peakBytes };
+    const report = await sendLoad(this.process, { ...flags, cursor: this.#cursor });
+    this.#cursor = report.cursor || this.#cursor;
+    return { ...report, peakBytes };
   }
 
   /** A suspended server keeps its pending compactions for later, and takes no CPU from the other one. */
@@ -147,7 +138,7 @@ export class LimitedServer {
 
   /** Waits for its compactions. A node may keep its last writes dirty for longer than that, so they are flushed first. */
   async settle(): Promise<void> {
-    if (this.#contender !== RIVAL) await promisify(execFile)("redis-cli", ["-p", `${this.process.port}`, "save"]);
+    if (this.isNode) await promisify(execFile)("redis-cli", ["-p", `${this.process.port}`, "save"]);
     for (let step = 0, idleCount = 0; step < MAX_SETTLE_STEPS && idleCount < 2; step++) {
       const before = this.process.cpuSeconds();
       await pause(SETTLE_STEP_MS);

@@ -24,3 +24,8 @@ export function formatSpread(spread: Spread, digits: number): string {
 export function percentileOf(values: readonly number[], percent: number): number {
   return values.toSorted((a, b) => a - b)[Math.ceil((values.length * percent) / 100) - 1] ?? Number.NaN;
 }
+
+/** The spread of the ratios between two series, round by round. */
+export function spreadOfRatios(ours: readonly number[], theirs: readonly number[]): Spread {
+  return spreadOf(ours.map((value, round) => value / (theirs[round] ?? Number.NaN)));
+}

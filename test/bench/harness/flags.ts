@@ -1,0 +1,25 @@
+/** Parses the values of flags that several benchmarks have. */
+
+import { existsSync } from "node:fs";
+import { join, resolve } from "node:path";
+import { hasCommit, ProgramCopy } from "../../releases/program-copy.ts";
+import { ROOT } from "./server-process.ts";
+
+export function parsePositive(flag: string, text: string): number {
+  const value = Number(text);
+  if (!(value > 0 && Number.isFinite(value))) throw new Error(`--${flag} takes a number above 0, not "${text}".`);
+  return value;
+}
+
+/**
+ * Returns the directory of a version of the program. A commit is unpacked into a directory that lasts until this process exits.
+ * @param version `pika` for this checkout, the path of another one, or a commit.
+ */
+export function checkOut(version: string): string {
+  if (version === "pika") return ROOT;
+  if (existsSync(join(version, "bin/pika"))) return resolve(version);
+  if (!hasCommit(version, "the benchmark")) throw new Error(`"${version}" is neither a checkout nor a commit.`);
+  const copy = new ProgramCopy(version);
+  process.once("exit", () => copy.remove());
+  return copy.path(".");
+}
