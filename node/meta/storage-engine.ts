@@ -3,6 +3,10 @@
 export const STORAGE_ENGINES = ["RocksDB", "LevelDB"] as const;
 export type StorageEngine = (typeof STORAGE_ENGINES)[number];
 
+/** How RocksDB compresses the SST and blob files that it writes. It reads files of either kind. */
+export const COMPRESSIONS = ["lz4", "zstd"] as const;
+export type Compression = (typeof COMPRESSIONS)[number];
+
 /** What a node says about its database. */
 export interface StorageReport {
   readonly engine: StorageEngine;

@@ -9,6 +9,7 @@
 import { LOG_LEVEL, type OptionTable, type OptionValues } from "../base/options.ts";
 import { AUTOMATIC_IO_THREADS } from "../base/process/io-threads.ts";
 import { DEFAULT_CACHE_BYTES, LEAST_CACHE_BYTES } from "../base/process/memory-limit.ts";
+import { COMPRESSIONS } from "../meta/storage-engine.ts";
 import { TABLE_MODULES } from "../meta/tables/table-modules.ts";
 
 const MIB = 1024 * 1024;
@@ -65,6 +66,12 @@ export const nodeOptions = {
     default: "auto",
     choices: ["auto", "rocksdb", "leveldb"],
     help: "storage engine; a database of the other engine is converted at startup; auto: keep it, and use RocksDB for a new one",
+  },
+  compression: {
+    kind: "choice",
+    default: "lz4",
+    choices: COMPRESSIONS,
+    help: "compression of the files that RocksDB writes from now on; zstd takes less disk and more CPU; LevelDB always uses Snappy",
   },
   managers: {
     kind: "list",

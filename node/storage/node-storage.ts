@@ -32,7 +32,7 @@ import { IndexMemory, type IndexMemoryOptions, indexLimitBytes } from "./index-m
 import { NodeStore } from "./node-store.ts";
 import { DiskSpace } from "./space/disk-space.ts";
 
-export interface NodeStorageOptions extends Pick<NodeOptions, "engine" | "dataCheckSeconds"> {
+export interface NodeStorageOptions extends Pick<NodeOptions, "engine" | "compression" | "dataCheckSeconds"> {
   readonly limits: NodeLimits;
   readonly isMember: boolean;
 }
@@ -171,6 +171,7 @@ export class NodeStorage {
       blockCacheBytes,
       indexBytes: indexLimitBytes(this.#indexMemory),
       descriptors: openFiles.database - DATABASE_FILES,
+      compression: this.#options.compression,
     };
     return new RocksStore({ location, tuning, onIterated });
   };

@@ -7,6 +7,7 @@
 import { createRequire } from "node:module";
 import { OperatingError } from "../../base/errors.ts";
 import { noteValues } from "../../base/network/large-reads.ts";
+import type { Compression } from "../../meta/storage-engine.ts";
 import { explainLoadFailure } from "./load-failure.ts";
 
 /** The addon reads `start` and `end` of a buffer, if it has them, so a part of it needs no object of its own. */
@@ -23,7 +24,7 @@ export interface NativeReader {
 export interface NativeOptions {
   readonly name: "default";
   readonly mode: "pessimistic";
-  readonly compression: "lz4";
+  readonly compression: Compression;
   readonly writeBufferSize: number;
   readonly maxWriteBufferNumber: number;
   readonly maxWriteBufferSizeToMaintain: number;

@@ -1,5 +1,6 @@
 /** How RocksDB is set up, and how many of its files may stay open. Pure. */
 
+import type { Compression } from "../../meta/storage-engine.ts";
 import type { NativeOptions } from "./binding.ts";
 
 export interface RocksTuning {
@@ -11,6 +12,8 @@ export interface RocksTuning {
   readonly indexBytes: number;
   /** The most files that may be open. */
   readonly descriptors: number;
+  /** The compression of new SST and blob files. The default is LZ4. */
+  readonly compression?: Compression;
 }
 
 /** The memory that indexes and filters take if all SST files are open, and the size of those files. */
@@ -64,7 +67,7 @@ export function nativeOptions(tuning: RocksTuning, { maxOpenFiles, hasFilters }:
     name: "default",
     // Batches are written one at a time, so they never conflict. Locking a key is cheaper than validating it.
     mode: "pessimistic",
-    compression: "lz4",
+    compression: tuning.compression ?? "lz4",
     writeBufferSize: tuning.writeBufferBytes,
     maxWriteBufferNumber: 2,
     // Flushed memtables would be kept for validation. 0 means the maximum.

@@ -47,6 +47,7 @@ const ADDED_IN: Readonly<Record<string, string>> = {
   dataCheckSeconds: "0.3.0",
   metricsTables: "0.3.0",
   ioThreads: "0.4.0",
+  compression: "0.6.0",
 };
 
 /** The options in `config` that not all versions have, each with its first one. */
