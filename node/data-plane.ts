@@ -95,10 +95,12 @@ export interface DataPlaneDeps {
   readonly resolve: (argv: Argv) => Command<never> | string;
   readonly logger: Logger;
   /**
-   * Is notified of damage that the binlog's readers find. If it is given, damage that a command meets fails only that command,
+   * Is notified of damage that the readers of the binlog or of records find. If it is given, damage that a command meets fails only that command,
    * and a database that takes no writes because of damage makes the node refuse them.
    */
   readonly onDamage?: (error: unknown) => void;
+  /** See RecordWriterDeps. Absent where no other release will open the data. */
+  readonly raiseVersion?: () => void;
   /** Ends the process at once: nothing that is not durable may be promised any more. */
   readonly fatal: (error: unknown) => void;
 }
@@ -157,6 +159,9 @@ export class DataPlane implements Service {
       clock,
       account: new TimeAccount(clock, deps.coreWaitMs),
       log: this.#gate,
+      level: options.level,
+      raiseVersion: deps.raiseVersion,
+      onDamage: deps.onDamage,
       fatal,
       ...(deps.onDamage && { onUnwritable: () => this.#room.refuseAll(UNWRITABLE) }),
       ceilingOf: (space) => this.executors.find(space.table as TableId, space.slot)?.followersAcknowledged ?? Infinity,

@@ -319,6 +319,7 @@ class PikaNode implements RunningNode {
         clock: this.#clock,
         store: storage.store,
         onDamage: storage.damage.report,
+        raiseVersion: () => directory.noteLongRecords(),
         files: new NodeFileSystem((isWriting) => this.#http?.set("isWritingLog", isWriting)),
         coreWaitMs: measureCoreWaitMs,
         activity: this.#http?.activity,

@@ -13,6 +13,7 @@ import type { TimeAccount } from "../base/time/time-account.ts";
 import type { WorkKind } from "../base/time/work-kinds.ts";
 import type { RecordCache } from "./cache/record-cache.ts";
 import type { SlotSpace } from "./slot-space.ts";
+import type { StoreIterator } from "./store/store.ts";
 import {
   isStoreDamage,
   type RangeRead,
@@ -78,8 +79,12 @@ export abstract class BackgroundRounds<Deps extends BackgroundDeps> {
   protected abstract forgetProgress(): void;
 
   /** The first entries of a range. Resolves when there is time to work on them. */
-  protected async read(range: StoreRange, limit: number, maxBytes?: number): Promise<readonly StoreEntry[]> {
-    const iterator = this.deps.store.iterate({ ...range, limit });
+  protected read(range: StoreRange, limit: number, maxBytes?: number): Promise<readonly StoreEntry[]> {
+    return this.readFrom(this.deps.store.iterate({ ...range, limit }), limit, maxBytes);
+  }
+
+  /** As `read`, from an iterator that it closes. */
+  protected async readFrom(iterator: StoreIterator, limit: number, maxBytes?: number): Promise<readonly StoreEntry[]> {
     try {
       return await iterator.next(limit, maxBytes);
     } finally {

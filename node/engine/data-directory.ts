@@ -3,6 +3,7 @@
  *
  *   identity.json   {"formatVersion": 1, "clusterId": 32 hex or null, "nodeId": 32 hex, "hasData": boolean}
  *                   with RocksDB: "formatVersion": 2, which 0.2.0 refuses, and "engine": "RocksDB"
+ *                   with long records: "formatVersion": 3, which 0.5.0 refuses, and "engine"
  *   lock            the process that uses the directory: its pid and start time
  *   crash-check     how far its files were read since a process on it was killed (crash-check.ts)
  *   protected       the mark of data that a node without managers began, to which protected mode applies (standalone-access.ts)
@@ -50,8 +51,11 @@ import { isRunning, markOf } from "../base/process/process-mark.ts";
 import { type ClusterId, type NodeId, parseClusterId, parseNodeId } from "../meta/ids.ts";
 import { STORAGE_ENGINES, type StorageEngine } from "../meta/storage-engine.ts";
 import { finishForcedClose } from "./rocksdb/forced-close.ts";
+import { storeError } from "./store/disk-store.ts";
 
-const FORMAT_VERSION = 2;
+const FORMAT_VERSION = 3;
+/** That of the releases which know both engines, but no long records. */
+const ENGINES_FORMAT_VERSION = 2;
 /** That of the releases which know only LevelDB. A directory keeps it for as long as they could open it. */
 const LEVELDB_FORMAT_VERSION = 1;
 const DATABASE = "database";
@@ -73,6 +77,8 @@ export interface DataIdentity {
   readonly engine: StorageEngine;
   /** The database of `engine` is complete, and may still lie beside the former one (`switchDatabase`). */
   readonly isSwitching?: true;
+  /** The database may hold records in the forms of feature level 6 (`noteLongRecords`). */
+  readonly hasLongRecords?: true;
 }
 
 export interface DataDirectoryOptions {
@@ -134,6 +140,19 @@ export class DataDirectory {
   noteData(): void {
     if (this.#identity.hasData) return;
     this.#replaceIdentity({ ...this.#identity, hasData: true });
+  }
+
+  /**
+   * Makes releases before 0.6.0 refuse the directory, durably and for ever.
+   * @throws OperatingError StoreFull, or another error of a store.
+   */
+  noteLongRecords(): void {
+    if (this.#identity.hasLongRecords) return;
+    try {
+      this.#replaceIdentity({ ...this.#identity, hasLongRecords: true });
+    } catch (error) {
+      throw storeError(error, `writing ${IDENTITY}`, this.databasePath);
+    }
   }
 
   get hasDatabase(): boolean {
@@ -302,7 +321,8 @@ function readIdentity(path: string): DataIdentity | undefined {
   const node = parseNodeId(String(fields?.nodeId));
   const hasData = fields?.hasData;
   const isClusterRight = cluster !== undefined || fields?.clusterId === null;
-  const named = STORAGE_ENGINES.find((name) => version === FORMAT_VERSION && name === fields?.engine);
+  const hasEngine = version === ENGINES_FORMAT_VERSION || version === FORMAT_VERSION;
+  const named = STORAGE_ENGINES.find((name) => hasEngine && name === fields?.engine);
   const engine = version === LEVELDB_FORMAT_VERSION ? "LevelDB" : named;
   if (engine === undefined || !isClusterRight || node === undefined || typeof hasData !== "boolean") {
     throw new OperatingError(
@@ -313,7 +333,14 @@ function readIdentity(path: string): DataIdentity | undefined {
       },
     );
   }
-  return { cluster, node, hasData, engine, ...(fields?.isSwitching === true && { isSwitching: true }) };
+  return {
+    cluster,
+    node,
+    hasData,
+    engine,
+    ...(fields?.isSwitching === true && { isSwitching: true }),
+    ...(version === FORMAT_VERSION && { hasLongRecords: true }),
+  };
 }
 
 function checkIdentity(path: string, known: DataIdentity, options: DataDirectoryOptions): void {
@@ -369,10 +396,12 @@ function createIdentity(path: string, options: DataDirectoryOptions): DataIdenti
   return identity;
 }
 
-function writeIdentity(path: string, { cluster, node, hasData, engine, isSwitching }: DataIdentity): void {
+function writeIdentity(path: string, identity: DataIdentity): void {
+  const { cluster, node, hasData, engine, isSwitching, hasLongRecords } = identity;
   const first = { formatVersion: LEVELDB_FORMAT_VERSION, clusterId: cluster ?? null, nodeId: node, hasData };
-  const isFirst = engine === "LevelDB" && !isSwitching;
-  const fields = isFirst ? first : { ...first, formatVersion: FORMAT_VERSION, engine, isSwitching };
+  const isFirst = engine === "LevelDB" && !isSwitching && !hasLongRecords;
+  const formatVersion = hasLongRecords ? FORMAT_VERSION : ENGINES_FORMAT_VERSION;
+  const fields = isFirst ? first : { ...first, formatVersion, engine, isSwitching };
   replaceFile(join(path, IDENTITY), `${JSON.stringify(fields, undefined, 2)}\n`);
 }
 

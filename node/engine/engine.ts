@@ -17,6 +17,7 @@ import type { Clock } from "../base/clock.ts";
 import { codeOf } from "../base/errors.ts";
 import { Pace } from "../base/time/pace.ts";
 import { TimeAccount } from "../base/time/time-account.ts";
+import { MAX_FEATURE_LEVEL } from "../meta/protocol-version.ts";
 import type { BackgroundDeps } from "./background-rounds.ts";
 import type { DirtyList } from "./cache/dirty-list.ts";
 import { DirtyTracker } from "./cache/dirty-tracker.ts";
@@ -41,13 +42,22 @@ import {
 } from "./format/key-codec.ts";
 import { decodeSlotRecord, encodeSlotRecord, type SlotRecord } from "./format/slot-record.ts";
 import { IncomingGenerations } from "./incoming-generations.ts";
+import { RecordWriter, type RecordWriterDeps } from "./long-records/record-writer.ts";
+import { WholeIterator } from "./long-records/whole-iterator.ts";
 import { IndexBuilder } from "./ordered/index-builder.ts";
 import { IndexMerger, type IndexWorkDeps } from "./ordered/index-merger.ts";
 import { IndexSwitch } from "./ordered/index-switch.ts";
 import { ReadPath } from "./reads/read-path.ts";
 import { RecordSampler } from "./reads/record-sampler.ts";
 import { type SlotIdentity, SlotSpace } from "./slot-space.ts";
-import { isStoreDamage, type Store, type StoreBatch } from "./store/store.ts";
+import {
+  isStoreDamage,
+  type Store,
+  type StoreBatch,
+  type StoreIterator,
+  type StoreRange,
+  type StoreSnapshot,
+} from "./store/store.ts";
 import { OverlayTransaction } from "./transactions/overlay-transaction.ts";
 import { SideTransactions } from "./transactions/side-transactions.ts";
 import type { SlotChanges, TransactionDeps } from "./transactions/transaction-deps.ts";
@@ -58,7 +68,7 @@ const NOTHING = Buffer.alloc(0);
 /** Slot records read at a time when the database is opened. */
 const OPEN_SLICE = 1024;
 
-export interface EngineDeps {
+export interface EngineDeps extends Partial<RecordWriterDeps> {
   readonly store: Store;
   readonly clock: Clock;
   /** The node's. Absent: one of its own. */
@@ -67,6 +77,8 @@ export interface EngineDeps {
   readonly fatal: FlusherDeps["fatal"];
   /** Damage does not end the node if this is given. It is notified when the database takes no more writes because of damage. */
   readonly onUnwritable?: FlusherDeps["onUnwritable"];
+  /** Is notified of a long record that has lost its body. The store reports all other damage itself. */
+  readonly onDamage?: ((error: unknown) => void) | undefined;
   /** See FlusherDeps; no ceiling when absent. */
   readonly ceilingOf?: FlusherDeps["ceilingOf"];
   readonly commitIndexOf?: FlusherDeps["commitIndexOf"];
@@ -102,6 +114,7 @@ export interface StoredSlot {
 export class Engine {
   readonly account: TimeAccount;
   readonly flusher: Flusher;
+  readonly writer: RecordWriter;
   readonly elasticCache: ElasticCache;
   readonly garbage: GarbageCollector;
   readonly keyspaces: KeyspaceCollector;
@@ -112,6 +125,7 @@ export class Engine {
   readonly indexBuilder: IndexBuilder;
   readonly indexMerger: IndexMerger;
   readonly #store: Store;
+  readonly #onDamage: (error: unknown) => void;
   readonly #cache: RecordCache;
   readonly #reads: ReadPath;
   readonly #transaction: OverlayTransaction;
@@ -131,10 +145,12 @@ export class Engine {
     const slab = new Slab(chunkBytesFor(options.cacheBytes));
     const dirty = new DirtyTracker(slab);
     const cache = new RecordCache(options, { slab, dirty, spaces: this.#byGeneration });
+    this.#onDamage = (error) => deps.onDamage?.(error);
+    this.writer = new RecordWriter({ level: deps.level ?? (() => MAX_FEATURE_LEVEL), raiseVersion: deps.raiseVersion });
     const readFailed = (error: unknown): void => {
       if (deps.onUnwritable === undefined || !isStoreDamage(error)) deps.fatal(error);
     };
-    const reads = new ReadPath(options, { store, cache, clock, account, fatal: readFailed });
+    const reads = new ReadPath(options, { store, cache, clock, account, fatal: readFailed, onDamage: this.#onDamage });
     this.#store = store;
     this.account = account;
     this.sampler = new RecordSampler(store, cache);
@@ -155,6 +171,7 @@ export class Engine {
       store,
       cache,
       reads,
+      writer: this.writer,
       clock,
       pace: new Pace(account, "flush"),
       log: deps.log,
@@ -368,6 +385,11 @@ export class Engine {
   /** Begins to read a record into the cache on the thread pool. False if it is cached, absent for sure, or quick to read. */
   readAhead(space: SlotSpace, database: number, key: BufferRange): boolean {
     return this.#reads.readAhead(space, space.databases?.keyspaces[database] ?? database, key);
+  }
+
+  /** Reads a range of a live generation with whole records, as it was at the snapshot. The iterator must be closed. */
+  iterateWhole(range: StoreRange, snapshot: StoreSnapshot): StoreIterator {
+    return new WholeIterator(this.#store, range, { snapshot, onDamage: this.#onDamage });
   }
 
   /** Holds the value of a record that was read just now as it is. The snapshot must be closed. */

@@ -17,6 +17,7 @@ import { DeadBytes } from "./cleanup/dead-bytes.ts";
 import { DatabaseMap } from "./format/database-map.ts";
 import type { Generation } from "./format/key-codec.ts";
 import { MAX_TERM_ENDS, type SlotRecord } from "./format/slot-record.ts";
+import type { RecordWriter } from "./long-records/record-writer.ts";
 import { builtShare } from "./ordered/build-position.ts";
 import type { FrozenIndex, SlotIndex } from "./ordered/slot-index.ts";
 import type { ExpiryGaps } from "./reads/expiry-gaps.ts";
@@ -26,6 +27,7 @@ import type { TreeId } from "./transaction.ts";
 export interface FrozenSet {
   readonly list: DirtyList;
   readonly hashKey: HashKey;
+  readonly writer: RecordWriter;
   /** What the slot record will say with it. */
   record: SlotRecord;
   readonly droppedTrees: ReadonlySet<TreeId>;
@@ -107,6 +109,8 @@ export class SlotSpace {
   settleCount = 0;
   /** The highest `settleCount` of generations before this one, which the slot may go back to. */
   #settledBefore = 0;
+  /** The share of long records among the latest reads of records on the thread pool. */
+  longReadShare = 0;
   /** No freeze before this tick, so that a scan that read a piece can use it. */
   holdUntilTick = 0;
   /** No expiry entry in the database is due before this: 0 where that is not known yet. Milliseconds since 1970. */

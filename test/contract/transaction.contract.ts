@@ -15,9 +15,9 @@ import {
   type RecordHeader,
   recordHeaderBytes,
   recordPayloadStart,
+  SCANNED_VALUE_BYTES,
   writeRecordHeader,
 } from "../../node/engine/format/record-format.ts";
-import { SCANNED_VALUE_BYTES } from "../../node/engine/reads/record-pack.ts";
 import { type Transaction, View } from "../../node/engine/transaction.ts";
 import { HEADER_BYTES } from "../../node/engine/trees/page.ts";
 import { DATABASE_COUNT, INTERNAL_DATABASE } from "../../node/meta/tables/databases.ts";

@@ -31,6 +31,8 @@ export const FLAG_ABSENT = 1 << 27;
 export const FLAG_PAGE = 1 << 26;
 /** Read on the thread pool for a command that has yet to run. That first use earns it no second chance. */
 export const FLAG_AWAITED = 1 << 25;
+/** A dirty record that has replaced a long one, whose body the database may have or get. */
+export const FLAG_WAS_LONG = 1 << 24;
 export const KEY_LENGTH_MASK = 0xffff;
 
 export const PAGE_KEY_BYTES = 10;

@@ -6,6 +6,7 @@
  */
 
 import { assert } from "../../base/assert.ts";
+import type { RecordWriter } from "../long-records/record-writer.ts";
 import type { FrozenSet, SlotSpace } from "../slot-space.ts";
 import {
   ENTRY_HEADER_BYTES,
@@ -120,13 +121,14 @@ export class DirtyTracker {
   }
 
   /** Takes all that is dirty of a slot now, as of its applied index, for the flusher. */
-  freeze(space: SlotSpace): FrozenSet {
+  freeze(space: SlotSpace, writer: RecordWriter): FrozenSet {
     assert(space.frozen === undefined, "a slot has at most one frozen set");
     space.arriving?.finish();
     const list = space.dirty ?? new DirtyList();
     const frozen: FrozenSet = {
       list,
       hashKey: space.hashKey,
+      writer,
       record: space.toRecord(),
       droppedTrees: new Set(space.droppedTrees),
       droppedGenerations: space.droppedGenerations,

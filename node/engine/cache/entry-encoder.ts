@@ -5,15 +5,16 @@
  */
 
 import { hash32 } from "../../base/bytes/hash.ts";
-import { expiryKey, rawPageKey, recordKey } from "../format/key-codec.ts";
+import { bodyKey, expiryKey, rawPageKey, recordKey } from "../format/key-codec.ts";
 import { keyspaceOf } from "../format/keyspace-salt.ts";
 import { recordDueMs } from "../format/record-format.ts";
+import type { BatchOutput } from "../long-records/record-writer.ts";
 import type { FrozenSet } from "../slot-space.ts";
-import type { StoreBatch } from "../store/store.ts";
 import {
   ENTRY_HEADER_BYTES,
   FLAG_ABSENT,
   FLAG_PAGE,
+  FLAG_WAS_LONG,
   KEY_LENGTH_MASK,
   WORD_FLAGS,
   WORD_HASH,
@@ -29,7 +30,7 @@ export function encodeEntry(
   ref: Ref,
   target: {
     readonly frozen: FrozenSet;
-    readonly out: Pick<StoreBatch, "put" | "delete">;
+    readonly out: BatchOutput;
   },
 ): void {
   const { buf, words } = slab.chunkOf(ref);
@@ -44,10 +45,17 @@ export function encodeEntry(
   const key = flags & FLAG_PAGE ? rawPageKey(generation, range) : keyOfRecord(frozen, hash, range);
   if (flags & FLAG_ABSENT) {
     out.delete(key);
+    if (flags & FLAG_WAS_LONG) out.delete(bodyKey(key));
     return;
   }
-  out.put(key, buf.subarray(end, end + (words[at + WORD_LENGTH] as number)));
-  const expireAtMs = flags & FLAG_PAGE ? 0 : recordDueMs(buf, end);
+  const value = buf.subarray(end, end + (words[at + WORD_LENGTH] as number));
+  if (flags & FLAG_PAGE) {
+    out.put(key, value);
+    return;
+  }
+  const hasBody = frozen.writer.put(out, key, value);
+  if (!hasBody && flags & FLAG_WAS_LONG) out.delete(bodyKey(key));
+  const expireAtMs = recordDueMs(buf, end);
   if (expireAtMs !== 0) {
     out.put(expiryKey(generation, { expireAtMs, hash }, range), NOTHING);
     if (expireAtMs < frozen.nextExpiryMs) frozen.nextExpiryMs = expireAtMs;

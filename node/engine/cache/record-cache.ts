@@ -12,6 +12,8 @@
  */
 
 import type { Generation } from "../format/key-codec.ts";
+import { storesBytes } from "../format/record-format.ts";
+import { LONG_RECORD_BYTES } from "../long-records/head.ts";
 import type { FrozenSet, SlotSpace } from "../slot-space.ts";
 import type { TreeId, View } from "../transaction.ts";
 import type { OverlayEntry } from "../transactions/overlay-entry.ts";
@@ -24,6 +26,7 @@ import {
   FLAG_PAGE,
   FLAG_PARITY,
   FLAG_REFERENCED,
+  FLAG_WAS_LONG,
   KEY_LENGTH_MASK,
   mixEntryHash,
   PAGE_KEY_BYTES,
@@ -45,8 +48,8 @@ import { ALLOCATED, type Ref, type Slab } from "./slab.ts";
 const LOOP_COPY_BYTES = 40;
 /** A tombstone moves to a smaller item if it leaves more than this behind. */
 const LARGE_TOMBSTONE_BYTES = 256;
-/** Replaying an edit of a page takes about as long as replaying a SET of this size. */
-const PAGE_EDIT_BYTES = 256;
+/** Replaying an edit of a page or of a long collection takes about as long as replaying a SET of this size. */
+const EDIT_BYTES = 256;
 /** Items that one `trim` looks at, so that it takes at most some 100 µs; what is left over is done by the next ones. */
 const TRIM_STEPS = 4096;
 /** After the rest of one round of the clock's hand and two whole ones, all that can be evicted has been. */
@@ -184,7 +187,7 @@ export class RecordCache {
       const made = this.#make(space.generation, entry, valueBytes);
       this.#copyValue(made, entry);
       this.index.insert(made);
-      this.dirty.afterChange(space, made);
+      this.#changed(space, made, entry);
       return;
     }
     if (entry.undo === undefined) this.dirty.beforeChange(space, ref);
@@ -194,20 +197,20 @@ export class RecordCache {
       words[at + WORD_FLAGS] = ((words[at + WORD_FLAGS] as number) & ~(FLAG_ABSENT | FLAG_AWAITED)) | FLAG_REFERENCED;
       words[at + WORD_LENGTH] = valueBytes;
       this.#copyValue(ref, entry);
-      this.dirty.afterChange(space, ref);
+      this.#changed(space, ref, entry);
       return;
     }
     const moved = this.#make(space.generation, entry, valueBytes);
     this.#copyValue(moved, entry);
     this.#replace(ref, moved, isAlone);
-    this.dirty.afterChange(space, moved);
+    this.#changed(space, moved, entry);
   }
 
   /** The entry's page was edited in place: it has the length and content that `entry` says, and is dirty. */
   edited(space: SlotSpace, entry: OverlayEntry): void {
     const { words } = this.slab.chunkOf(entry.ref);
     words[this.slab.wordOf(entry.ref) + WORD_LENGTH] = entry.bodyEnd - entry.bodyStart;
-    this.dirty.afterChange(space, entry.ref, PAGE_EDIT_BYTES);
+    this.dirty.afterChange(space, entry.ref, EDIT_BYTES);
   }
 
   /** Makes the entry one that says "there is none", dirty until the database knows. */
@@ -217,19 +220,40 @@ export class RecordCache {
       const made = this.#make(space.generation, entry, 0);
       this.#setAbsent(made);
       this.index.insert(made);
-      this.dirty.afterChange(space, made);
+      this.#changed(space, made, entry);
       return;
     }
     if (entry.undo === undefined) this.dirty.beforeChange(space, ref);
     if (this.slab.chunkOf(ref).itemBytes <= ENTRY_HEADER_BYTES + LARGE_TOMBSTONE_BYTES) {
       this.#setAbsent(ref);
-      this.dirty.afterChange(space, ref);
+      this.#changed(space, ref, entry);
       return;
     }
     const moved = this.#make(space.generation, entry, 0);
     this.#setAbsent(moved);
     this.#replace(ref, moved, isAlone);
-    this.dirty.afterChange(space, moved);
+    this.#changed(space, moved, entry);
+  }
+
+  /** The item at `ref` now holds what `entry` has written or deleted. */
+  #changed(space: SlotSpace, ref: Ref, entry: OverlayEntry): void {
+    if (entry.oldBytes < LONG_RECORD_BYTES || entry.pageFlag !== 0) {
+      this.dirty.afterChange(space, ref);
+      return;
+    }
+    const flags = this.flagsOf(ref);
+    this.#setFlags(ref, flags | FLAG_WAS_LONG);
+    // A replay reads a collection once, and then repeats each edit from a short command.
+    const isEdit = (flags & (FLAG_DIRTY | FLAG_ABSENT)) === FLAG_DIRTY && !storesBytes(entry.type);
+    this.dirty.afterChange(
+      space,
+      ref,
+      isEdit ? EDIT_BYTES + Math.max(0, this.sizeOf(ref) - entry.oldBytes) : undefined,
+    );
+  }
+
+  #setFlags(ref: Ref, flags: number): void {
+    this.slab.chunkOf(ref).words[this.slab.wordOf(ref) + WORD_FLAGS] = flags;
   }
 
   /** Makes the page at `ref`, which is in no dirty list, the slot's page of that key, without copying its bytes. */
@@ -266,7 +290,7 @@ export class RecordCache {
     const made = this.#make(space.generation, entry, entry.bodyEnd - entry.bodyStart);
     if (entry.existed) this.#copyValue(made, entry);
     else this.#setAbsent(made);
-    this.slab.chunkOf(made).words[this.slab.wordOf(made) + WORD_FLAGS] = this.flagsOf(made) & ~FLAG_REFERENCED;
+    this.#setFlags(made, this.flagsOf(made) & ~FLAG_REFERENCED);
     this.index.insert(made);
     if (entry.pageFlag === 0) this.#startProbation(made, mixEntryHash(entry.hash, space.generation, 0));
   }
@@ -315,6 +339,7 @@ export class RecordCache {
     this.readers.beforeClean(ref, !isDropped);
     this.dirty.clean(frozen, position);
     const flags = this.flagsOf(ref);
+    if (flags & FLAG_WAS_LONG) this.#setFlags(ref, flags & ~FLAG_WAS_LONG);
     if (flags & FLAG_ABSENT) {
       if (space.isComplete) this.drop(ref);
     } else if (isDropped) {

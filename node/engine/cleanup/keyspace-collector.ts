@@ -11,8 +11,16 @@
 import type { Keyspace } from "../../meta/tables/databases.ts";
 import { type BackgroundDeps, BackgroundRounds, keyBehind, SlotTurns } from "../background-rounds.ts";
 import { type DatabaseMap, NO_DATABASE } from "../format/database-map.ts";
-import { type Generation, KEYSPACES, keyspacesRange, recordKeyOffset, recordKeyspace } from "../format/key-codec.ts";
+import {
+  bodyRange,
+  type Generation,
+  KEYSPACES,
+  keyspacesRange,
+  recordKeyOffset,
+  recordKeyspace,
+} from "../format/key-codec.ts";
 import { recordTreeIds } from "../format/record-format.ts";
+import { WholeIterator } from "../long-records/whole-iterator.ts";
 import type { SlotSpace } from "../slot-space.ts";
 import type { StoreEntry, StoreRange } from "../store/store.ts";
 import { MISS, View } from "../transaction.ts";
@@ -81,6 +89,7 @@ export class KeyspaceCollector extends BackgroundRounds<KeyspaceCollectorDeps> {
       const { range } = pass.compaction;
       pass.compaction = undefined;
       await this.deps.store.compact(range);
+      await this.deps.store.compact(bodyRange(range));
       return true;
     }
     if (pass === undefined || isOver(pass)) {
@@ -103,7 +112,9 @@ export class KeyspaceCollector extends BackgroundRounds<KeyspaceCollectorDeps> {
 
   /** Deletes the next records of a run. */
   async #workOff(space: SlotSpace, pass: Pass, run: StoreRange): Promise<void> {
-    const entries = await this.read(run, TURN_RECORDS, TURN_BYTES);
+    // Reading the bodies here keeps the transactions below from waiting for the disk. A lone one is being flushed.
+    const records = new WholeIterator(this.deps.store, run, { onLoneBody: () => {} });
+    const entries = await this.readFrom(records, TURN_RECORDS, TURN_BYTES);
     for (let at = 0; at < entries.length; at += GROUP_RECORDS) {
       await this.#remove(space, pass.generation, entries.slice(at, at + GROUP_RECORDS));
       if (this.pace.isOver()) await this.pace.nextSlice();

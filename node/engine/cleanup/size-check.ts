@@ -10,8 +10,9 @@ import { PAGE_KEY_BYTES } from "../cache/cache-entry.ts";
 import type { DirtyTracker } from "../cache/dirty-tracker.ts";
 import { KEYSPACES, keyspacesRange, recordKeyOffset, treeRange } from "../format/key-codec.ts";
 import type { SlotRecord } from "../format/slot-record.ts";
+import { wholeRecordBytes } from "../long-records/head.ts";
 import type { SlotSpace } from "../slot-space.ts";
-import type { Store, StoreIterator } from "../store/store.ts";
+import type { Store, StoreEntry, StoreIterator } from "../store/store.ts";
 
 const SLICE_ENTRIES = 512;
 const SLICE_BYTES = 1024 * 1024;
@@ -26,7 +27,7 @@ export interface SizeCheckDeps {
 
 interface Part {
   readonly iterator: StoreIterator;
-  readonly keyBytesOf: (key: Buffer) => number;
+  readonly sizeOf: (entry: StoreEntry) => number;
 }
 
 /** A generation that the database does not have yet was made by this process, so its size needs no count. */
@@ -62,24 +63,26 @@ export async function verifySize(space: SlotSpace, deps: SizeCheckDeps, signal: 
 async function openParts({ generation, nextTreeId }: SlotRecord, store: Store, parts: Part[]): Promise<void> {
   const snapshot = store.snapshot();
   try {
-    const keyBytesOf = (key: Buffer) => key.length - recordKeyOffset(key);
-    parts.push({ iterator: store.iterate(keyspacesRange(generation, 0, 1), snapshot), keyBytesOf });
-    parts.push({ iterator: store.iterate(keyspacesRange(generation, 1, KEYSPACES), snapshot), keyBytesOf });
+    const sizeOf = ({ key, value }: StoreEntry) =>
+      key.length - recordKeyOffset(key) + wholeRecordBytes(value, 0, value.length);
+    parts.push({ iterator: store.iterate(keyspacesRange(generation, 0, 1), snapshot), sizeOf });
+    parts.push({ iterator: store.iterate(keyspacesRange(generation, 1, KEYSPACES), snapshot), sizeOf });
     // Later trees were written ahead of a flush that has not ended.
     const pages = { gte: treeRange(generation, 1).gte, lt: treeRange(generation, nextTreeId).gte };
-    if (nextTreeId > 1) parts.push({ iterator: store.iterate(pages, snapshot), keyBytesOf: () => PAGE_KEY_BYTES });
+    if (nextTreeId > 1)
+      parts.push({ iterator: store.iterate(pages, snapshot), sizeOf: ({ value }) => PAGE_KEY_BYTES + value.length });
   } finally {
     await snapshot.close();
   }
 }
 
-async function countPart({ iterator, keyBytesOf }: Part, pace: Pace, signal: AbortSignal): Promise<number> {
+async function countPart({ iterator, sizeOf }: Part, pace: Pace, signal: AbortSignal): Promise<number> {
   let sizeBytes = 0;
   for (;;) {
     signal.throwIfAborted();
     const entries = await iterator.next(SLICE_ENTRIES, SLICE_BYTES);
     if (entries.length === 0) return sizeBytes;
     if (pace.isOver()) await pace.nextSlice();
-    for (const { key, value } of entries) sizeBytes += keyBytesOf(key) + value.length;
+    for (const entry of entries) sizeBytes += sizeOf(entry);
   }
 }

@@ -24,6 +24,7 @@ import { makeRoom } from "../../resp/memory-shortage.ts";
 import type { RecordCache } from "../cache/record-cache.ts";
 import { slotKey } from "../format/key-codec.ts";
 import { decodeSlotRecord } from "../format/slot-record.ts";
+import type { RecordWriter } from "../long-records/record-writer.ts";
 import type { ReadPath } from "../reads/read-path.ts";
 import type { FrozenSet, SlotSpace } from "../slot-space.ts";
 import { isStoreDamage, type Store, type StoreBatch, type WriteOptions } from "../store/store.ts";
@@ -63,6 +64,7 @@ export interface FlusherDeps {
   readonly store: Store;
   readonly cache: RecordCache;
   readonly reads: ReadPath;
+  readonly writer: RecordWriter;
   readonly clock: Clock;
   readonly pace: Pace;
   readonly log: LogGate;
@@ -207,6 +209,7 @@ export class Flusher {
   /** Writes what is no slot's dirty set. After StoreFull the database is opened again, as after a flush. */
   async write(batch: StoreBatch, options: WriteOptions): Promise<void> {
     try {
+      this.#deps.writer.beforeWrite();
       await this.#deps.store.write(batch, options);
     } catch (error) {
       if (codeOf(error) === "StoreFull") this.#noteFull();
@@ -351,7 +354,7 @@ export class Flusher {
       this.#held = this.#held.filter((other) => other !== space);
       return space.frozen;
     }
-    return space.isQueued ? this.#deps.cache.dirty.freeze(space) : undefined;
+    return space.isQueued ? this.#deps.cache.dirty.freeze(space, this.#deps.writer) : undefined;
   }
 
   async #exclusively(work: () => Promise<void>): Promise<void> {
@@ -414,7 +417,7 @@ export class Flusher {
         waiting.push(space);
         continue;
       }
-      offer(space, dirty.freeze(space));
+      offer(space, dirty.freeze(space, this.#deps.writer));
     }
     dirty.queue = waiting;
     this.#held = stillHeld;
@@ -463,6 +466,7 @@ export class Flusher {
       if (written.length === 0) return true;
       await log.syncExecuted(written.map(toApplied));
       this.#makeRoomFor(assembled.batch);
+      this.#deps.writer.beforeWrite();
       await store.write(assembled.batch, { sync: true });
       this.flushCount++;
       this.flushedBytes += assembled.batch.sizeBytes;

@@ -16,6 +16,7 @@ import type { PageNumber, TreeId } from "../transaction.ts";
 export type Generation = number;
 
 /** The kind byte within the generations of slots. */
+const KIND_BODY = 0x00;
 const KIND_RECORD = 0x01;
 export const KIND_PAGE = 0x02;
 const KIND_EXPIRY = 0x03;
@@ -32,6 +33,7 @@ const NODE_DROPPED_GENERATION = 0x03;
 const NODE_INCOMING_GENERATION = 0x04;
 const NODE_BATCH_MARK = 0x05;
 
+const GENERATION_BYTES = 8;
 const PREFIX_BYTES = 9;
 /** One more than the highest key space. */
 export const KEYSPACES = 2 ** 32;
@@ -70,11 +72,11 @@ export function isDataKey(kind: number, sizeBytes: number): boolean {
   return sizeBytes >= (MIN_DATA_KEY_BYTES[kind] ?? Number.POSITIVE_INFINITY);
 }
 
-/** The record that holds the node's counters. */
 export function generationOf(key: Buffer): Generation {
   return readU64(key, 0);
 }
 
+/** The record that holds the node's counters. */
 export function countersKey(): Buffer {
   return newKey(0, NODE_COUNTERS, 0);
 }
@@ -161,6 +163,32 @@ export function recordKey(place: RecordPlace, hash: number, userKey: BufferRange
   writeU32(key, offset - 4, hash);
   copyRange(userKey.buf, userKey.start, userKey.end, key, offset);
   return key;
+}
+
+/** Whether a key of a slot's generation is that of a record. */
+export function isRecordKey(key: Buffer, start = 0): boolean {
+  const kind = key[start + GENERATION_BYTES];
+  return kind === KIND_RECORD || kind === KIND_KEYSPACE_RECORD;
+}
+
+/** The key of a long record's body, from the record's key. Bodies have the order of their records. */
+export function bodyKey(key: Buffer): Buffer {
+  const body = Buffer.allocUnsafe(key.length + 1);
+  body.set(key, 1);
+  copyRange(key, 0, GENERATION_BYTES, body, 0);
+  body[GENERATION_BYTES] = KIND_BODY;
+  return body;
+}
+
+/** The bodies of the records in a range, which must end within its generation or at the start of the next. */
+export function bodyRange({ gte, lt }: StoreRange): StoreRange {
+  const generation = generationOf(gte);
+  return { gte: bodyKey(gte), lt: generationOf(lt) === generation ? bodyKey(lt) : kindRange(generation, KIND_BODY).lt };
+}
+
+/** A range of one generation without its bodies, which sort first. */
+export function withoutBodies({ gte, lt }: StoreRange): StoreRange {
+  return { gte: gte[GENERATION_BYTES] === KIND_BODY ? kindRange(generationOf(gte), KIND_BODY).lt : gte, lt };
 }
 
 /** Where the user key starts in the key of a record. */

@@ -130,6 +130,13 @@ export function recordPayloadStart(buf: Uint8Array, start: number): number {
   return hasFieldExpiries(buf, start) ? at + 2 * FIELD_EXPIRY_BYTES : at;
 }
 
+export const SCANNED_VALUE_BYTES = 9;
+
+/** How many bytes of a record a scan can rely on: its header, and SCANNED_VALUE_BYTES at least. A head stores as many. */
+export function scannedBytes(buf: Uint8Array, start: number): number {
+  return Math.max(SCANNED_VALUE_BYTES, recordPayloadStart(buf, start) - start);
+}
+
 /** Times are milliseconds since 1970, and 0 or absent for never. */
 export interface RecordHeader {
   readonly type: RecordType;

@@ -16,6 +16,8 @@ import type { Keyspace } from "../../meta/tables/databases.ts";
 import type { RecordCache } from "../cache/record-cache.ts";
 import { generationOf, recordKey, recordKeyOffset, recordRange } from "../format/key-codec.ts";
 import { saltOf } from "../format/keyspace-salt.ts";
+import { lostBody } from "../long-records/head.ts";
+import { readWhole, readWholeSync, TORN } from "../long-records/point-reads.ts";
 import { PieceLoader } from "../ordered/piece-loader.ts";
 import type { SlotSpace } from "../slot-space.ts";
 import { isStoreDamage, type RangeRead, type RangeSlice, type Store } from "../store/store.ts";
@@ -81,6 +83,7 @@ export class ReadPath {
   readonly #clock: Clock;
   readonly #account: TimeAccount;
   readonly #fatal: (error: unknown) => void;
+  readonly #onDamage: ((error: unknown) => void) | undefined;
   readonly #poolReads: number;
   #isStopped = false;
   #missCount = 0;
@@ -108,6 +111,8 @@ export class ReadPath {
       readonly account: TimeAccount;
       /** The database failed: ends the node. */
       readonly fatal: (error: unknown) => void;
+      /** See EngineDeps. */
+      readonly onDamage?: (error: unknown) => void;
     },
   ) {
     this.#poolReads = options.poolReads;
@@ -116,6 +121,7 @@ export class ReadPath {
     this.#clock = deps.clock;
     this.#account = deps.account;
     this.#fatal = deps.fatal;
+    this.#onDamage = deps.onDamage;
   }
 
   /** Whether reads are waiting for the thread pool or are in flight. */
@@ -133,6 +139,11 @@ export class ReadPath {
   /** Whether the key must be read on this thread and alone, because its read on the pool has met damage. */
   isSuspect(databaseKey: Buffer): boolean {
     return this.#suspects.size > 0 && this.#suspects.delete(crc32(databaseKey));
+  }
+
+  #suspect(databaseKey: Buffer): void {
+    if (this.#suspects.size > MAX_SUSPECTS) this.#suspects.clear();
+    this.#suspects.add(crc32(databaseKey));
   }
 
   /** Whether the read could overlap with others. */
@@ -175,8 +186,14 @@ export class ReadPath {
     const startMs = this.#clock.monotonicMs();
     let value: Buffer | undefined;
     try {
-      value = this.#store.getSync(key);
+      value = readWholeSync(this.#store, key);
     } catch (error) {
+      throw this.#failed(error);
+    }
+    // A record that is not cached is in no flush, so its halves cannot have changed between the two reads.
+    if (value === TORN) {
+      const error = lostBody(key);
+      this.#onDamage?.(error);
       throw this.#failed(error);
     }
     const elapsedMs = this.#clock.monotonicMs() - startMs;
@@ -296,8 +313,7 @@ export class ReadPath {
       if (stale.length > 0) await this.#readIntoCache(stale);
       for (const { loaded } of batch) loaded.resolve();
     } catch (error) {
-      if (this.#suspects.size > MAX_SUSPECTS) this.#suspects.clear();
-      if (isStoreDamage(error)) for (const { entry } of batch) this.#suspects.add(crc32(entry.databaseKey));
+      if (isStoreDamage(error)) for (const { entry } of batch) this.#suspect(entry.databaseKey);
       for (const { loaded } of batch) loaded.reject(error);
     }
     for (const wanted of batch) this.#loads.remove(wanted);
@@ -310,7 +326,10 @@ export class ReadPath {
     // What is with the pool is read to its end before the database closes.
     while (this.#paused !== undefined) await this.#paused.resumed;
     const settleCounts = batch.map(({ entry }) => entry.space.settleCount);
-    const values = await this.#store.getMany(batch.map(({ entry }) => entry.databaseKey));
+    const values = await readWhole(
+      this.#store,
+      batch.map(({ entry }) => entry),
+    );
     this.asyncReadCount += batch.length;
     const stale: Wanted[] = [];
     for (const [i, wanted] of batch.entries()) {
@@ -318,6 +337,8 @@ export class ReadPath {
       const { generation } = space;
       if (generationOf(databaseKey) !== generation || space.isDropped) continue;
       if (settleCounts[i] !== space.settleCount) stale.push(wanted);
+      // A flush may have come between the reads of head and body. Only a read on this thread can prove damage.
+      else if (values[i] === TORN) this.#suspect(databaseKey);
       else this.#cache.insertRead({ generation, pageFlag, hash, key, value: values[i] });
     }
     this.#cache.trim();

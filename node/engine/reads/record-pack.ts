@@ -7,12 +7,9 @@
 import { copyRange } from "../../base/bytes/bytes.ts";
 import { EntryView } from "../../base/bytes/entry-view.ts";
 import { recordKeyHash, recordKeyOffset } from "../format/key-codec.ts";
-import { recordPayloadStart } from "../format/record-format.ts";
+import { scannedBytes } from "../format/record-format.ts";
 import type { StoreEntry } from "../store/store.ts";
 import type { View } from "../transaction.ts";
-
-/** What is kept of a value, unless its header is longer: a scan looks at type and expiry alone. */
-export const SCANNED_VALUE_BYTES = 9;
 
 const FIRST_BYTES = 1024;
 const FIRST_COUNT = 32;
@@ -27,7 +24,7 @@ export class RecordPack {
 
   /** Adds a record of the database; its key is at or behind the last one. */
   add(entry: StoreEntry): void {
-    const { buf, keyStart, keyEnd, valueStart, valueEnd } = entry instanceof EntryView ? entry : viewOfHead(entry);
+    const { buf, keyStart, keyEnd, valueStart, valueEnd } = entry instanceof EntryView ? entry : viewOfBeginning(entry);
     const userKeyStart = recordKeyOffset(buf, keyStart);
     const keyBytes = keyEnd - userKeyStart;
     const valueBytes = Math.min(valueEnd - valueStart, scannedBytes(buf, valueStart));
@@ -91,12 +88,8 @@ export class RecordPack {
   }
 }
 
-function scannedBytes(buf: Buffer, valueStart: number): number {
-  return Math.max(SCANNED_VALUE_BYTES, recordPayloadStart(buf, valueStart) - valueStart);
-}
-
 /** The key and what a scan needs of the value, in one buffer. */
-function viewOfHead({ key, value }: StoreEntry): EntryView {
+function viewOfBeginning({ key, value }: StoreEntry): EntryView {
   const buf = Buffer.concat([key, value], key.length + Math.min(value.length, scannedBytes(value, 0)));
   return new EntryView(buf, 0, key.length, key.length, buf.length);
 }

@@ -20,6 +20,7 @@ import { NO_DATABASE } from "../format/database-map.ts";
 import { recordKeyHash, recordKeyOffset, recordKeyspace, recordRange } from "../format/key-codec.ts";
 import { keyspaceOf, saltOf } from "../format/keyspace-salt.ts";
 import { hasRecordExpiry, isRecordExpired, recordDueMs, recordExpireAtMs } from "../format/record-format.ts";
+import { wholeRecordBytes } from "../long-records/head.ts";
 import type { SlotSpace } from "../slot-space.ts";
 import { ignoreDamage, type Store, type StoreEntry, type StoreRange } from "../store/store.ts";
 import { View } from "../transaction.ts";
@@ -233,9 +234,9 @@ export class RecordSampler {
   }
 }
 
-/** About what a record takes with its key and its trees, uncompressed. */
+/** About what a record takes with its key and its trees, uncompressed. The value may be a head. */
 export function measureRecord(keyBytes: number, value: BufferRange): number {
-  let sizeBytes = keyBytes + value.end - value.start;
+  let sizeBytes = keyBytes + wholeRecordBytes(value.buf, value.start, value.end);
   visitTrees(value, (_, treeBytes) => {
     sizeBytes += treeBytes;
   });

@@ -6,8 +6,8 @@
 import { noteValues } from "../../base/network/large-reads.ts";
 import type { NativeDatabase } from "./binding.ts";
 
-/** It takes a page of a collection. The addon creates a Buffer for a larger value. */
-const SHARED_BYTES = 16 * 1024;
+/** The buffer takes any page or record. The addon creates a Buffer for a larger value. */
+const SHARED_BYTES = 17 * 1024;
 
 export class PointReader {
   readonly #database: NativeDatabase;

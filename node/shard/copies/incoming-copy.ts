@@ -13,7 +13,17 @@ import { copyRange, writeU64 } from "../../base/bytes/bytes.ts";
 import { EntryView, withoutKeyPrefix } from "../../base/bytes/entry-view.ts";
 import { ScratchBuffer } from "../../base/bytes/scratch-buffer.ts";
 import type { Pace } from "../../base/time/pace.ts";
-import { type Generation, generationRange, KIND_DROPPED_TREE, KIND_PAGE } from "../../engine/format/key-codec.ts";
+import {
+  bodyKey,
+  type Generation,
+  generationRange,
+  isRecordKey,
+  KIND_DROPPED_TREE,
+  KIND_PAGE,
+} from "../../engine/format/key-codec.ts";
+import { isHead, LONG_RECORD_BYTES } from "../../engine/long-records/head.ts";
+import type { RecordWriter } from "../../engine/long-records/record-writer.ts";
+import { WholeIterator } from "../../engine/long-records/whole-iterator.ts";
 import type { Store, StoreBatch, StoreIterator } from "../../engine/store/store.ts";
 import type { RangeComparison, SnapshotEntry, SnapshotRange } from "../replica/replica-log.ts";
 import { describeRange, isRangeFull, sizeOfEntries } from "./copy-ranges.ts";
@@ -33,6 +43,7 @@ const MAX_BATCHES_IN_FLIGHT = 2;
 export interface IncomingCopyDeps {
   readonly store: Store;
   readonly write: Store["write"];
+  readonly writer: RecordWriter;
   readonly pace: Pace;
   /** Ends the reading of what was left, of which there may be gigabytes between two keys of the snapshot. */
   readonly signal: AbortSignal | undefined;
@@ -145,7 +156,7 @@ export class IncomingCopy {
       else if (lastKey !== undefined && entry.key.compare(lastKey) > 0) break;
       else {
         this.#ahead.pop();
-        if (isRangeFull(taken.length, valueBytes)) this.#staleKeys.push(entry.key);
+        if (isRangeFull(taken.length, valueBytes)) this.#markStale([entry]);
         else taken.push(entry);
         valueBytes += entry.value.length;
       }
@@ -157,7 +168,9 @@ export class IncomingCopy {
     const { store, pace, signal } = this.#deps;
     signal?.throwIfAborted();
     if (this.#staleKeys.length >= MAX_STALE_KEYS) await this.#writeBatch([]);
-    this.#iterator ??= store.iterate(generationRange(this.generation));
+    this.#iterator ??= new WholeIterator(store, generationRange(this.generation), {
+      onLoneBody: (key) => this.#staleKeys.push(key.subarray(GENERATION_BYTES)),
+    });
     this.#ahead = (await readSlice(this.#iterator)).reverse();
     this.#isAllRead = this.#ahead.length === 0;
     if (this.#isAllRead) await this.#closeIterator();
@@ -165,7 +178,12 @@ export class IncomingCopy {
   }
 
   #markStale(entries: readonly SnapshotEntry[]): void {
-    for (const { key } of entries) this.#staleKeys.push(key);
+    for (const { key, value } of entries) {
+      this.#staleKeys.push(key);
+      if (value.length < LONG_RECORD_BYTES && !isHead(value, 0)) continue;
+      const stored = this.#storeKey(key, 0, key.length);
+      if (isRecordKey(stored)) this.#staleKeys.push(bodyKey(stored).subarray(GENERATION_BYTES));
+    }
   }
 
   async #writeBatch(entries: Iterable<SnapshotEntry>): Promise<void> {
@@ -217,7 +235,8 @@ export class IncomingCopy {
         ? this.#storeKey(entry.buf, entry.keyStart, entry.keyEnd)
         : this.#storeKey(entry.key, 0, entry.key.length);
     this.#noteTree(key, GENERATION_BYTES);
-    batch.put(key, entry.value);
+    if (isRecordKey(key)) this.#deps.writer.put(batch, key, entry.value);
+    else batch.put(key, entry.value);
   }
 
   /** Valid until the next call. */

@@ -43,13 +43,13 @@ export class EngineSlotCopies implements SlotCopies {
 
   /** @throws OperatingError StoreFull, when what is dirty cannot be flushed, and SourceDiskShort (source-room.ts). */
   async open(shard: SlotShard, receiverIndex: number, skipsIndex: boolean): Promise<SnapshotSource> {
-    const { engine, store, room } = this.#deps;
+    const { engine, room } = this.#deps;
     const space = spaceOf(engine, shard);
     if (!shard.isConsistent || engine.durableIndex(space) <= receiverIndex) await engine.flusher.flush(space);
     // LevelDB reports a damaged block only at the end of a range, so a copy must read its range to the end.
     const rangeOf = skipsIndex ? generationDataRange : generationRange;
     return await this.#freeze(shard, (snapshot, record) => {
-      const iterator = record && room.sources.guard(() => store.iterate(rangeOf(record.generation), snapshot));
+      const iterator = record && room.sources.guard(() => engine.iterateWhole(rangeOf(record.generation), snapshot));
       return new OutgoingCopy(iterator, record, this.#paceOf(shard));
     });
   }
@@ -60,7 +60,13 @@ export class EngineSlotCopies implements SlotCopies {
     const kept = engine.incoming.take(shard);
     const generation = kept ?? (await engine.incoming.create(isResumable ? shard : undefined));
     const write = engine.flusher.write.bind(engine.flusher);
-    const copy = new IncomingCopy(generation, kept !== undefined, { store, write, pace: this.#paceOf(shard), signal });
+    const copy = new IncomingCopy(generation, kept !== undefined, {
+      store,
+      write,
+      writer: engine.writer,
+      pace: this.#paceOf(shard),
+      signal,
+    });
     return new EngineSnapshotSink(this.#deps, { shard, state, copy, isResumable });
   }
 
@@ -90,7 +96,7 @@ export class EngineSlotCopies implements SlotCopies {
     await engine.flusher.flush(space);
     const discardIndex = space.hasKeyIndex ? () => engine.indexes.discard(space) : undefined;
     return await this.#freeze(shard, (snapshot, record) =>
-      StoredSlot.open(store, { snapshot, record, hashKey, discardIndex }),
+      StoredSlot.open(store, { engine, snapshot, record, hashKey, discardIndex }),
     );
   }
 

@@ -1,6 +1,7 @@
 /** A slot's records and pages as the database has them at one log position. It may be held for long, and must be closed. */
 
 import type { HashKey } from "../../base/bytes/hash.ts";
+import type { Engine } from "../../engine/engine.ts";
 import { indexRunRange, indexStateKey, pageKey, recordRange } from "../../engine/format/key-codec.ts";
 import type { AppliedPosition, SlotRecord } from "../../engine/format/slot-record.ts";
 import { decodeIndexState } from "../../engine/ordered/index-format.ts";
@@ -21,6 +22,7 @@ export interface StoredIndex {
 }
 
 export interface StoredSlotSource {
+  readonly engine: Pick<Engine, "iterateWhole">;
   /** The one that `record` was read in. The caller closes it. */
   readonly snapshot: StoreSnapshot;
   readonly record: SlotRecord | undefined;
@@ -48,14 +50,15 @@ export class StoredSlot {
     this.hashKey = hashKey;
   }
 
-  static async open(store: Store, { snapshot, record, hashKey, discardIndex }: StoredSlotSource): Promise<StoredSlot> {
+  static async open(store: Store, source: StoredSlotSource): Promise<StoredSlot> {
+    const { engine, snapshot, record, hashKey, discardIndex } = source;
     const slot = new StoredSlot(record, hashKey);
     if (record === undefined) return slot;
     try {
       slot.#pin = store.pin(snapshot);
       const keyspaces = record.databases?.states.map(({ keyspace }) => keyspace) ?? [0];
       for (const keyspace of keyspaces) {
-        slot.databases.push(store.iterate(recordRange({ generation: record.generation, keyspace }, 0), snapshot));
+        slot.databases.push(engine.iterateWhole(recordRange({ generation: record.generation, keyspace }, 0), snapshot));
       }
       if (discardIndex === undefined) return slot;
       const { generation } = record;

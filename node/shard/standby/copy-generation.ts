@@ -125,7 +125,13 @@ export class CopyGeneration {
     if (room.refuseCopy(sizeBytes) !== undefined) this.#checkRoom(estimateCompressedShare(first) * sizeBytes);
     const write = engine.flusher.write.bind(engine.flusher);
     const pace = new Pace(engine.account, "copy", this.#shard.table);
-    return new IncomingCopy(await engine.incoming.create(undefined), false, { store, write, pace, signal: undefined });
+    return new IncomingCopy(await engine.incoming.create(undefined), false, {
+      store,
+      write,
+      writer: engine.writer,
+      pace,
+      signal: undefined,
+    });
   }
 
   /** A cluster at a lower level may still have, or go back to, nodes that cannot read write buffers. */

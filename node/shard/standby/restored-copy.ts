@@ -14,6 +14,7 @@ import { DatabaseMap } from "../../engine/format/database-map.ts";
 import { expiryKey, isDataKey, KIND_PAGE, recordKey } from "../../engine/format/key-codec.ts";
 import { saltOf } from "../../engine/format/keyspace-salt.ts";
 import { hasRecordExpiry, recordDueMs, recordPayloadStart } from "../../engine/format/record-format.ts";
+import { isHead } from "../../engine/long-records/head.ts";
 import type { TableId } from "../../meta/ids.ts";
 import { hashLayout, type SlotLayout, slotOf } from "../../meta/slot.ts";
 import { DATABASE_COUNT } from "../../meta/tables/databases.ts";
@@ -105,6 +106,7 @@ export class RestoredCopy {
     if (database >= DATABASE_COUNT) throw this.#refuse(`a record of database ${database}`);
     if (slotOf(buf, keyStart, keyEnd, this.#layout) !== slot) throw this.#refuse("a key of another slot");
     if (value.length < recordPayloadStart(value, 0)) throw this.#refuse("a record without its header");
+    if (isHead(value, 0)) throw this.#refuse("a record with a reserved flag");
     const name = { buf, start: keyStart, end: keyEnd };
     const hash = hash32(hashKey, buf, keyStart, keyEnd);
     const key = recordKey({ generation: 0, keyspace: database }, hash, name);

@@ -15,7 +15,7 @@ import {
 import type { Store } from "../../engine/store/store.ts";
 import { wholeBytes } from "./compaction-room.ts";
 
-/** These keys lie before and behind all data. Their kind byte is 0, which no data have (docs/formats/keys.md). */
+/** These keys lie before and behind all data. No slot has their generations (docs/formats/keys.md). */
 const MARK_KEYS = [generationRange(0).gte, generationRange(Number.MAX_SAFE_INTEGER - 1).lt];
 const EMPTY = Buffer.alloc(0);
 

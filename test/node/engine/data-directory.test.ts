@@ -38,6 +38,18 @@ test("the first start makes an identity, the next ones find it", () => {
   expect(JSON.parse(readFileSync(join(path, "identity.json"), "utf8"))).toMatchObject({ formatVersion: 1 });
 });
 
+test.each(["LevelDB", "RocksDB"] as const)("long records give a directory of %s version 3 for good", (engine) => {
+  const path = fresh();
+  const first = DataDirectory.open({ path, cluster });
+  first.setEngine(engine);
+  first.noteLongRecords();
+  first.release();
+  const second = DataDirectory.open({ path, cluster });
+  expect(second.identity).toMatchObject({ engine, hasLongRecords: true });
+  second.setEngine(engine === "LevelDB" ? "RocksDB" : "LevelDB");
+  expect(JSON.parse(readFileSync(join(path, "identity.json"), "utf8"))).toMatchObject({ formatVersion: 3 });
+});
+
 const lacksLimits = spawnSync("prlimit", ["--version"]).status === 0 ? "" : "prlimit of util-linux is not installed";
 
 test.runIf(canRun("a write that the system cuts short", lacksLimits))(
@@ -103,8 +115,8 @@ test("a node that had data and lost database and log is refused", () => {
 test("a newer format, a damaged identity and data without one are refused", () => {
   const path = fresh();
   mkdirSync(path, { recursive: true });
-  writeFileSync(join(path, "identity.json"), JSON.stringify({ formatVersion: 3 }));
-  expect(() => DataDirectory.open({ path, cluster })).toThrow(/format version 3, this program knows 2/);
+  writeFileSync(join(path, "identity.json"), JSON.stringify({ formatVersion: 4 }));
+  expect(() => DataDirectory.open({ path, cluster })).toThrow(/format version 4, this program knows 3/);
   writeFileSync(join(path, "identity.json"), "{");
   expect(() => DataDirectory.open({ path, cluster })).toThrow(coded("DataDirectoryDamaged"));
   rmSync(join(path, "identity.json"));

@@ -3,7 +3,7 @@
 import { expect, test, vi } from "vitest";
 import { dataCommands } from "../../../../node/commands/registry.ts";
 import { DatabaseMap } from "../../../../node/engine/format/database-map.ts";
-import { generationRange } from "../../../../node/engine/format/key-codec.ts";
+import { bodyRange, generationRange, keyspacesRange } from "../../../../node/engine/format/key-codec.ts";
 import { INTERNAL_DATABASE } from "../../../../node/meta/tables/databases.ts";
 import { readText, scanAll, writeText } from "../../../contract/transaction.contract.ts";
 import { EngineCommands } from "../../../support/commands/engine-commands.ts";
@@ -119,7 +119,9 @@ test("much that was deleted is compacted once the database has the deletions", a
   await harness.engine.keyspaces.runRound();
   expect([harness.space.keyCount, compact.mock.calls.length]).toEqual([0, 0]);
   await collectAll(harness);
-  expect([await storedKeys(harness), compact.mock.calls.length]).toEqual([[], 1]);
+  expect(await storedKeys(harness)).toEqual([]);
+  const records = keyspacesRange(harness.space.generation, 3, 4);
+  expect(compact.mock.calls).toEqual([[records], [bodyRange(records)]]);
 });
 
 test("a scan of a small database reads nothing of a large one", async () => {

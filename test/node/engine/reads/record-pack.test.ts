@@ -1,8 +1,8 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { recordKey } from "../../../../node/engine/format/key-codec.ts";
-import { recordPayloadStart } from "../../../../node/engine/format/record-format.ts";
-import { RecordPack, SCANNED_VALUE_BYTES } from "../../../../node/engine/reads/record-pack.ts";
+import { recordPayloadStart, SCANNED_VALUE_BYTES } from "../../../../node/engine/format/record-format.ts";
+import { RecordPack } from "../../../../node/engine/reads/record-pack.ts";
 import { View } from "../../../../node/engine/transaction.ts";
 
 const bytes = fc.uint8Array({ maxLength: 80 }).map((array) => Buffer.from(array));

@@ -5,6 +5,7 @@ import { nextTurn } from "../../../../node/base/clock.ts";
 import { Pace } from "../../../../node/base/time/pace.ts";
 import { TimeAccount } from "../../../../node/base/time/time-account.ts";
 import { generationRange, pageKey } from "../../../../node/engine/format/key-codec.ts";
+import { RecordWriter } from "../../../../node/engine/long-records/record-writer.ts";
 import { cutIntoRanges, describeRange } from "../../../../node/shard/copies/copy-ranges.ts";
 import { IncomingCopy } from "../../../../node/shard/copies/incoming-copy.ts";
 import type { SnapshotEntry } from "../../../../node/wire/replication/snapshot.ts";
@@ -18,12 +19,13 @@ function pageOf(tree: number, value: Buffer): SnapshotEntry {
   return { key: pageKey(GENERATION, tree, 1).subarray(8), value };
 }
 
+const writer = new RecordWriter({ level: () => 6 });
 const pace = new Pace(new TimeAccount(new VirtualClock()), "copy");
 
 async function resume(left: readonly SnapshotEntry[], signal?: AbortSignal) {
   const store = new MemoryStore();
   await store.open();
-  const deps = { store, write: store.write.bind(store), pace, signal };
+  const deps = { store, write: store.write.bind(store), writer, pace, signal };
   const first = new IncomingCopy(GENERATION, false, deps);
   await first.write(left);
   await first.close();
@@ -85,7 +87,7 @@ test("a batch that fails after its call has returned fails the copy, and nothing
   const { store } = await resume([]);
   let writeCount = 0;
   const write = () => Promise.reject(new Error(`write ${++writeCount} failed`));
-  const copy = new IncomingCopy(GENERATION, false, { store, write, pace, signal: undefined });
+  const copy = new IncomingCopy(GENERATION, false, { store, write, writer, pace, signal: undefined });
   await copy.write([pageOf(1, Buffer.alloc(1))]);
   await expect(copy.write([pageOf(2, Buffer.alloc(1))])).rejects.toThrow("write 1 failed");
   await expect(copy.finish()).rejects.toThrow("write 1 failed");
@@ -101,7 +103,7 @@ async function copyWithHeldWrites(left: readonly SnapshotEntry[]) {
     writes.push(held);
     return held.promise;
   };
-  return { writes, copy: new IncomingCopy(GENERATION, true, { store, write, pace, signal: undefined }) };
+  return { writes, copy: new IncomingCopy(GENERATION, true, { store, write, writer, pace, signal: undefined }) };
 }
 
 async function idleTurns(): Promise<void> {
