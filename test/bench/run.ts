@@ -7,6 +7,8 @@
  * and `--move-string-mib 256`; 0 leaves a row out. `--move-mibps` replaces the default limit.
  * The part `beyond-memory` needs root, Go and micromamba. So do `beyond-memory-large-values` and `beyond-memory-tenfold`,
  * which runs only where it is named. `--data-scale 0.1` gives these three a tenth of their data, in the same memory.
+ * The parts `beyond-memory-keys`, `beyond-memory-30gb` and `beyond-memory-zstd` need the same, and take `--data-scale` too.
+ * The first two run only where they are named. They take `--root CHECKOUT`, and `--keep DIRECTORY` to reuse their data in later runs.
  * The part `large-commands` takes `--cases zunionstore,lrem`, and `--root CHECKOUT` to measure another checkout's program.
  * The part `kvrocks` needs micromamba, and takes `--cases mset,lpush`.
  * The part `modules` needs micromamba. `--quick` gives it a tenth of its data.
@@ -20,7 +22,9 @@ import { hasEtcd } from "../support/managers/etcd.ts";
 import { canRun } from "../support/not-run.ts";
 import { findSealLack } from "../support/processes/sealed.ts";
 import { benchBeyondMemory } from "./beyond-memory/beyond-memory.ts";
+import { benchCompression } from "./beyond-memory/compression.ts";
 import { LARGE_DATA, TENFOLD_DATA, USUAL_DATA } from "./beyond-memory/data-sets.ts";
+import { benchGrowth, MANY_BYTES, MANY_KEYS } from "./beyond-memory/growth.ts";
 import { benchBackup } from "./cluster/backup.ts";
 import { benchConsistent } from "./cluster/consistent.ts";
 import { benchFailover } from "./cluster/failover.ts";
@@ -55,6 +59,8 @@ interface BenchOptions extends MoveOptions, LargeCommandOptions {
   /** 10 GB of data in the part `memory`. */
   readonly isLong: boolean;
   readonly dataScale: number;
+  readonly keep: string | undefined;
+  readonly root: string | undefined;
 }
 
 /** Each part with its title, in the order of the report. */
@@ -76,6 +82,9 @@ const PARTS: Readonly<Record<string, readonly [title: string, run: (options: Ben
     "Ten times the data, beside Kvrocks",
     (options) => benchBeyondMemory(TENFOLD_DATA, options),
   ],
+  "beyond-memory-keys": ["30 million keys in 256 MiB, beside Kvrocks", (options) => benchGrowth(MANY_KEYS, options)],
+  "beyond-memory-30gb": ["30 GB in 640 MiB, beside Kvrocks", (options) => benchGrowth(MANY_BYTES, options)],
+  "beyond-memory-zstd": ["JSON with LZ4 and with zstd", benchCompression],
   modules: ["JSON and Bloom filters, beside Kvrocks", benchModules],
   "large-database": ["A database of 100 GB", benchLargeDatabase],
   "slow-reads": ["Slow reads", benchSlowReads],
@@ -91,8 +100,15 @@ const PARTS: Readonly<Record<string, readonly [title: string, run: (options: Ben
   "empty-slots": ["Empty slots", benchEmptySlots],
 };
 
-/** These fill tens of gigabytes. */
-const ONLY_BY_NAME = new Set(["backup", "beyond-memory-tenfold", "large-database", "standby"]);
+/** These fill tens of gigabytes, or tens of millions of keys. */
+const ONLY_BY_NAME = new Set([
+  "backup",
+  "beyond-memory-30gb",
+  "beyond-memory-keys",
+  "beyond-memory-tenfold",
+  "large-database",
+  "standby",
+]);
 
 function localLoads(options: BenchOptions): Load[] {
   const pipelines = options.isQuick ? [1, 16] : [1, 16, 100];
@@ -139,6 +155,7 @@ async function main(): Promise<void> {
       "move-string-mib": { type: "string", default: "256" },
       "data-scale": { type: "string", default: "1" },
       cases: { type: "string" },
+      keep: { type: "string" },
       root: { type: "string" },
       long: { type: "boolean", default: false },
     },
@@ -149,6 +166,7 @@ async function main(): Promise<void> {
     isLong: values.long,
     caseNames: values.cases?.split(",") ?? [],
     root: values.root,
+    keep: values.keep,
     dataScale: Number(values["data-scale"]),
     slotBytes: Number(values["move-gb"]) * 1e9,
     valueBytes: Number(values["move-value-bytes"]),

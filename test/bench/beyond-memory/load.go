@@ -8,6 +8,7 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"flag"
+	"fmt"
 	"log"
 	"math"
 	"math/rand/v2"
@@ -69,6 +70,15 @@ var loads = map[string]load{
 		i, isDue := nextItem()
 		return isDue && c.set(i)
 	}},
+	"fill-numbered": {4, 4, func(c *client) bool {
+		i, isDue := nextItem()
+		args := make([][]byte, 0, 2*batch)
+		for n := range int64(batch) {
+			args = append(args, numberedKey(i*batch+n), c.value(*size))
+		}
+		return isDue && c.command("MSET", args...)
+	}},
+	"get-numbered": {50, 1, func(c *client) bool { return c.command("GET", numberedKey(c.uniform())) }},
 	"fill-hashes": {16, 4, func(c *client) bool {
 		i, isDue := nextItem()
 		args := [][]byte{keyOf("hash:", i)}
@@ -156,6 +166,11 @@ func appendID(out []byte, i int64) []byte {
 }
 
 func keyOf(prefix string, i int64) []byte { return appendID([]byte(prefix), i) }
+
+// Numbered keys ascend, and the keys of one MSET share a slot. Both make a fill of very many keys cheaper.
+func numberedKey(i int64) []byte {
+	return fmt.Appendf(make([]byte, 0, 32), "user:{%07d}:%06d", i/batch, i%batch)
+}
 
 func number(n int64) []byte        { return strconv.AppendInt(nil, n, 10) }
 func (c *client) writes() bool     { return c.draw.Uint32()&1 == 0 }

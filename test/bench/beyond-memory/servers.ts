@@ -66,7 +66,7 @@ export class LimitedServer {
     this.process = server;
   }
 
-  static async start(contender: Contender, limitMib: number): Promise<LimitedServer> {
+  static async start(contender: Contender, limitMib: number, kept?: string): Promise<LimitedServer> {
     const group = new MemoryGroup(limitMib * MIB);
     const { name, command, args } = contender.command(limitMib);
     const limited: ServerCommand = {
@@ -74,7 +74,7 @@ export class LimitedServer {
       command: "sh",
       args: (port, directory) => ["-c", `${group.entrance}; exec "$@"`, "sh", command, ...args(port, directory)],
     };
-    const server = await ServerProcess.start(limited);
+    const server = await ServerProcess.start(limited, kept);
     buildLoad(server.directory);
     return new LimitedServer(contender, group, server);
   }

@@ -73,17 +73,20 @@ export class ServerProcess {
   /** CPU that it used until then, all threads: steadier on a busy machine. */
   startCpuSeconds = 0;
   readonly #command: ServerCommand;
+  readonly #isKept: boolean;
   #child: ChildProcess | undefined;
 
-  private constructor(command: ServerCommand, port: number, directory: string) {
+  private constructor(command: ServerCommand, port: number, kept: string | undefined) {
     this.#command = command;
     this.name = command.name;
     this.port = port;
-    this.directory = directory;
+    this.directory = kept ?? mkdtempSync(join(tmpdir(), "pika-bench-"));
+    this.#isKept = kept !== undefined;
   }
 
-  static async start(command: ServerCommand): Promise<ServerProcess> {
-    const server = new ServerProcess(command, await findPortBase(0), mkdtempSync(join(tmpdir(), "pika-bench-")));
+  /** @param kept a directory to use instead of a temporary one. `remove` leaves it. */
+  static async start(command: ServerCommand, kept?: string): Promise<ServerProcess> {
+    const server = new ServerProcess(command, await findPortBase(0), kept);
     await server.startAgain();
     return server;
   }
@@ -136,7 +139,7 @@ export class ServerProcess {
   /** Stops it and removes its directory. */
   async remove(): Promise<void> {
     await this.kill("SIGTERM");
-    rmSync(this.directory, { recursive: true, force: true });
+    if (!this.#isKept) rmSync(this.directory, { recursive: true, force: true });
   }
 }
 

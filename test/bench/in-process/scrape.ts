@@ -18,7 +18,7 @@ import { formatSpread, spreadOf } from "../harness/statistics.ts";
 const TABLE_COUNT = 1000;
 const WARM_UP_SCRAPES = 5;
 const SCRAPES = 21;
-const NO_STORAGE = { damage: {}, check: { checkedBytes: 0, finishedMs: 0 }, indexBytes: 0, diskBytes: 0 };
+const NO_STORAGE = { damage: {}, check: { checkedBytes: 0, finishedMs: 0 }, diskBytes: 0 };
 
 function cpuMs(): number {
   // The kernel brings a running thread's time up to date for this call, and otherwise only at its ticks.
