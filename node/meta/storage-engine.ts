@@ -1,5 +1,7 @@
 /** The storage engines, by the names that resources, reports and the status use. */
 
+import type { IndexReport } from "./reports/index-report.ts";
+
 export const STORAGE_ENGINES = ["RocksDB", "LevelDB"] as const;
 export type StorageEngine = (typeof STORAGE_ENGINES)[number];
 
@@ -14,4 +16,6 @@ export interface StorageReport {
   readonly blocker?: string | undefined;
   /** The first damage that the node has found since its start. */
   readonly damage?: string | undefined;
+  /** Undefined with LevelDB. */
+  readonly indexes?: IndexReport | undefined;
 }

@@ -201,7 +201,18 @@ function observeStorage(observe: Observe, storage: NodeStorage): void {
     "when the background check last read all data without finding damage, or 0",
     () => storage.check.finishedMs / 1000,
   );
-  observe("index_bytes", "memory that RocksDB needs to keep all its SST files open", () => storage.indexBytes);
+  const indexes = () => storage.report?.indexes;
+  observe(
+    "index_bytes",
+    "memory that RocksDB needs to keep all its SST files open with full filters",
+    () => indexes()?.neededBytes ?? 0,
+  );
+  observe("index_limit_bytes", "memory that RocksDB's indexes and filters may take", () => indexes()?.limitBytes ?? 0);
+  observe(
+    "index_recommended_memory_bytes",
+    "memory limit of the node at which RocksDB's indexes and filters have room to double",
+    () => indexes()?.recommendedBytes ?? 0,
+  );
 }
 
 function observeScripts(observe: Observe, server: ClientServer): void {

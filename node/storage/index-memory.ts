@@ -1,25 +1,32 @@
 /**
  * Keeps the indexes and filters of RocksDB's open files, which lie outside every cache, within the node's memory.
- * They have a share of their own. Beyond it they take up to half of the record cache, and then up to half of the memory for
- * large commands, whose admission measures the whole process. If they outgrow that too, the database is reopened with fewer open
- * files, and a read of a closed file has to load its index first.
+ * The record cache shrinks for them, and the admission of large commands measures the whole process. Near their limit
+ * (limits/index-limit.ts), the database is reopened with settings that save memory (engine/rocksdb/tuning.ts).
  */
 
 import { type Clock, every, type RepeatingTimer } from "../base/clock.ts";
 import type { Service } from "../base/lifecycle.ts";
 import type { Logger } from "../base/log.ts";
 import type { IndexUse } from "../engine/rocksdb/rocksdb-store.ts";
+import { cacheBytesBeside, indexLimitBytes, recommendMemory } from "../limits/index-limit.ts";
+import type { NodeLimits } from "../limits/node-limits.ts";
+import { type IndexReport, isIndexMemoryLow } from "../meta/reports/index-report.ts";
 
 const MEASURE_EVERY_MS = 2000;
 /** Each read of a closed file holds one more index, and takes CPU time rather than the disk's. */
 const READS_OF_CLOSED_FILES = 4;
 
-export interface IndexMemoryOptions {
-  /** The indexes' own share. */
-  readonly ownBytes: number;
-  readonly cacheBytes: number;
-  /** See MemoryBudget. */
-  readonly bufferBytes: number;
+const WARNINGS = {
+  low: "the database's indexes are outgrowing this node's memory: raise its memory limit to recommendedBytes",
+  noFilters:
+    "the database's Bloom filters do not fit in memory, so uncached reads and new keys are slower: raise the memory limit to recommendedBytes",
+  closedFiles:
+    "the database has more SST files than this node can keep open, so uncached reads are slow: raise its memory limit",
+};
+
+export interface IndexMemoryOptions extends Pick<NodeLimits, "memory" | "ioThreads"> {
+  /** The option cacheBytes, or 0. */
+  readonly chosenCacheBytes: number;
 }
 
 export interface IndexMemoryDeps {
@@ -33,17 +40,14 @@ export interface IndexMemoryDeps {
   readonly reopen: () => Promise<void>;
 }
 
-/** The most that indexes may take. The other half of the cache may be dirty, and half of the buffers holds the largest command. */
-export function indexLimitBytes({ ownBytes, cacheBytes, bufferBytes }: IndexMemoryOptions): number {
-  return ownBytes + cacheBytes / 2 + bufferBytes / 2;
-}
-
 export class IndexMemory implements Service {
-  neededBytes = 0;
+  /** Undefined unless the engine is RocksDB. */
+  report: IndexReport | undefined;
   readonly #options: IndexMemoryOptions;
   readonly #deps: IndexMemoryDeps;
   #timer: RepeatingTimer | undefined;
-  #hasWarned = false;
+  /** The warnings that were logged since the memory became low. */
+  readonly #warned = new Set<string>();
 
   constructor(options: IndexMemoryOptions, deps: IndexMemoryDeps) {
     this.#options = options;
@@ -63,19 +67,21 @@ export class IndexMemory implements Service {
     // The database is closed for a while after a full disk.
     const use = await this.#deps.indexUse()?.catch(() => undefined);
     if (use === undefined) return;
-    const { ownBytes, cacheBytes } = this.#options;
-    const limitBytes = indexLimitBytes(this.#options);
-    const neededBytes = Math.round(use.neededBytes);
-    this.neededBytes = neededBytes;
-    this.#deps.limitCache(cacheBytes - Math.max(0, Math.min(neededBytes - ownBytes, cacheBytes / 2)));
-    this.#deps.limitReads(neededBytes > limitBytes ? READS_OF_CLOSED_FILES : Number.POSITIVE_INFINITY);
-    if (neededBytes > limitBytes && !this.#hasWarned) {
-      this.#hasWarned = true;
-      this.#deps.log.warn(
-        { neededBytes, limitBytes },
-        "the database has more SST files than this node can keep open, so uncached reads are slow: raise its memory limit",
-      );
-    }
+    const { memory, chosenCacheBytes, ioThreads } = this.#options;
+    const [neededBytes, limitBytes] = [Math.round(use.fullBytes), indexLimitBytes(memory)];
+    const recommendedBytes = recommendMemory(neededBytes, chosenCacheBytes, ioThreads);
+    this.report = { neededBytes, limitBytes, recommendedBytes };
+    const hasClosedFiles = !use.hasFilters && use.presentBytes > limitBytes;
+    this.#deps.limitCache(cacheBytesBeside(memory, use.presentBytes));
+    this.#deps.limitReads(hasClosedFiles ? READS_OF_CLOSED_FILES : Number.POSITIVE_INFINITY);
+    if (!isIndexMemoryLow(this.report, this.#warned.size > 0)) this.#warned.clear();
+    else if (hasClosedFiles) this.#warnOnce(WARNINGS.closedFiles);
+    else this.#warnOnce(use.hasFilters ? WARNINGS.low : WARNINGS.noFilters);
     if (use.needsReopening) await this.#deps.reopen();
+  }
+
+  #warnOnce(message: string): void {
+    if (!this.#warned.has(message)) this.#deps.log.warn({ ...this.report }, message);
+    this.#warned.add(message);
   }
 }

@@ -21,6 +21,7 @@ import { fitWriteBuffer } from "../engine/rocksdb/tuning.ts";
 import type { DiskStore } from "../engine/store/disk-store.ts";
 import type { BufferSweeper } from "../limits/buffer-sweeper.ts";
 import { DiskUse } from "../limits/disk-use.ts";
+import { indexLimitBytes } from "../limits/index-limit.ts";
 import type { NodeLimits } from "../limits/node-limits.ts";
 import { DATABASE_FILES } from "../limits/open-files.ts";
 import type { StorageEngine, StorageReport } from "../meta/storage-engine.ts";
@@ -28,11 +29,12 @@ import type { NodeOptions } from "../options/node-options.ts";
 import { DamageWatch, type DamageWatchDeps } from "./damage-watch.ts";
 import { DataCheck } from "./data-check.ts";
 import { EngineChoice } from "./engine-choice.ts";
-import { IndexMemory, type IndexMemoryOptions, indexLimitBytes } from "./index-memory.ts";
+import { IndexMemory } from "./index-memory.ts";
 import { NodeStore } from "./node-store.ts";
 import { DiskSpace } from "./space/disk-space.ts";
 
-export interface NodeStorageOptions extends Pick<NodeOptions, "engine" | "compression" | "dataCheckSeconds"> {
+export interface NodeStorageOptions
+  extends Pick<NodeOptions, "engine" | "compression" | "cacheBytes" | "dataCheckSeconds"> {
   readonly limits: NodeLimits;
   readonly isMember: boolean;
 }
@@ -98,17 +100,13 @@ export class NodeStorage {
   /** Undefined until the engine is chosen. */
   get report(): StorageReport | undefined {
     const { engine } = this.#deps.directory.identity;
-    return this.#store?.disk && { engine, blocker: this.#choice.blocker, damage: this.damage.damage };
+    const indexes = this.#indexes?.report;
+    return this.#store?.disk && { engine, blocker: this.#choice.blocker, damage: this.damage.damage, indexes };
   }
 
   /** The size of the data directory at the last measurement. */
   get diskBytes(): number {
     return this.#disk?.sizeBytes ?? 0;
-  }
-
-  /** What RocksDB's indexes and filters need to keep all SST files open. */
-  get indexBytes(): number {
-    return this.#indexes?.neededBytes ?? 0;
   }
 
   get isCompacting(): boolean {
@@ -128,10 +126,11 @@ export class NodeStorage {
   keepers(plane: DataPlane): readonly Service[] {
     const { directory, clock, log } = this.#deps;
     const { store } = this;
-    const { memory, openFiles } = this.#options.limits;
+    const { memory, openFiles, ioThreads } = this.#options.limits;
     this.#plane = plane;
     this.#disk = new DiskUse(directory.path, clock, { openTables: openTablesWithin(memory.indexBytes), log });
-    this.#indexes = new IndexMemory(this.#indexMemory, {
+    const budget = { memory, ioThreads, chosenCacheBytes: this.#options.cacheBytes };
+    this.#indexes = new IndexMemory(budget, {
       clock,
       log,
       indexUse: () => (store.disk instanceof RocksStore ? store.disk.indexUse() : undefined),
@@ -148,13 +147,11 @@ export class NodeStorage {
       clock,
     );
     this.#space = new DiskSpace(plane, { directory: directory.path, store, clock, log });
+    const { compression } = this.#options;
+    if (compression !== "lz4" && store.disk instanceof LevelStore)
+      log.warn({ compression }, "LevelDB ignores the option compression and uses Snappy: convert this node to RocksDB");
     if (store.damageAtOpen !== undefined) this.damage.report(store.damageAtOpen);
     return [this.#disk, this.#space, held, this.#indexes, this.check];
-  }
-
-  get #indexMemory(): IndexMemoryOptions {
-    const { rocks, cacheBytes, bufferBytes } = this.#options.limits.memory;
-    return { ownBytes: rocks.indexBytes, cacheBytes, bufferBytes };
   }
 
   readonly #createStore = (engine: StorageEngine, location: string): DiskStore => {
@@ -169,7 +166,7 @@ export class NodeStorage {
     const tuning = {
       writeBufferBytes: fitWriteBuffer(memory.rocks.writeBufferBytes, blocks * bsize),
       blockCacheBytes,
-      indexBytes: indexLimitBytes(this.#indexMemory),
+      indexBytes: indexLimitBytes(memory),
       descriptors: openFiles.database - DATABASE_FILES,
       compression: this.#options.compression,
     };

@@ -21,6 +21,7 @@ import {
 import { findDamage, findDiskFaults, findFillingDisks } from "./rules/disks.ts";
 import { findEngineBlockers, findOlderEngine } from "./rules/engines.ts";
 import { findHeldQuotas } from "./rules/evictions.ts";
+import { findLowIndexMemory } from "./rules/index-memory.ts";
 import { findCrowding, findOverload, findUnevenRanges } from "./rules/load.ts";
 import { findChosenStates, findOutages } from "./rules/nodes.ts";
 import { findColocations, findMoveBlockers, findUnevenNodes } from "./rules/placement.ts";
@@ -35,6 +36,7 @@ export const SHARED_RULES: readonly Rule[] = [
   findOutages,
   findDiskFaults,
   findFillingDisks,
+  findLowIndexMemory,
   findDamage,
   findWrongClocks,
   findQuotas,

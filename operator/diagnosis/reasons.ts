@@ -331,6 +331,13 @@ const ROWS = {
     manual: "operations/troubleshoot.md#pikaeventloopdelayed",
     meaning: "A node's thread was busy for 80 % of the last minute.",
   },
+  IndexMemoryLow: {
+    severity: "warning",
+    about: "node",
+    condition: "IndexMemoryLow",
+    manual: "operations/troubleshoot.md#pikaindexmemorylow",
+    meaning: "The indexes and filters of a node's database need more than 70 % of the memory that they may take.",
+  },
   RangeTooLarge: {
     severity: "warning",
     about: "table",

@@ -208,6 +208,16 @@ export const CLUSTER_CASES: Readonly<Record<string, AlertCase>> = {
       delays({ fast: 5, slow: 2, minutes: 2 }),
     ],
   },
+  PikaIndexMemoryLow: withInputs(
+    gauge("pika_node_index_bytes", 15, [69, 71]),
+    { pika_node_index_limit_bytes: steady(100), pika_node_index_recommended_memory_bytes: steady(2 ** 30) },
+    // A node of 0.5.0 has only the first series.
+    {
+      pika_node_index_bytes: steady(71),
+      pika_node_index_limit_bytes: "_",
+      pika_node_index_recommended_memory_bytes: "_",
+    },
+  ),
   PikaNodeMemoryHigh: withInputs(
     gauge("pika_node_memory_used_bytes", 15, [90, 97]),
     { pika_node_memory_limit_bytes: steady(100) },

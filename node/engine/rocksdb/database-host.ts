@@ -27,7 +27,17 @@ import { forceClose } from "./forced-close.ts";
 import { openWithOptionsFile } from "./options-file.ts";
 import { RangeReader } from "./range-reader.ts";
 import { parseStatistics } from "./statistics-text.ts";
-import { chooseOpenFiles, type IndexNeed, nativeOptions, type OpenFiles, type RocksTuning } from "./tuning.ts";
+import {
+  allOpenFiles,
+  estimateNeed,
+  fitOpenFiles,
+  type IndexNeed,
+  NO_SST_FILES,
+  nativeOptions,
+  type OpenFiles,
+  type RocksTuning,
+  type SstTotals,
+} from "./tuning.ts";
 
 /** A step of a check keeps batches and iterators waiting, so it is short. */
 const CHECK_BYTES = 512 * 1024;
@@ -56,20 +66,20 @@ interface Open {
 
 export class DatabaseHost {
   #open: Open | undefined;
-  /** Bytes of index for each byte of SST file. */
-  #indexShare = 0;
+  /** As measured when the database was opened. */
+  #totals = NO_SST_FILES;
   /** By the ids that the store gives them. A snapshot ends when nothing uses it any more. */
   readonly #snapshots = new Map<number, { readonly transaction: NativeTransaction; userCount: number }>();
   readonly #iterators = new Map<number, { readonly native: NativeIterator; readonly snapshot: number | undefined }>();
 
-  open(location: string, tuning: RocksTuning): OpenFiles {
+  /** Returns the settings that it has chosen, which take no more memory than `most`. */
+  open(location: string, tuning: RocksTuning, most: OpenFiles): OpenFiles {
     loadBinding().config({ blockCacheSize: tuning.blockCacheBytes, commitThreads: 1 });
     // Files are opened when they are first read, so there is time to measure them.
-    const all = chooseOpenFiles(tuning, { indexBytes: 0, fileBytes: 0 });
-    this.#openWith(location, tuning, all);
-    this.#measureIndexes(tuning);
-    const fitting = chooseOpenFiles(tuning, this.indexNeed());
-    if (fitting.maxOpenFiles < all.maxOpenFiles || !fitting.hasFilters) {
+    this.#openWith(location, tuning, most);
+    this.#totals = this.#measureSstFiles(tuning, most);
+    const fitting = fitOpenFiles(tuning, this.#totals, most);
+    if (fitting !== most) {
       this.close();
       this.#openWith(location, tuning, fitting);
     }
@@ -183,11 +193,12 @@ export class DatabaseHost {
     return { next, sizeBytes, share: Math.min(1, ...shares) };
   }
 
-  indexNeed(): IndexNeed {
+  indexNeed(files: OpenFiles): IndexNeed {
     const { database } = this.#opened;
-    const fileBytes = readProperty(database, "live-sst-files-size");
-    const indexBytes = Math.max(readProperty(database, "estimate-table-readers-mem"), this.#indexShare * fileBytes);
-    return { indexBytes, fileBytes };
+    return estimateNeed(this.#totals, files, {
+      fileBytes: readProperty(database, "live-sst-files-size"),
+      openBytes: readProperty(database, "estimate-table-readers-mem"),
+    });
   }
 
   statistics(): StoreStatistics {
@@ -248,14 +259,20 @@ export class DatabaseHost {
     this.#open = { location, database, writer: new BatchWriter(database, tuning.writeBufferBytes), ranges, compactor };
   }
 
-  /** Reads the properties of every SST file, unless the files are so few that their indexes fit in any case. */
-  #measureIndexes(tuning: RocksTuning): void {
+  /** Reads the properties of every SST file, unless the files are few and their memory has not been short. */
+  #measureSstFiles(tuning: RocksTuning, most: OpenFiles): SstTotals {
     const { database } = this.#opened;
     const fileBytes = readProperty(database, "live-sst-files-size");
-    if (fileBytes <= tuning.indexBytes / 2) return;
+    const wasShort = most.filterBits < allOpenFiles(tuning).filterBits;
+    if (!wasShort && fileBytes <= tuning.indexBytes / 2) return NO_SST_FILES;
     const properties = database.getDBProperty("rocksdb.aggregated-table-properties") ?? "";
-    const sizes = [...properties.matchAll(/(?:index|filter) block size[^=]*=(\d+)/g)].map(([, size]) => Number(size));
-    this.#indexShare = sizes.reduce((sum, size) => sum + size, 0) / fileBytes;
+    const read = (name: string) => Number(new RegExp(`${name}[^=]*=(\\d+)`).exec(properties)?.[1] ?? 0);
+    return {
+      fileBytes,
+      indexBytes: read("index block size"),
+      filterBytes: read("filter block size"),
+      entryCount: read("# entries"),
+    };
   }
 
   #fileBytes(): number {

@@ -39,7 +39,14 @@ import type { FileUse } from "./blob-files.ts";
 import type { SentRange, SentRead } from "./database-host.ts";
 import { PointReader } from "./point-reader.ts";
 import { StoreThread } from "./store-thread.ts";
-import { chooseOpenFiles, isWorthReopening, nativeOptions, type OpenFiles, type RocksTuning } from "./tuning.ts";
+import {
+  allOpenFiles,
+  type IndexNeed,
+  nativeOptions,
+  type OpenFiles,
+  type RocksTuning,
+  reviseOpenFiles,
+} from "./tuning.ts";
 
 export interface RocksStoreOptions {
   /** The database's directory. It is created if it is missing. */
@@ -50,10 +57,9 @@ export interface RocksStoreOptions {
 }
 
 /** The memory of the open SST files. */
-export interface IndexUse {
-  /** What their indexes and filters would take if all files were open. */
-  readonly neededBytes: number;
-  /** Whether too many files may be open for that memory. The store keeps fewer open after it was closed and opened again. */
+export interface IndexUse extends Pick<IndexNeed, "presentBytes" | "fullBytes"> {
+  readonly hasFilters: boolean;
+  /** Whether the store should be closed and opened again, which fits its filters and open files to their memory. */
   readonly needsReopening: boolean;
 }
 
@@ -92,6 +98,8 @@ export class RocksStore implements DiskStore {
   readonly #commits = new SerialQueue();
   #syncing: Promise<unknown> = Promise.resolve();
   #lastId = 0;
+  /** The settings that `indexUse` last asked for. An opening measures a little less memory, and might not take that step by itself. */
+  #revised: OpenFiles | undefined;
 
   /** @throws OperatingError `EngineUnavailable`. */
   constructor(options: RocksStoreOptions) {
@@ -105,7 +113,7 @@ export class RocksStore implements DiskStore {
     const thread = new StoreThread();
     try {
       await refuseDamagedLog(location);
-      const files = await thread.call("open", [location, tuning]);
+      const files = await thread.call("open", [location, tuning, this.#revised ?? allOpenFiles(tuning)]);
       const lostBytes = await thread.call("lostBlobBytes", []);
       const lost = { path: "*.blob", reason: `${lostBytes} bytes are gone, so a blob file is missing or truncated` };
       this.damageAtOpen = lostBytes > 0 ? damagedFileError(lost, "opening it", location) : undefined;
@@ -255,9 +263,10 @@ export class RocksStore implements DiskStore {
 
   indexUse(): Promise<IndexUse> {
     return this.#read(this.#opening, "measuring its indexes", async ({ thread, files }) => {
-      const need = await thread.call("indexNeed", []);
-      const needsReopening = isWorthReopening(files, chooseOpenFiles(this.#options.tuning, need));
-      return { neededBytes: need.indexBytes, needsReopening };
+      const need = await thread.call("indexNeed", [files]);
+      const revised = reviseOpenFiles(this.#options.tuning, files, need);
+      this.#revised = revised ?? this.#revised;
+      return { ...need, hasFilters: files.filterBits > 0, needsReopening: revised !== undefined };
     });
   }
 

@@ -2,6 +2,7 @@
 
 import { z } from "zod";
 import { STORAGE_ENGINES, type StorageReport } from "../storage-engine.ts";
+import { indexReportSchema } from "./index-report.ts";
 
 const MAX_TEXT_LENGTH = 1024;
 
@@ -12,6 +13,7 @@ export const engineReportSchema = z.object({
   requested: z.string().max(32).optional(),
   blocker: z.string().max(MAX_TEXT_LENGTH).optional(),
   damage: z.string().max(MAX_TEXT_LENGTH).optional(),
+  indexes: indexReportSchema.optional(),
 });
 export type EngineReport = z.infer<typeof engineReportSchema>;
 
@@ -22,6 +24,7 @@ export function makeEngineReport(storage: StorageReport | undefined, option: str
     requested: STORAGE_ENGINES.find((engine) => engine.toLowerCase() === option),
     blocker: storage?.blocker?.slice(0, MAX_TEXT_LENGTH),
     damage: storage?.damage?.slice(0, MAX_TEXT_LENGTH),
+    indexes: storage?.indexes,
   };
 }
 

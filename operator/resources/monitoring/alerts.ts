@@ -3,6 +3,7 @@
  * Each alert has a section of its name in docs/operations/troubleshoot.md. Released names and labels stay. Pure.
  */
 
+import { INDEX_WARNING_SHARE } from "../../../node/meta/reports/index-report.ts";
 import { CLUSTER, maxBy, type Select, sumBy, TABLE } from "./series.ts";
 
 export interface Alert {
@@ -475,6 +476,15 @@ function overloadAlerts(select: Select): Alert[] {
       severity: "warning",
       summary: `Node ${THE_NODE} uses {{ $value | humanizePercentage }} of its memory limit.`,
       description: "At the limit, the kernel kills the node. Raise the limit, or lower spec.nodes.config.cacheBytes.",
+    },
+    {
+      name: "PikaIndexMemoryLow",
+      expr: `${node("index_recommended_memory_bytes")} and ${node("index_bytes")} > ${INDEX_WARNING_SHARE} * ${node("index_limit_bytes")}`,
+      for: "15m",
+      severity: "warning",
+      summary: `Node ${THE_NODE} needs a memory limit of {{ $value | humanize1024 }} for its growing indexes.`,
+      description:
+        "Uncached reads slow down once the indexes do not fit. Raise the limit in spec.nodes.podTemplate.resources, or add nodes.",
     },
   ];
 }

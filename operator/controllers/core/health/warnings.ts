@@ -15,7 +15,7 @@ import { DEGRADED } from "./routing.ts";
 const DISK_SPACE_LOW = "DiskSpaceLow";
 const NODE_NEARLY_FULL = "NodeNearlyFull";
 /** These describe running processes, so they end when the cluster is suspended. */
-const OF_PROCESSES: readonly string[] = [DISK_SPACE_LOW, "DiskFillingUp", "ClockSkewed", DEGRADED];
+const OF_PROCESSES: readonly string[] = [DISK_SPACE_LOW, "DiskFillingUp", "IndexMemoryLow", "ClockSkewed", DEGRADED];
 const OF_DISK_SPACE: readonly string[] = ["DiskFillingUp", DISK_SPACE_LOW, "DiskFull"];
 
 const WARNING_TYPES: ReadonlySet<string> = new Set([

@@ -257,6 +257,13 @@ const ROWS = {
     isOfFindings: true,
     reasons: {},
   },
+  IndexMemoryLow: {
+    on: "PikaCluster",
+    meaning:
+      "Present while a node's database is outgrowing the memory for its indexes. The message names the memory limit to set.",
+    isOfFindings: true,
+    reasons: {},
+  },
   ClockSkewed: {
     on: "PikaCluster",
     meaning:

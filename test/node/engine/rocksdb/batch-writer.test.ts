@@ -43,7 +43,7 @@ test.each(["ends", "fails"])(
   async (end) => {
     const { Database, constants } = loadBinding();
     const database = new Database();
-    database.open(newLocation(), nativeOptions(SMALL_TUNING, { maxOpenFiles: 20, hasFilters: true }));
+    database.open(newLocation(), nativeOptions(SMALL_TUNING, { maxOpenFiles: 20, filterBits: 10 }));
     onTestFinished(() => database.close());
     const held = Promise.withResolvers<void>();
     Object.defineProperty(database, "syncWal", { value: held.promise.then.bind(held.promise) });
@@ -72,7 +72,7 @@ test.each([
   ["is-write-stopped", 1, true],
 ])("a commit leaves the thread only if it may stall: %s is %d", async (property, value, leavesThread) => {
   const database = new (loadBinding().Database)();
-  database.open(newLocation(), nativeOptions(SMALL_TUNING, { maxOpenFiles: 20, hasFilters: true }));
+  database.open(newLocation(), nativeOptions(SMALL_TUNING, { maxOpenFiles: 20, filterBits: 10 }));
   onTestFinished(() => database.close());
   const read = database.getDBIntProperty.bind(database);
   Object.defineProperty(database, "getDBIntProperty", {

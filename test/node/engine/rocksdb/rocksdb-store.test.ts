@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { afterAll, expect, onTestFinished, test } from "vitest";
 import { blobCompactionBytes } from "../../../../node/engine/rocksdb/blob-files.ts";
 import { RocksStore } from "../../../../node/engine/rocksdb/rocksdb-store.ts";
+import type { RocksTuning } from "../../../../node/engine/rocksdb/tuning.ts";
 import { ALL_KEYS } from "../../../../node/storage/conversion.ts";
 import { describeStore } from "../../../contract/store.contract.ts";
 import { canMount, SmallDisk } from "../../../support/limits/small-disk.ts";
@@ -19,7 +20,7 @@ const keyOf = (i: number) => Buffer.from(`key ${String(i).padStart(6, "0")}`);
 const entries = (from: number, length: number, valueBytes: number) =>
   Array.from({ length }, (_, i) => [keyOf(from + i), randomBytes(valueBytes)] as const);
 
-async function opened(location: string, tuning = SMALL_TUNING) {
+async function opened(location: string, tuning: RocksTuning = SMALL_TUNING) {
   const store = new RocksStore({ location, tuning });
   await store.open();
   onTestFinished(() => store.close().catch(() => undefined));
@@ -103,8 +104,49 @@ test("indexes that outgrow their memory ask for one reopening, which keeps fewer
   expect(await store.indexUse()).toMatchObject({ needsReopening: true });
   await store.close();
   await store.open();
-  const { neededBytes, needsReopening } = await store.indexUse();
-  expect([neededBytes > 30_000, needsReopening]).toEqual([true, false]);
+  const { presentBytes, needsReopening } = await store.indexUse();
+  expect([presentBytes > 30_000, needsReopening]).toEqual([true, false]);
+});
+
+test("a database that is short of memory halves its filters, and then does without them", async () => {
+  const location = newLocation();
+  const useWithin = async (indexBytes: number, work?: (store: RocksStore) => Promise<void>) => {
+    const store = await opened(location, { ...SMALL_TUNING, indexBytes });
+    await work?.(store);
+    expect(store.getSync(keyOf(7))).toHaveLength(20);
+    const use = await store.indexUse();
+    await store.close();
+    return use;
+  };
+  const { fullBytes } = await useWithin(1e6, async (store) => {
+    await putAll(store, entries(0, 40_000, 20));
+    await store.compactAll(true);
+  });
+  const without = await useWithin(0.8 * fullBytes);
+  expect(without).toMatchObject({ hasFilters: false, needsReopening: false });
+  expect(without.presentBytes).toBeLessThan(0.3 * fullBytes);
+  expect(without.fullBytes).toBeGreaterThan(0.85 * fullBytes);
+  await useWithin(1.05 * fullBytes, (store) => store.compactAll(true));
+  expect(await useWithin(0.8 * fullBytes)).toMatchObject({ hasFilters: true, needsReopening: false });
+});
+
+test.each([
+  ["SST", /\.sst$/, 250],
+  ["blob", /\.blob$/, 2500],
+])("%s files get another compression when they are rewritten, and can be changed back", async (_, pattern, size) => {
+  const location = newLocation();
+  // LZ4 finds no repeats in hex digits, and zstd halves them.
+  const written = entries(0, 200, size).map(([key, value]) => [key, Buffer.from(value.toString("hex"))] as const);
+  const shares: number[] = [];
+  for (const compression of ["lz4", "zstd", "lz4"] as const) {
+    const store = await opened(location, { ...SMALL_TUNING, compression });
+    if (shares.length === 0) await putAll(store, written);
+    expect(written.every(([key, value]) => store.getSync(key)?.equals(value))).toBe(true);
+    await store.compactAll(true);
+    await store.close();
+    shares.push(filesIn(location, pattern).reduce((sum, path) => sum + statSync(path).size, 0) / (400 * size));
+  }
+  expect(shares.map((share) => Math.round(2 * share) / 2)).toEqual([1, 0.5, 1]);
 });
 
 test("damage that a compaction meets stops writes, and closing the database keeps its files", async () => {

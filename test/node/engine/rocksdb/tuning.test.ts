@@ -1,29 +1,56 @@
 import { expect, test } from "vitest";
-import { chooseOpenFiles, fitWriteBuffer, isWorthReopening } from "../../../../node/engine/rocksdb/tuning.ts";
+import {
+  allOpenFiles,
+  estimateNeed,
+  fitOpenFiles,
+  fitWriteBuffer,
+  reviseOpenFiles,
+} from "../../../../node/engine/rocksdb/tuning.ts";
 
 const MIB = 1024 * 1024;
 const tuning = { writeBufferBytes: MIB, blockCacheBytes: MIB, indexBytes: 200 * MIB, descriptors: 1000 };
 /** What RocksDB makes of the option: ten less, in 64 shards that round up. */
 const filesOf = (option: number) => 64 * Math.ceil((option - 10) / 64);
 
-test.each([
-  ["indexes that fit are limited by descriptors", 100, 960],
-  ["indexes that do not fit are limited by memory", 1000, 192],
-])("%s", (_, fileCount, openCount) => {
-  const { maxOpenFiles, hasFilters } = chooseOpenFiles(tuning, {
-    indexBytes: fileCount * MIB,
-    fileBytes: fileCount * 64 * MIB,
-  });
-  expect([filesOf(maxOpenFiles), hasFilters]).toEqual([openCount, true]);
+/** Each file has an index of 0.75 MiB, and a filter of 1.25 MiB with ten bits for each key. */
+const totalsOf = (fileCount: number, filterBits: number) => ({
+  fileBytes: fileCount * 64 * MIB,
+  indexBytes: fileCount * 0.75 * MIB,
+  filterBytes: (fileCount * MIB * filterBits) / 8,
+  entryCount: fileCount * MIB,
 });
 
-test("if not even the fewest open files fit, the database is reopened without filters", () => {
-  const within = (indexBytes: number) =>
-    chooseOpenFiles({ ...tuning, indexBytes }, { indexBytes: 400 * MIB, fileBytes: 400 * 64 * MIB });
-  expect(within(70 * MIB)).toEqual({ maxOpenFiles: 20, hasFilters: true });
-  expect(within(50 * MIB)).toEqual({ maxOpenFiles: 20, hasFilters: false });
-  expect(isWorthReopening(within(70 * MIB), within(50 * MIB))).toBe(true);
-  expect(isWorthReopening(within(50 * MIB), within(70 * MIB))).toBe(false);
+test.each([
+  ["indexes that fit are limited by descriptors", 70, 10, [960, 10]],
+  ["near the limit, new files get smaller filters", 90, 10, [960, 5]],
+  ["smaller filters stay where full ones would not fit", 140, 5, [960, 5]],
+  ["filters are dropped before any file is closed", 140, 10, [960, 0]],
+  ["dropped filters do not count", 260, 10, [960, 0]],
+  ["indexes that do not fit are limited by memory", 1000, 10, [256, 0]],
+])("%s", (_, fileCount, writtenBits, expected) => {
+  const { maxOpenFiles, filterBits } = fitOpenFiles(tuning, totalsOf(fileCount, writtenBits), allOpenFiles(tuning));
+  expect([filesOf(maxOpenFiles), filterBits]).toEqual(expected);
+});
+
+test("a growing database is reopened once for each step, and a shrinking one gets its files and filters back", () => {
+  let [files, totals] = [allOpenFiles(tuning), totalsOf(0, 10)];
+  const reopenings: number[][] = [];
+  const rising = Array.from({ length: 900 }, (_, index) => index + 1);
+  for (const fileCount of [...rising, ...rising.toReversed()]) {
+    const now = totalsOf(fileCount, files.filterBits);
+    const openBytes = (now.indexBytes + now.filterBytes) * Math.min(1, filesOf(files.maxOpenFiles) / fileCount);
+    const revised = reviseOpenFiles(tuning, files, estimateNeed(totals, files, { ...now, openBytes }));
+    if (revised === undefined) continue;
+    [files, totals] = [fitOpenFiles(tuning, now, revised), now];
+    reopenings.push([fileCount, filesOf(files.maxOpenFiles), files.filterBits]);
+  }
+  expect(reopenings).toEqual([
+    [81, 960, 5],
+    [146, 960, 0],
+    [267, 256, 0],
+    [213, 960, 0],
+    [59, 960, 10],
+  ]);
 });
 
 test("a small disk gets small memtables", () => {

@@ -477,3 +477,16 @@ test("an option that the cluster's version does not know is refused: its nodes w
   });
   expect(planOf("0.2.0").blueprint?.nodeFlags).toEqual({ "memory-bytes": "2Gi" });
 });
+
+test("compression is a flag only where it is set, and needs version 0.6.0", () => {
+  const planOf = (version: string, config: Record<string, string>) => {
+    const observation = running({ version, nodes: { replicas: 3, config } });
+    return planCluster({ observation, settings: { ...settings, programVersion: "0.6.0" }, fresh, hashPassword });
+  };
+  const refusalOf = (version: string, compression: string) =>
+    firstUnfinished(planOf(version, { compression }).outcomes)?.message;
+  expect(planOf("0.6.0", {}).blueprint?.nodeFlags).toEqual({});
+  expect(planOf("0.6.0", { compression: "zstd" }).blueprint?.nodeFlags).toEqual({ compression: "zstd" });
+  expect(refusalOf("0.5.0", "zstd")).toContain("spec.nodes.config.compression came with version 0.6.0");
+  expect(refusalOf("0.6.0", "gzip")).toMatch(/^spec.nodes.config.compression .*lz4.*zstd/);
+});
