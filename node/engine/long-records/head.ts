@@ -41,12 +41,12 @@ export function joinRecord(head: Buffer, body: Buffer | undefined): Buffer | und
   return body?.length === wholeRecordBytes(head, 0, head.length) ? body : undefined;
 }
 
-/** The error for a head whose body the database lacked at the same moment. */
-export function lostBody(key: Buffer): OperatingError {
+/** The error for a head or a body whose other half the database lacked at the same moment. */
+export function tornRecord(key: Buffer): OperatingError {
   const generation = generationOf(key);
   return new OperatingError(
     "StoreCorrupt",
-    `the body of a long record of generation ${generation} is missing or does not match its head: restore this node from its replicas`,
+    `a long record of generation ${generation} lacks its head or its body: restore this node from its replicas`,
     { data: { generation } },
   );
 }

@@ -3,17 +3,18 @@
  * Heads and bodies have the same order, so one iterator over each finds all pairs.
  */
 
+import { assert } from "../../base/assert.ts";
 import { EntryView } from "../../base/bytes/entry-view.ts";
 import { bodyKey, bodyRange, isRecordKey, withoutBodies } from "../format/key-codec.ts";
 import type { Store, StoreEntry, StoreIterator, StoreRange, StoreSnapshot } from "../store/store.ts";
-import { isHead, joinRecord, lostBody } from "./head.ts";
+import { isHead, joinRecord, tornRecord } from "./head.ts";
 
 const READ_BODIES = 256;
 const READ_BODY_BYTES = 256 * 1024;
 
 /** How a range is read. */
 export type WholeRead =
-  /** At one moment of a live generation. A head without its body is damage. */
+  /** At one moment of a live generation. A lone half is damage. */
   | { readonly snapshot: StoreSnapshot; readonly onDamage: (error: unknown) => void }
   /**
    * Where halves may be alone, as in an interrupted copy. A lone head is returned as it is. The key of a lone body is reported
@@ -37,6 +38,7 @@ export class WholeIterator implements StoreIterator {
   }
 
   async next(count: number, maxBytes = Number.POSITIVE_INFINITY): Promise<readonly StoreEntry[]> {
+    assert(count > 0 && maxBytes > 0, "a read asks for at least one entry");
     const found: StoreEntry[] = [];
     for (let sizeBytes = 0; found.length < count && sizeBytes < maxBytes; ) {
       if (this.#entriesAhead.length === 0) {
@@ -48,11 +50,9 @@ export class WholeIterator implements StoreIterator {
       found.push(entry);
       sizeBytes += entry instanceof EntryView ? entry.valueEnd - entry.valueStart : entry.value.length;
     }
-    if (this.#how.snapshot === undefined) {
-      const last = found.at(-1);
-      const lone = await this.#takeBody(last && bodyKey(last.key));
-      if (lone !== undefined) this.#how.onLoneBody(lone.key);
-    }
+    const last = found.at(-1);
+    const lone = await this.#takeBody(last && bodyKey(last.key));
+    if (lone !== undefined) this.#noteLoneBody(lone);
     return found;
   }
 
@@ -63,8 +63,18 @@ export class WholeIterator implements StoreIterator {
   #join(head: StoreEntry, body: StoreEntry | undefined): StoreEntry {
     const value = joinRecord(head.value, body?.value);
     if (value !== undefined) return { key: head.key, value };
-    if (this.#how.snapshot === undefined) return head;
-    const error = lostBody(head.key);
+    this.#failIfLive(head);
+    return head;
+  }
+
+  #noteLoneBody(body: StoreEntry): void {
+    this.#failIfLive(body);
+    if (this.#how.snapshot === undefined) this.#how.onLoneBody(body.key);
+  }
+
+  #failIfLive(half: StoreEntry): void {
+    if (this.#how.snapshot === undefined) return;
+    const error = tornRecord(half.key);
     this.#how.onDamage(error);
     throw error;
   }
@@ -82,7 +92,7 @@ export class WholeIterator implements StoreIterator {
       if (order > 0) break;
       this.#bodiesAhead.pop();
       if (order === 0) return body;
-      if (this.#how.snapshot === undefined) this.#how.onLoneBody(body.key);
+      this.#noteLoneBody(body);
     }
     return undefined;
   }

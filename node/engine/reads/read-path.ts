@@ -16,7 +16,7 @@ import type { Keyspace } from "../../meta/tables/databases.ts";
 import type { RecordCache } from "../cache/record-cache.ts";
 import { generationOf, recordKey, recordKeyOffset, recordRange } from "../format/key-codec.ts";
 import { saltOf } from "../format/keyspace-salt.ts";
-import { lostBody } from "../long-records/head.ts";
+import { tornRecord } from "../long-records/head.ts";
 import { readWhole, readWholeSync, TORN } from "../long-records/point-reads.ts";
 import { PieceLoader } from "../ordered/piece-loader.ts";
 import type { SlotSpace } from "../slot-space.ts";
@@ -192,7 +192,7 @@ export class ReadPath {
     }
     // A record that is not cached is in no flush, so its halves cannot have changed between the two reads.
     if (value === TORN) {
-      const error = lostBody(key);
+      const error = tornRecord(key);
       this.#onDamage?.(error);
       throw this.#failed(error);
     }
@@ -337,7 +337,7 @@ export class ReadPath {
       const { generation } = space;
       if (generationOf(databaseKey) !== generation || space.isDropped) continue;
       if (settleCounts[i] !== space.settleCount) stale.push(wanted);
-      // A flush may have come between the reads of head and body. Only a read on this thread can prove damage.
+      // The command's next attempt reads the record on this thread, and reports the damage if it is real.
       else if (values[i] === TORN) this.#suspect(databaseKey);
       else this.#cache.insertRead({ generation, pageFlag, hash, key, value: values[i] });
     }

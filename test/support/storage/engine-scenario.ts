@@ -16,6 +16,7 @@ import {
   SlotModel,
 } from "../../contract/transaction.contract.ts";
 import type { EngineHarness } from "./engine-harness.ts";
+import { countLongRecords } from "./stored-halves.ts";
 
 export type Event =
   | { readonly kind: "run"; readonly operations: readonly Operation[]; readonly keeps: boolean }
@@ -104,6 +105,7 @@ export class Scenario {
       });
     }
     await this.harness.run((tx) => compareWithModel(tx, this.model));
+    if (each.kind === "flush") await countLongRecords(store, this.harness.space.flushed.generation);
     expect(this.harness.failures).toEqual([]);
   }
 

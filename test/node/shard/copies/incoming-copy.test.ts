@@ -4,14 +4,16 @@ import { expect, test } from "vitest";
 import { nextTurn } from "../../../../node/base/clock.ts";
 import { Pace } from "../../../../node/base/time/pace.ts";
 import { TimeAccount } from "../../../../node/base/time/time-account.ts";
-import { generationRange, pageKey } from "../../../../node/engine/format/key-codec.ts";
+import { bodyKey, generationRange, pageKey, recordKey } from "../../../../node/engine/format/key-codec.ts";
 import { RecordWriter } from "../../../../node/engine/long-records/record-writer.ts";
+import { WholeIterator } from "../../../../node/engine/long-records/whole-iterator.ts";
 import { cutIntoRanges, describeRange } from "../../../../node/shard/copies/copy-ranges.ts";
 import { IncomingCopy } from "../../../../node/shard/copies/incoming-copy.ts";
 import type { SnapshotEntry } from "../../../../node/wire/replication/snapshot.ts";
 import { VirtualClock } from "../../../support/clocks/virtual-clock.ts";
 import { budget } from "../../../support/random-budget.ts";
 import { MemoryStore } from "../../../support/storage/memory-store.ts";
+import { countLongRecords } from "../../../support/storage/stored-halves.ts";
 
 const GENERATION = 5;
 
@@ -66,6 +68,44 @@ test("whatever was left and however much of it is compared, the generation ends 
     assert.equal(copy.nextTreeId, (snapshot.at(-1)?.key.readUIntBE(1, 6) ?? 0) + 1);
   });
   await fc.assert(property, { numRuns: budget(50) });
+});
+
+test("a resumed copy of long and short records ends as the snapshot, whichever halves were left", async () => {
+  const size = fc.constantFrom(0, 30, 2047, 2048, 9000);
+  const row = fc.record({
+    oldBytes: size,
+    newBytes: fc.option(size, { freq: 2 }),
+    lost: fc.constantFrom("nothing", "nothing", "head", "body"),
+  });
+  const rows = fc.array(row, { maxLength: 120, size: "max" });
+  const property = fc.asyncProperty(rows, fc.nat(40), async (drawn, offeredCount) => {
+    const name = { buf: Buffer.from("k"), start: 0, end: 1 };
+    const keyOf = (i: number) => recordKey({ generation: GENERATION, keyspace: Math.floor(i / 30) }, i, name);
+    const entryOf = (i: number, bytes: number) =>
+      bytes === 0 ? [] : [{ key: keyOf(i).subarray(8), value: Buffer.alloc(bytes, 1) }];
+    const snapshot = drawn.flatMap(({ oldBytes, newBytes }, i) => entryOf(i, newBytes ?? oldBytes));
+    const { store, copy } = await resume(drawn.flatMap(({ oldBytes }, i) => entryOf(i, oldBytes)));
+    const losses = store.newBatch();
+    for (const [i, { lost }] of drawn.entries()) {
+      if (lost !== "nothing") losses.delete(lost === "head" ? keyOf(i) : bodyKey(keyOf(i)));
+    }
+    await store.write(losses, { sync: true });
+    const ranges = cutIntoRanges(snapshot);
+    const { isWanted } = await copy.compare(ranges.slice(0, offeredCount).map(describeRange));
+    for (const [at, range] of ranges.entries()) if (isWanted[at] !== false) await copy.write(range);
+    await copy.finish();
+    const how = { snapshot: store.snapshot(), onDamage: () => {} };
+    const whole = await new WholeIterator(store, generationRange(GENERATION), how).next(1000);
+    assert.deepEqual(
+      whole.map(({ key, value }) => ({ key: key.subarray(8), value })),
+      snapshot,
+    );
+    assert.equal(
+      await countLongRecords(store, GENERATION),
+      snapshot.filter(({ value }) => value.length >= 2048).length,
+    );
+  });
+  await fc.assert(property, { numRuns: budget(60) });
 });
 
 test("where one small entry in a hundred has changed, most are kept", async () => {

@@ -1,0 +1,18 @@
+/** Checks the heads and bodies in a store by their bytes, without the product's code for them. */
+
+import assert from "node:assert/strict";
+import { generationRange } from "../../../node/engine/format/key-codec.ts";
+import type { Store } from "../../../node/engine/store/store.ts";
+
+/** The number of a generation's records that have a head and a body. Fails if either half is alone. */
+export async function countLongRecords(store: Store, generation: number): Promise<number> {
+  const iterator = store.iterate(generationRange(generation));
+  const entries = await iterator.next(1_000_000).finally(() => iterator.close());
+  const bodies = entries.filter(({ key }) => key[8] === 0);
+  const heads = entries.filter(({ key, value }) => (key[8] === 1 || key[8] === 5) && value.readUInt8(0) >= 0x80);
+  assert.deepEqual(
+    bodies.map(({ key, value }) => [key.toString("hex", 9), value.length]),
+    heads.map(({ key, value }) => [key.toString("hex", 8), value.readUInt32BE(value.length - 4)]),
+  );
+  return heads.length;
+}
