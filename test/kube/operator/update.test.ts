@@ -4,13 +4,16 @@
  */
 
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from "vitest";
+import { MAX_FEATURE_LEVEL, releaseOfLevel } from "../../../node/meta/protocol-version.ts";
 import { waitFor } from "../../support/wait-for.ts";
 import type { KubeObject } from "../control-plane/kube-api.ts";
 import { hasControlPlane } from "../control-plane/shared-control-plane.ts";
 import { conditionOf, type Manifest, OperatorGround, type RunningOperator } from "../ground/operator-ground.ts";
 
 const API = "pika.io/v1alpha1";
-const NEXT = { programVersion: "0.5.0", image: "mirror/pika@sha256:22", etcdImage: "mirror/etcd:next" };
+/** The manager reaches the highest feature level, which no earlier version can run. */
+const VERSION = releaseOfLevel(MAX_FEATURE_LEVEL) as string;
+const NEXT = { programVersion: VERSION, image: "mirror/pika@sha256:22", etcdImage: "mirror/etcd:next" };
 
 interface Pod extends KubeObject {
   readonly spec: { readonly containers: readonly { readonly image: string }[] };
@@ -90,10 +93,10 @@ describe.runIf(hasControlPlane())("the operator renews", () => {
     const { status } = await place.custom("pikaclusters", "shop");
     const images = { pika: "localhost/pika:test", etcd: "localhost/etcd:test" };
     expect(status).toMatchObject({ version: "0.1.0", images });
-    await edit({ version: "0.5.0" });
+    await edit({ version: VERSION });
     const tooNew = { type: "Stalled", status: "True", reason: "UnsupportedVersion" };
     const refused = await place.until("pikaclusters", "shop", tooNew);
-    expect(conditionOf(refused, "Stalled")?.message).toContain("spec.version: 0.5.0 is newer than this operator");
+    expect(conditionOf(refused, "Stalled")?.message).toContain(`spec.version: ${VERSION} is newer than this operator`);
     expect(refused.status).toMatchObject({ version: "0.1.0", images });
     await edit({ version: "" });
     await place.ready("pikaclusters", "shop");
@@ -104,16 +107,16 @@ describe.runIf(hasControlPlane())("the operator renews", () => {
     const kept = await place.ready("pikaclusters", "shop");
     expect(kept.status).toMatchObject({ version: "0.1.0", images });
     // One that is refused for something else is not gone to either, and taken back it leaves nothing behind.
-    await edit({ version: "0.5.0", featureLevel: "9" });
+    await edit({ version: VERSION, featureLevel: "9" });
     await place.until("pikaclusters", "shop", { type: "Stalled", status: "True", reason: "NotSupported" });
     await edit({ version: "", featureLevel: "" });
     await place.ready("pikaclusters", "shop");
     expect(await uidsOf()).toEqual(before);
 
-    await edit({ version: "0.5.0" });
+    await edit({ version: VERSION });
     const renewed = await place.ready("pikaclusters", "shop");
     expect(renewed.status).toMatchObject({
-      version: "0.5.0",
+      version: VERSION,
       images: { pika: NEXT.image, etcd: NEXT.etcdImage },
       nodes: { updated: 2 },
     });

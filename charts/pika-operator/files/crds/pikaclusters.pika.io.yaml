@@ -5,7 +5,7 @@ metadata:
   name: pikaclusters.pika.io
   labels:
     app.kubernetes.io/part-of: pika
-    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/version: 0.6.0
 spec:
   group: pika.io
   scope: Namespaced
@@ -1364,7 +1364,7 @@ spec:
                       maxLength: 512
                 featureLevel:
                   type: string
-                  description: Feature level of the cluster. It never goes down; level 2 needs version 0.2.0 or later, level 3 needs 0.3.0, level 4 needs 0.4.0, and level 5 needs 0.5.0.
+                  description: Feature level of the cluster. It never goes down; level 2 needs version 0.2.0 or later, level 3 needs 0.3.0, and so on.
                   maxLength: 16
                 clusterID:
                   type: string

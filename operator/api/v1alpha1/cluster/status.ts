@@ -69,7 +69,7 @@ export const clusterStatus = z
       .max(16)
       .optional()
       .describe(
-        "Feature level of the cluster. It never goes down; level 2 needs version 0.2.0 or later, level 3 needs 0.3.0, level 4 needs 0.4.0, and level 5 needs 0.5.0.",
+        "Feature level of the cluster. It never goes down; level 2 needs version 0.2.0 or later, level 3 needs 0.3.0, and so on.",
       ),
     clusterID: z
       .string()
