@@ -24,7 +24,7 @@ import {
 } from "./store/store.ts";
 
 /** How long a slot is passed over after its work has met damage. An I/O error may have passed by then. */
-const DAMAGE_PAUSE_MS = 60_000;
+export const DAMAGE_PAUSE_MS = 60_000;
 
 export interface BackgroundDeps {
   readonly store: Store;

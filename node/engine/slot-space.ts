@@ -115,6 +115,8 @@ export class SlotSpace {
   holdUntilTick = 0;
   /** No expiry entry in the database is due before this: 0 where that is not known yet. Milliseconds since 1970. */
   nextExpiryMs = 0;
+  /** While the expirer searches the index, this holds the former `nextExpiryMs`, and that covers only newer entries. */
+  searchedExpiryMs = Number.POSITIVE_INFINITY;
   /** No dirty record expires before this. Milliseconds since 1970. */
   dirtyExpiryMs = Number.POSITIVE_INFINITY;
   /** Entries of the expiry index to be deleted by the next flush, and where the expirer goes on behind them. */

@@ -30,7 +30,7 @@ export class EngineSlotData implements SlotData {
   }
 
   get nextExpiryMs(): number {
-    return Math.min(this.space.nextExpiryMs, this.space.dirtyExpiryMs);
+    return Math.min(this.space.nextExpiryMs, this.space.searchedExpiryMs, this.space.dirtyExpiryMs);
   }
 
   get sizeBytes(): number {

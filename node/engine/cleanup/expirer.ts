@@ -8,12 +8,13 @@
  *   removal of its record, so that a crash leaves no expired record without an entry.
  * - A hash that outlives some of its fields is left to `fields`, and keeps its entry until they are gone. Where they cannot
  *   be removed now, as on a follower, the slot is searched again after a pause. So a new leader finds what the old one left.
+ * - A slot whose keys expire all the time is searched about once in `POLL_MS`, and not for each key. A backlog is removed without a pause.
  */
 
 import { copyUnpooled } from "../../base/bytes/bytes.ts";
 import { hash32 } from "../../base/bytes/hash.ts";
 import { DATABASE_COUNT, type DatabaseKey } from "../../meta/tables/databases.ts";
-import { type BackgroundDeps, BackgroundRounds, keyBehind, SlotTurns } from "../background-rounds.ts";
+import { type BackgroundDeps, BackgroundRounds, DAMAGE_PAUSE_MS, keyBehind, SlotTurns } from "../background-rounds.ts";
 import { NO_DATABASE } from "../format/database-map.ts";
 import { EXPIRY_KEY_OFFSET, expiryKeyHash, expiryKeyTime, expiryRange } from "../format/key-codec.ts";
 import { keyspaceOf } from "../format/keyspace-salt.ts";
@@ -25,14 +26,20 @@ import {
   recordTreeIds,
 } from "../format/record-format.ts";
 import type { SlotSpace } from "../slot-space.ts";
-import { ignoreDamage, isStoreDamage } from "../store/store.ts";
+import { sliceKey } from "../store/range-slice.ts";
+import { ignoreDamage, type RangeRead, type RangeSlice } from "../store/store.ts";
 import { MISS, View } from "../transaction.ts";
 import type { OverlayTransaction } from "../transactions/overlay-transaction.ts";
 import { findDueDirty } from "./dirty-expiry.ts";
 
 const POLL_MS = 100;
-/** Entries of the expiry index looked at in one turn, and as many records that the database does not have. */
+/** The most slots in one turn. Their indexes are read together. */
+const TURN_SLOTS = 16;
+/** The most entries of a slot's expiry index in one turn, and as many records that the database does not have. */
 const TURN_ENTRIES = 512;
+const TURN_BYTES = 128 * 1024;
+/** A search reads somewhat more entries than were due in the slot's last search. The others would be read again and again. */
+const SPARE_ENTRIES = { share: 0.5, least: 16 };
 /** Records visited together: those that are not cached are read at once. */
 const GROUP_ENTRIES = 32;
 /** The pause before a slot is searched again for fields that could not be removed. */
@@ -50,8 +57,26 @@ export interface ExpiredFields {
   countStored(buf: Buffer, start: number): number;
 }
 
-/** What a due index entry has led to. `fields`: the hash lives on, and has expired fields. */
-type Finding = "stale" | "expired" | "emptied" | "fields";
+/** What a due index entry has led to. `fields`: the hash lives on, and has expired fields. `missed`: the record must be read first. */
+type Finding = "stale" | "expired" | "emptied" | "fields" | "missed";
+
+/** A slot as it was when a search for its due records began. */
+interface Search {
+  readonly space: SlotSpace;
+  readonly generation: number;
+  readonly nowMs: number;
+  /** The read of the index, or none in a search of the dirty records. */
+  readonly reads: readonly RangeRead[];
+}
+
+/** The work that remains after a group of index entries has been visited. */
+interface Remainder {
+  /** The entries whose records are being read, and those reads. */
+  readonly missed: Buffer[];
+  readonly loads: Promise<void>[];
+  /** The hashes that have expired fields. */
+  readonly hashes: DatabaseKey[];
+}
 
 export interface ExpirerDeps extends BackgroundDeps {
   readonly begin: (space: SlotSpace, nowMs: number, seed: number) => OverlayTransaction;
@@ -71,68 +96,137 @@ export class Expirer extends BackgroundRounds<ExpirerDeps> {
   readonly #value = new View();
   /** Slots with fields that could not be removed, and when to search them again, in monotonic ms. */
   readonly #postponed = new Map<SlotSpace, number>();
+  /** Slots whose cursor has passed a record that could not be read, and when to search them again. */
+  readonly #damaged = new Map<SlotSpace, number>();
+  /** The slots that have had a turn lately, with their time then. Records that have become due since then wait for the next poll. */
+  readonly #searchedUpToMs = new Map<SlotSpace, number>();
+  /** When that map was last emptied, in monotonic ms. */
+  #polledAtMs = 0;
+  readonly #readLimits = new WeakMap<SlotSpace, number>();
+  /** Whether the commit of the last removal deletes the index entry that led to it. */
+  #isEntryDropped = false;
 
   constructor(deps: ExpirerDeps) {
     super(deps, "expiry", POLL_MS);
-    this.#turns = new SlotTurns(deps, hasDue);
+    this.#turns = new SlotTurns(deps, (space) => hasDue(space, this.#searchedUpToMs.get(space)));
   }
 
   protected async turn(): Promise<boolean> {
-    if (this.#postponed.size > 0) this.#resumePostponed();
-    const space = this.isEnabled ? this.#turns.next() : undefined;
-    if (space === undefined) return false;
-    this.pace.chargeTo(space.table);
-    if (space.dirtyExpiryMs <= space.nowMs) await this.#expireDirty(space);
-    if (space.nextExpiryMs <= space.nowMs) await this.#turns.blame(space, this.#expireIndexed(space));
-    return true;
+    if (this.#postponed.size > 0) this.#resume(this.#postponed);
+    if (this.#damaged.size > 0) this.#resume(this.#damaged);
+    const spaces = this.#takeDueSlots();
+    for (const space of spaces) if (space.dirtyExpiryMs <= space.nowMs) await this.#expireDirty(space);
+    const searches = spaces
+      .filter((space) => !space.isDropped && space.nextExpiryMs <= space.nowMs)
+      .map((space) => this.#beginSearch(space));
+    try {
+      const slices = searches.length === 0 ? [] : await this.#turns.readTogether(searches);
+      for (const [i, search] of searches.entries()) await this.#expireIndexed(search, slices[i] as RangeSlice);
+    } finally {
+      for (const space of spaces) space.searchedExpiryMs = Number.POSITIVE_INFINITY;
+    }
+    return spaces.length > 0;
   }
 
-  #resumePostponed(): void {
+  #takeDueSlots(): SlotSpace[] {
+    const searched = this.#searchedUpToMs;
     const nowMs = this.deps.clock.monotonicMs();
-    for (const [space, retryMs] of this.#postponed) {
+    // One slot's backlog can keep a round going for many polls.
+    if (searched.size === 0 || nowMs >= this.#polledAtMs + POLL_MS) {
+      searched.clear();
+      this.#polledAtMs = nowMs;
+    }
+    const spaces: SlotSpace[] = [];
+    while (this.isEnabled && spaces.length < TURN_SLOTS) {
+      const space = this.#turns.next();
+      if (space === undefined || spaces.includes(space)) break;
+      spaces.push(space);
+      searched.set(space, space.nowMs);
+    }
+    if (spaces.length === 0) searched.clear();
+    return spaces;
+  }
+
+  /** Throws any error other than damage again. */
+  #noteDamage(space: SlotSpace, error: unknown): void {
+    ignoreDamage(error);
+    if (!this.#damaged.has(space)) this.#damaged.set(space, this.deps.clock.monotonicMs() + DAMAGE_PAUSE_MS);
+  }
+
+  #resume(waiting: Map<SlotSpace, number>): void {
+    const nowMs = this.deps.clock.monotonicMs();
+    for (const [space, retryMs] of waiting) {
       // A search that is under way ends first, or it might never get past the same hashes.
       if (!space.isDropped && (nowMs < retryMs || space.nextExpiryMs <= space.nowMs)) continue;
-      this.#postponed.delete(space);
+      waiting.delete(space);
       searchAgain(space);
     }
   }
 
   /** Removes some records that are not in the database yet. */
   async #expireDirty(space: SlotSpace): Promise<void> {
-    const { generation } = space;
+    this.pace.chargeTo(space.table);
+    if (this.pace.isOver()) await this.pace.nextSlice();
+    if (space.isDropped) return;
+    const { generation, nowMs } = space;
     const query = { limit: TURN_ENTRIES, hasFields: !this.#postponed.has(space) };
     const { keys, nextMs } = findDueDirty(this.deps.cache.slab, space, query);
     space.dirtyExpiryMs = nextMs;
-    await this.#visitAll(space, generation, keys);
+    await this.#visitAll({ space, generation, nowMs, reads: [] }, keys);
   }
 
-  /** Removes some records that the index names, from the cursor on. */
-  async #expireIndexed(space: SlotSpace): Promise<void> {
+  #beginSearch(space: SlotSpace): Search {
     const { generation, nowMs } = space;
+    space.searchedExpiryMs = space.nextExpiryMs;
     space.nextExpiryMs = Number.POSITIVE_INFINITY;
-    const entries = await this.read(expiryRange(generation, TURN_ENTRIES, space.expiryCursor), TURN_ENTRIES);
-    const keys = entries.map(({ key }) => key);
-    const due = keys.filter((key) => expiryKeyTime(key) <= nowMs);
-    if (!(await this.#visitAll(space, generation, due))) return;
-    const next = keys[due.length] ?? (keys.length === TURN_ENTRIES ? keys.at(-1) : undefined);
+    const limit = this.#readLimits.get(space) ?? TURN_ENTRIES;
+    const { gte, lt } = expiryRange(generation, limit, space.expiryCursor);
+    return { space, generation, nowMs, reads: [{ gte, lt, limit, maxBytes: TURN_BYTES, isReverse: false }] };
+  }
+
+  /** Removes the due records that a slice of the index names, and moves the cursor past them. */
+  async #expireIndexed(search: Search, slice: RangeSlice): Promise<void> {
+    const { space, nowMs } = search;
+    this.pace.chargeTo(space.table);
+    if (this.pace.isOver()) await this.pace.nextSlice();
+    const due: Buffer[] = [];
+    let next: Buffer | undefined;
+    while (next === undefined && due.length < slice.count) {
+      const key = sliceKey(slice, due.length);
+      if (expiryKeyTime(key) <= nowMs) due.push(key);
+      else next = key;
+    }
+    const spareCount = SPARE_ENTRIES.least + Math.floor(SPARE_ENTRIES.share * due.length);
+    this.#readLimits.set(space, Math.min(TURN_ENTRIES, due.length + spareCount));
+    if (!(await this.#visitAll(search, due))) return;
     const last = due.at(-1);
     // The flusher may have written an entry that lies before the last one, and have taken the cursor back for it.
     if (last !== undefined && space.nextExpiryMs > expiryKeyTime(last)) {
       space.expiryCursor = copyUnpooled(keyBehind(last));
     }
+    if (!slice.isEnd) next ??= last;
     if (next !== undefined) space.nextExpiryMs = Math.min(space.nextExpiryMs, expiryKeyTime(next));
   }
 
   /** Visits the records of due index entries. False where the slot has moved on meanwhile. */
-  async #visitAll(space: SlotSpace, generation: number, keys: readonly Buffer[]): Promise<boolean> {
-    const { pace } = this;
+  async #visitAll(search: Search, keys: readonly Buffer[]): Promise<boolean> {
+    const { space, generation } = search;
     for (let at = 0; at < keys.length; at += GROUP_ENTRIES) {
-      if (pace.isOver()) await pace.nextSlice();
-      const group = keys.slice(at, at + GROUP_ENTRIES);
-      const visits = await Promise.all(group.map((key) => this.#visit(space, generation, key)));
-      if (visits.includes(false)) return false;
-      for (const visit of visits)
-        if (typeof visit === "object") await this.#removeFields(space, visit).catch(ignoreDamage);
+      const hashes: DatabaseKey[] = [];
+      for (let group = keys.slice(at, at + GROUP_ENTRIES); group.length > 0; ) {
+        if (this.pace.isOver()) await this.pace.nextSlice();
+        if (space.generation !== generation || space.isDropped || this.isStopped) return false;
+        if (space.lastingCount > 0) {
+          // The slot is searched again when the lasting transaction has ended.
+          space.nextExpiryMs = space.dirtyExpiryMs = 0;
+          return false;
+        }
+        const remainder: Remainder = { missed: [], loads: [], hashes };
+        for (const key of group) this.#visit(search, key, remainder);
+        if (remainder.loads.length > 0) await Promise.all(remainder.loads).catch(ignoreDamage);
+        group = remainder.missed;
+      }
+      for (const hash of hashes) await this.#removeFields(space, hash).catch((error) => this.#noteDamage(space, error));
     }
     // A cursor into the old generation would lead the next search through other slots' keys.
     return space.generation === generation;
@@ -152,56 +246,59 @@ export class Expirer extends BackgroundRounds<ExpirerDeps> {
     }
   }
 
-  /**
-   * Removes the record of a due index entry if it has expired. Returns the key of a hash that only has expired fields, and
-   * false where the slot has moved on meanwhile.
-   */
-  async #visit(space: SlotSpace, generation: number, indexKey: Buffer): Promise<boolean | DatabaseKey> {
-    const { cache } = this.deps;
-    for (;;) {
-      if (space.generation !== generation || space.isDropped || this.isStopped) return false;
-      if (space.lastingCount > 0) {
-        // What is due is looked for again when the transaction has ended.
-        space.nextExpiryMs = space.dirtyExpiryMs = 0;
-        return false;
-      }
-      const tx = this.deps.begin(space, space.nowMs, 0);
-      let finding: Finding;
-      let database: number;
-      try {
-        finding = this.#removeExpired(tx, indexKey, space.nowMs);
-        database = tx.database;
-        tx.commit();
-      } catch (thrown) {
+  /** Removes the record of a due index entry if it has expired, or adds to `remainder`. */
+  #visit({ space, reads }: Search, indexKey: Buffer, remainder: Remainder): void {
+    const tx = this.deps.begin(space, space.nowMs, 0);
+    let finding: Finding = "missed";
+    try {
+      finding = this.#removeExpired(tx, indexKey, space.nowMs);
+    } catch (thrown) {
+      if (thrown !== MISS) {
         tx.rollback();
         // A damaged record keeps its index entry, and the search goes on behind it.
-        if (isStoreDamage(thrown)) return true;
-        if (thrown !== MISS) throw thrown;
-        await tx.loadMissed().catch(ignoreDamage);
-        continue;
+        this.#noteDamage(space, thrown);
+        return;
       }
-      const isVisible = database !== NO_DATABASE && database < DATABASE_COUNT;
-      const key = indexKey.subarray(EXPIRY_KEY_OFFSET);
-      if (finding === "fields" && isVisible) return { database, key };
-      space.staleExpiryKeys.add(indexKey);
-      cache.dirty.enqueue(space);
-      if (finding === "emptied" && isVisible) this.fields?.noteEmptied(space, { database, key });
-      if (finding !== "expired" || !isVisible) return true;
-      this.expiredCount++;
-      for (const listener of this.listeners) listener(space, database, key);
-      return true;
     }
+    if (finding === "missed") {
+      tx.rollback();
+      remainder.missed.push(indexKey);
+      remainder.loads.push(tx.loadMissed());
+      return;
+    }
+    const { database } = tx;
+    const isDropped = tx.commit() && this.#isEntryDropped;
+    const isVisible = database !== NO_DATABASE && database < DATABASE_COUNT;
+    const key = indexKey.subarray(EXPIRY_KEY_OFFSET);
+    if (finding === "fields" && isVisible) {
+      remainder.hashes.push({ database, key });
+      return;
+    }
+    if (!isDropped && reads.length > 0) {
+      space.staleExpiryKeys.add(indexKey);
+      this.deps.cache.dirty.enqueue(space);
+    }
+    if (isVisible) this.#report(space, finding, { database, key });
+  }
+
+  #report(space: SlotSpace, finding: Finding, removed: DatabaseKey): void {
+    if (finding === "emptied") this.fields?.noteEmptied(space, removed);
+    if (finding !== "expired") return;
+    this.expiredCount++;
+    for (const listener of this.listeners) listener(space, removed.database, removed.key);
   }
 
   #removeExpired(tx: OverlayTransaction, indexKey: Buffer, nowMs: number): Finding {
     const value = this.#value;
     const hash = hash32(tx.hashKey, indexKey, EXPIRY_KEY_OFFSET, indexKey.length);
     tx.enterKeyspace(keyspaceOf(expiryKeyHash(indexKey), hash));
+    if (tx.wouldMiss(indexKey, EXPIRY_KEY_OFFSET, indexKey.length)) return "missed";
     if (!tx.readRecord(indexKey, EXPIRY_KEY_OFFSET, indexKey.length, value)) return "stale";
     const { buf, start, end } = value;
     const timeMs = expiryKeyTime(indexKey);
     if (timeMs !== recordDueMs(buf, start) && timeMs !== recordEndMs(buf, start)) return "stale";
     if (!isRecordExpired(buf, start, nowMs)) return "fields";
+    this.#isEntryDropped = timeMs === recordDueMs(buf, start);
     const isEmptied = endsWithLastField(buf, start);
     if (isEmptied) this.expiredFieldCount += this.fields?.countStored(buf, start) ?? 0;
     for (const tree of recordTreeIds(buf, start, end)) tx.discardTree(tree);
@@ -219,6 +316,6 @@ function searchAgain(space: SlotSpace): void {
   space.expiryCursor = undefined;
 }
 
-function hasDue({ nextExpiryMs, dirtyExpiryMs, nowMs, lastingCount }: SlotSpace): boolean {
-  return (nextExpiryMs <= nowMs || dirtyExpiryMs <= nowMs) && lastingCount === 0;
+function hasDue({ nextExpiryMs, dirtyExpiryMs, nowMs, lastingCount }: SlotSpace, upToMs = nowMs): boolean {
+  return Math.min(nextExpiryMs, dirtyExpiryMs) <= Math.min(nowMs, upToMs) && lastingCount === 0;
 }

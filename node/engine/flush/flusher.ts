@@ -28,6 +28,7 @@ import type { RecordWriter } from "../long-records/record-writer.ts";
 import type { ReadPath } from "../reads/read-path.ts";
 import type { FrozenSet, SlotSpace } from "../slot-space.ts";
 import { isStoreDamage, type Store, type StoreBatch, type WriteOptions } from "../store/store.ts";
+import { noteIndexedExpiry } from "../transactions/expiry-notes.ts";
 import { assembleBatch, type FlushPart } from "./flush-job.ts";
 import { isLargePart, writePagesAhead } from "./pages-ahead.ts";
 import { SaveTime } from "./save-time.ts";
@@ -497,10 +498,7 @@ export class Flusher {
     space.isIndexInDoubt = false;
     if (frozen.droppedGenerations.length > 0) onDroppedMarked();
     if (frozen.droppedTrees.size > 0) space.mayHaveDroppedTrees = true;
-    if (frozen.nextExpiryMs <= space.nextExpiryMs && !frozen.isAbandoned) {
-      space.nextExpiryMs = frozen.nextExpiryMs;
-      space.expiryCursor = undefined;
-    }
+    if (!frozen.isAbandoned) noteIndexedExpiry(space, frozen.nextExpiryMs);
     pace.chargeTo(space.table);
     if (pace.isOver()) await pace.nextSlice();
     for (let position = 0; position < frozen.list.count && !frozen.isAbandoned; position++) {

@@ -258,7 +258,7 @@ export function expiryKey(
   const key = newKey(generation, KIND_EXPIRY, 12 + userKey.end - userKey.start);
   writeU64(key, PREFIX_BYTES, due.expireAtMs);
   writeU32(key, PREFIX_BYTES + 8, due.hash);
-  userKey.buf.copy(key, EXPIRY_KEY_OFFSET, userKey.start, userKey.end);
+  copyRange(userKey.buf, userKey.start, userKey.end, key, EXPIRY_KEY_OFFSET);
   return key;
 }
 

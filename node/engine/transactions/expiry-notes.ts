@@ -1,12 +1,21 @@
-/** What a commit notes of its records' expiries: when the next one is due, and which entries of the index are of no more use. */
+/** Commits and flushes note the expiries of their records here: when the next one is due, and which entries of the index are of no more use. */
 
-import { expiryKey } from "../format/key-codec.ts";
+import { expiryKey, expiryKeyTime } from "../format/key-codec.ts";
 import type { SlotSpace } from "../slot-space.ts";
 import { OVERLAY_DELETED, OVERLAY_WRITTEN, type OverlayEntry } from "./overlay-entry.ts";
 
 /** @param dueMs 0 for never. */
 export function noteExpiry(space: SlotSpace, dueMs: number): void {
   if (dueMs !== 0 && dueMs < space.dirtyExpiryMs) space.dirtyExpiryMs = dueMs;
+}
+
+/**
+ * A flush has written index entries from `dueMs` on. The expirer's cursor is reset only if one may lie before it,
+ * because a search from the start walks over the tombstones of all entries that were deleted since the last compaction.
+ */
+export function noteIndexedExpiry(space: SlotSpace, dueMs: number): void {
+  space.nextExpiryMs = Math.min(space.nextExpiryMs, dueMs);
+  if (space.expiryCursor !== undefined && dueMs <= expiryKeyTime(space.expiryCursor)) space.expiryCursor = undefined;
 }
 
 /**

@@ -1,5 +1,7 @@
 import fc from "fast-check";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
+import { OperatingError } from "../../../../node/base/errors.ts";
+import { DAMAGE_PAUSE_MS } from "../../../../node/engine/background-rounds.ts";
 import {
   RECORD_SET,
   RECORD_STRING,
@@ -240,3 +242,123 @@ for (const when of ["while the index is read", "between two rounds"]) {
     await harness.close();
   });
 }
+
+/** Opens a slot with stored keys, of which one expires in each millisecond from 1000 on. */
+async function openWithKeys(keyCount: number): Promise<EngineHarness> {
+  const harness = await EngineHarness.open();
+  await harness.run((tx) => {
+    for (let i = 0; i < keyCount; i++) writeExpiring(tx, `k${i}`, { expireAtMs: 1000 + i });
+  });
+  await harness.engine.flusher.flushAll();
+  return harness;
+}
+
+test("a stored key costs one delete in the index, and an unflushed key none", async () => {
+  const harness = await openWithKeys(40);
+  await harness.run((tx) => writeExpiring(tx, "unflushed", { expireAtMs: 1000 }));
+  harness.space.advanceTime(2000);
+  await harness.engine.expirer.runRound();
+  expect([harness.space.keyCount, harness.space.staleExpiryKeys.count]).toEqual([0, 40]);
+  await harness.close();
+});
+
+test("a round does not chase keys that expire one by one, and reads few entries that are not due", async () => {
+  const harness = await openWithKeys(600);
+  const { engine, space, store } = harness;
+  const reads = vi.spyOn(store, "readRanges");
+  store.faults.delayRead = async () => void space.advanceTime(space.nowMs + 1);
+  space.advanceTime(1000);
+  for (const expiredCount of [1, 2, 3]) {
+    await engine.expirer.runRound();
+    expect(engine.expirer.expiredCount).toBe(expiredCount);
+  }
+  expect(reads.mock.lastCall?.[0][0]?.limit).toBeLessThan(32);
+  await harness.close();
+});
+
+test("a slot is searched again while another slot's backlog keeps the round going", async () => {
+  const harness = await openWithKeys(2500);
+  const { engine, space, clock } = harness;
+  const other = engine.openSlot({ ...SLOT, slot: 1 }, 2);
+  await harness.runOn(other, (tx) => {
+    for (const expireAtMs of [5000, 5001]) writeExpiring(tx, `k${expireAtMs}`, { expireAtMs });
+  });
+  for (const each of [space, other]) each.advanceTime(5000);
+  await engine.expirer.runRound(1);
+  other.advanceTime(5001);
+  clock.advance(100);
+  await engine.expirer.runRound(2);
+  expect([other.keyCount, space.keyCount > 0]).toEqual([0, true]);
+  await harness.close();
+});
+
+test("a flush of later expiries keeps the cursor", async () => {
+  const harness = await openWithKeys(3);
+  harness.space.advanceTime(2000);
+  await harness.run((tx) => writeExpiring(tx, "later", { expireAtMs: 3000 }));
+  await expireAll(harness);
+  expect([harness.space.expiryCursor, harness.space.nextExpiryMs]).toEqual([expect.any(Buffer), 3000]);
+  await harness.close();
+});
+
+test("a record that could not be read is removed once the disk has recovered", async () => {
+  const harness = await (await openWithKeys(1)).crash();
+  harness.store.faults.onReadSync = () => {
+    throw new OperatingError("StoreUnreadable", "I/O error");
+  };
+  harness.space.advanceTime(2000);
+  await expireAll(harness);
+  expect(harness.space.keyCount).toBe(1);
+  harness.slowReads(0);
+  harness.clock.advance(DAMAGE_PAUSE_MS);
+  await expireAll(harness);
+  expect([harness.space.keyCount, await stored(harness, 3)]).toEqual([0, 0]);
+  await harness.close();
+});
+
+test("each key is reported once and leaves no entry, whatever happens during the expirer's reads", async () => {
+  const step = fc.record({
+    keys: fc.uniqueArray(fc.nat(79), { maxLength: 60, size: "max" }),
+    database: fc.nat(1),
+    lifeMs: fc.nat(3),
+    passedMs: fc.nat(2),
+    isFlushed: fc.boolean(),
+  });
+  await fc.assert(
+    fc.asyncProperty(fc.array(step, { maxLength: 12 }), async (drawn) => {
+      const harness = await (await openWithKeys(80)).restartOnSlowDisk();
+      const { engine, space, store } = harness;
+      const model = new Map(Array.from({ length: 80 }, (_, i) => [`0 k${i}`, 1000 + i]));
+      engine.expirer.listeners.push((_space, database, key) => {
+        expect(model.get(`${database} ${key}`)).toBeLessThanOrEqual(space.nowMs);
+        model.delete(`${database} ${key}`);
+      });
+      const steps = [...drawn];
+      const takeStep = async (): Promise<void> => {
+        const next = steps.shift();
+        if (next === undefined) return;
+        const expireAtMs = space.nowMs + next.lifeMs;
+        await harness.run((tx) => {
+          tx.database = next.database;
+          for (const key of next.keys) {
+            writeExpiring(tx, `k${key}`, { expireAtMs });
+            model.set(`${next.database} k${key}`, expireAtMs);
+          }
+        });
+        space.advanceTime(space.nowMs + next.passedMs);
+        if (next.isFlushed) await engine.flusher.flushAll();
+      };
+      harness.readsSynchronously = true;
+      space.advanceTime(1040);
+      store.faults.delayRead = takeStep;
+      while (steps.length > 0) await engine.expirer.runRound().then(takeStep);
+      space.advanceTime(9000);
+      await expireAll(harness);
+      expect([model.size, space.keyCount, space.expiringCount, space.sizeBytes, await stored(harness, 3)]).toEqual([
+        0, 0, 0, 0, 0,
+      ]);
+      await harness.close();
+    }),
+    { numRuns: budget(40) },
+  );
+});
