@@ -83,6 +83,8 @@ const SIM: Readonly<Record<string, Part>> = {
 const BENCH: Readonly<Record<string, Part>> = {
   against: script("bench/against.ts", "the CPU of GET and SET against another checkout: ARGS=CHECKOUT"),
   shapes: script("bench/shapes/run.ts", 'ordinary data beyond memory, beside Kvrocks: ARGS="--shapes feeds,pages"'),
+  expiry: script("bench/shapes/expiry.ts", 'the CPU for a key that expires, beside Kvrocks: ARGS="--cases cold"'),
+  "shape-copies": script("bench/shapes/copies.ts", 'moves and base copies of those shapes: ARGS="--against COMMIT"'),
   ordered: script("bench/ordered/run.ts", 'ordered keys: ARGS="prefix --keys 1000000"'),
   import: script("bench/import/run.ts", 'import --follow: ARGS="CHECKOUT --keys 100000"'),
   quotas: script("bench/cluster/quotas.ts", "quotas, and the hit rate of eviction"),

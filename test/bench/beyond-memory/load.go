@@ -28,6 +28,7 @@ var (
 	size    = flag.Int("bytes", 500, "of each string")
 	from    = flag.Int64("from", 0, "the first item that a fill writes")
 	to      = flag.Int64("to", math.MaxInt64, "the item at which a fill stops, unless -keys is lower")
+	rate    = flag.Float64("rate", math.Inf(1), "the most operations a second")
 	ttl     = flag.Int64("ttl", 1, "the seconds for which the keys of the load \"expiring\" live")
 	cursor  = flag.String("cursor", "0", "where the load \"scan\" continues")
 	filled  atomic.Int64
@@ -252,7 +253,11 @@ func run(what load, until time.Time) result {
 		c.scan(until)
 		return c.result
 	}
+	interval := time.Duration(1e9 * float64(what.connections*what.pipeline) / *rate)
+	due := time.Now().Add(rand.N(interval + 1))
 	for count := what.pipeline; count == what.pipeline && time.Now().Before(until); {
+		time.Sleep(time.Until(due))
+		due = due.Add(interval)
 		c.out, c.pending = c.out[:0], 0
 		for count = 0; count < what.pipeline && what.add(c); {
 			count++

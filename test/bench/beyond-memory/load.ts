@@ -12,6 +12,7 @@ export interface LoadFlags {
   readonly seconds: number;
   readonly from?: number;
   readonly to?: number;
+  readonly rate?: number;
   readonly ttl?: number;
   readonly cursor?: string;
 }

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import { installCondaProgram } from "../../support/conda.ts";
 import { MemoryGroup } from "../../support/limits/memory-group.ts";
-import { pause, pikaNode, type ServerCommand, ServerProcess } from "../harness/server-process.ts";
+import { pause, pikaNode, rssAnonBytesOf, type ServerCommand, ServerProcess } from "../harness/server-process.ts";
 import { buildLoad, type LoadFlags, type LoadReport, sendLoad } from "./load.ts";
 
 export const KVROCKS = { name: "kvrocks", version: "2.14.0" };
@@ -92,9 +92,10 @@ export class LimitedServer {
 
   /** @throws if a command failed, or a key that was written is missing. */
   async send(flags: LoadFlags): Promise<SliceResult> {
+    const { pid } = this.process;
     let peakBytes = 0;
     using _sampler = setInterval(() => {
-      if (existsSync(`/proc/${this.process.pid}`)) peakBytes = Math.max(peakBytes, this.process.rssAnonBytes());
+      if (existsSync(`/proc/${pid}`)) peakBytes = Math.max(peakBytes, rssAnonBytesOf(pid));
     }, SAMPLE_MS);
     const report = await sendLoad(this.process, { ...flags, cursor: this.#cursor });
     this.#cursor = report.cursor || this.#cursor;

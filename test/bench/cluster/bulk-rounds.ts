@@ -1,4 +1,4 @@
-/** One round of a move or of a restore, with the program of one of several checkouts. ../bulk-against.ts runs and compares them. */
+/** One round of a move, a base copy or a restore, with the program of one checkout. ../bulk-against.ts and ../shapes/copies.ts compare them. */
 
 import { join } from "node:path";
 import { assert, present } from "../../../node/base/assert.ts";
@@ -65,7 +65,7 @@ export async function startMoves(roots: readonly string[], keyCount: number): Pr
 }
 
 /** The time runs until the old replica is removed. Deleting its keys comes after that, and is counted apart. */
-async function move(cluster: BenchCluster, manager: ManagerClient): Promise<Round> {
+export async function move(cluster: BenchCluster, manager: ManagerClient): Promise<Round> {
   const { leader, other } = await cluster.roles();
   const keyCount = await call(other.port, "DBSIZE");
   const sizeBytes = (await manager.table("default")).bytes;
@@ -82,6 +82,29 @@ async function move(cluster: BenchCluster, manager: ManagerClient): Promise<Roun
   assert((await call(other.port, "DBSIZE")) === keyCount, "the slot has its keys");
   await untilIdle(cluster);
   return { sizeBytes, seconds, handOverSeconds, cpuSeconds: { ...cpuSeconds, "the drop afterwards": drop() } };
+}
+
+/** Copies the table into a directory. The times come from the archiver's log, so they leave out the start of its process. */
+export function copyBase(cluster: BenchCluster): Promise<Round> {
+  const fromMs = Date.now();
+  const timers = cluster.nodes.map(({ pid }) => startCpuTimer(pid));
+  return cluster.withBackup(async (local) => {
+    const find = (message: string): { timeMs: number; sizeBytes: number } | undefined => {
+      if (local.pidOf("archiver") === undefined) return undefined;
+      const line = local
+        .log("archiver")
+        .split("\n")
+        .findLast((one) => one.includes(`"${message}"`));
+      const { time, sizeBytes } = JSON.parse(line ?? "{}");
+      return Date.parse(time) >= fromMs ? { timeMs: Date.parse(time), sizeBytes } : undefined;
+    };
+    await until(POLL_MS, async () => find("base copy complete") !== undefined);
+    const start = present(find("archiving a table"), "the start of the copy");
+    const end = present(find("base copy complete"), "the end of the copy");
+    const archiver = cpuSecondsOf(present(local.pidOf("archiver"), "an archiver"));
+    const cpuSeconds = { nodes: timers.reduce((sum, timer) => sum + timer(), 0), archiver };
+    return { sizeBytes: end.sizeBytes, seconds: (end.timeMs - start.timeMs) / 1000, cpuSeconds };
+  });
 }
 
 /** Waits until the node leads the first slot. It keeps one connection, since the polls take CPU time from the move. */
@@ -160,7 +183,7 @@ function startCpuTimer(pid: number): () => number {
   return () => cpuSecondsOf(pid) - fromSeconds;
 }
 
-async function call(port: number, command: string): ReturnType<RespClient["ask"]> {
+export async function call(port: number, command: string): ReturnType<RespClient["ask"]> {
   const client = await RespClient.connect(port);
   return await client.ask(command).finally(() => client.close());
 }

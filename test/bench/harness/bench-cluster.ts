@@ -31,13 +31,13 @@ export interface ClusterShape {
   readonly quotas?: Readonly<Record<string, TableQuota>>;
 }
 
-function manifestOf(local: LocalClusterProcess, shape: ClusterShape): string {
+function manifestOf(local: LocalClusterProcess, shape: ClusterShape, backup?: object): string {
   const { slotCount: slots, replicaCount: replicas, leaders, consistency, quotas = {} } = shape;
   const config = { memoryBytes: shape.memory, maxClients: shape.maxClients, ioThreads: shape.ioThreads };
   const tables: Record<string, object> = { default: { slots, replicas, leaders, consistency, ...shape.table } };
   for (const [name, quota] of Object.entries(quotas))
     tables[name] = { slots, replicas, quota: { ...quota, maxBytes: quota.maxBytes?.toString() } };
-  return local.manifestOf({ nodes: { replicas: shape.nodeCount, config } }, tables);
+  return local.manifestOf({ nodes: { replicas: shape.nodeCount, config }, backup }, tables);
 }
 
 export interface ClusterNode {
@@ -82,6 +82,14 @@ export class BenchCluster {
     const [[index = 1] = []] = await this.#started.holdersOf("default");
     const leader = this.nodes[index] ?? second;
     return { leader, other: leader === first ? second : first };
+  }
+
+  /** Archives the table `default` into a new directory while `use` runs. */
+  async withBackup<Result>(use: (local: LocalClusterProcess) => Promise<Result>): Promise<Result> {
+    const local = this.#started;
+    const apply = (backup?: object) => local.apply(local.write("cluster.yaml", manifestOf(local, this.#shape, backup)));
+    await apply({ url: `file://${mkdtempSync(join(this.#directory, "archive-"))}`, tables: ["default"] });
+    return await use(local).finally(apply);
   }
 
   /** The caller closes it. */
