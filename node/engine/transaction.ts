@@ -85,6 +85,11 @@ export interface Transaction {
     bodyStart: number,
     bodyEnd: number,
   ): void;
+  /**
+   * Lends a buffer of at least `sizeBytes` until the transaction ends, for the body of one record. `writeRecord` may overwrite
+   * the bytes in front of that body. Undefined if the transaction has no buffer to spare.
+   */
+  borrowBuffer?(sizeBytes: number): Buffer | undefined;
   /** Removes the record if there is one. Its trees must be discarded by the caller (`discardTree`). */
   deleteRecord(buf: Buffer, start: number, end: number): void;
 

@@ -3,14 +3,21 @@
 import type { Collection } from "../../datatypes/collections/collection.ts";
 import { WRITE_BUFFER_LEVEL } from "../../engine/trees/buffer-page.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
+import { isLongWrite } from "../steps/write-slices.ts";
 import type { DataContext } from "../table/command.ts";
 import { levelOf } from "../table/levels.ts";
 
 /** Opens the key that is argument `index`. Replies WRONGTYPE and returns false where the key holds another type. */
-export function openCollection({ argv, reply, tx }: DataContext, collection: Collection, index = 1): boolean {
-  if (collection.open(tx, argv, index)) return true;
-  reply.error(ERRORS.wrongType);
-  return false;
+export function openCollection(context: DataContext, collection: Collection, index = 1): boolean {
+  const { argv, reply, tx } = context;
+  if (!collection.open(tx, argv, index)) {
+    reply.error(ERRORS.wrongType);
+    return false;
+  }
+  collection.useLevel(levelOf(context));
+  // One replica may run a long write in slices and another as a whole, and both must store the same form.
+  if (collection.isTree && context.isSlice !== true && !isLongWrite(argv)) collection.allowFolding();
+  return true;
 }
 
 /** The same for a command that adds or changes elements. */
@@ -18,4 +25,10 @@ export function openToPut(context: DataContext, collection: Collection): boolean
   if (!openCollection(context, collection)) return false;
   if (levelOf(context) >= WRITE_BUFFER_LEVEL && context.isReordered !== true) collection.allowBuffers();
   return true;
+}
+
+/** Opens the key that is argument `index` for a new value, which `closeReplacing` stores. */
+export function openToReplace(context: DataContext, collection: Collection, index = 1): void {
+  collection.openEmpty(context.tx, context.argv, index);
+  collection.useLevel(levelOf(context));
 }

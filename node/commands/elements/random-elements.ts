@@ -21,8 +21,6 @@ interface PickedCollection extends Collection {
   readonly element: ByteRange;
   seek(index: number): void;
   next(): boolean;
-  places(): Int32Array | undefined;
-  goTo(place: number): void;
 }
 
 /** The option that asks for each element's value, and how the value of the element stood on is answered. */
@@ -117,11 +115,8 @@ function* visitRandom(
 ): Steps {
   const total = collection.count();
   if (count < 0 && total > 0) {
-    const places = count < -1 ? collection.places() : undefined;
     for (let i = 0; i < -count; i++) {
-      const position = tx.random.nextBelow(total);
-      if (places === undefined) collection.seek(position);
-      else collection.goTo(places[position] as number);
+      collection.seek(tx.random.nextBelow(total));
       collection.next();
       if (isPauseDue(visit())) yield;
     }

@@ -110,6 +110,10 @@ export class KeyJournal implements Transaction {
     this.#tx.writeRecord(key, head, body, start, end);
   }
 
+  borrowBuffer(sizeBytes: number): Buffer | undefined {
+    return this.#tx.borrowBuffer?.(sizeBytes);
+  }
+
   deleteRecord(buf: Buffer, start: number, end: number): void {
     this.#noteWrite({ buf, start, end }, false);
     this.#tx.deleteRecord(buf, start, end);

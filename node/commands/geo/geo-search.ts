@@ -11,7 +11,7 @@ import { NO_BYTES, Shortlist } from "../../datatypes/zset/shortlist.ts";
 import { Zset } from "../../datatypes/zset/zset.ts";
 import { NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
 import type { ReplyWriter } from "../../resp/reply.ts";
-import { openCollection } from "../elements/open-collection.ts";
+import { openCollection, openToReplace } from "../elements/open-collection.ts";
 import { missesFirstKey, missesSources, storeEvents } from "../events/event-rules.ts";
 import { type Gathering, gather, gatherInSteps } from "../steps/gathering.ts";
 import { inSteps } from "../steps/in-steps.ts";
@@ -50,13 +50,13 @@ function executeRead(context: DataContext, form: SearchForm): void {
 }
 
 function* executeWrite(context: DataContext, form: SearchForm, { zset, result }: { zset: Zset; result: Zset }): Steps {
-  const { argv, reply, tx } = context;
+  const { reply } = context;
   const search = readSearch(context, form, zset);
   if (search === undefined) return;
   const found = yield* gatherInSteps(zset, beginSearch(search, reply));
   if (search.request.storeIndex === 0) return yield* replyFound(reply, search, found);
   const members = yield* scoreFound(context, search, found);
-  result.openEmpty(tx, argv, search.request.storeIndex);
+  openToReplace(context, result, search.request.storeIndex);
   if (members.count > 0) yield* result.fill(members);
   result.closeReplacing();
   reply.integer(members.count);

@@ -35,7 +35,7 @@ import {
 } from "../../engine/format/record-format.ts";
 import type { Transaction } from "../../engine/transaction.ts";
 import { FIELD_EXPIRY_LEVEL, FIELD_EXPIRY_RDB_VERSION } from "../../meta/field-expiry.ts";
-import { levelTooLowText } from "../../meta/protocol-version.ts";
+import { levelTooLowText, MAX_FEATURE_LEVEL } from "../../meta/protocol-version.ts";
 import { MODULE_TYPES, moduleTypeOf } from "./module-types.ts";
 import {
   type CheckedCollection,
@@ -232,6 +232,7 @@ export function* checkRdbValue(key: DumpedKey & RestoreTarget, rdbType: number, 
     const { collection, add } = form;
     const element = new RdbElement();
     collection.openEmpty(tx, argv, KEY_INDEX);
+    collection.useLevel(key.level ?? MAX_FEATURE_LEVEL);
     collection.record.expireAtMs = expireAtMs;
     yield* fill?.(collection) ?? encoding.walk(reader, element, () => add(element));
     form.finishAdding?.();

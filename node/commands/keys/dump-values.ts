@@ -31,6 +31,8 @@ interface RestoreSource {
   readonly reader: DumpReader;
   /** 0 for never. */
   readonly expireAtMs: number;
+  /** The feature level of the RESTORE. */
+  readonly level: number;
 }
 
 /** In both commands, the argument that is the key. */
@@ -81,8 +83,9 @@ function makeCollectionDump<C extends Collection>(elements: ElementDump<C>): Val
       for (let i = 0; i < count; i++) if (!elements.skip(reader)) return false;
       return count > 0 && reader.remaining === 0;
     },
-    restore(tx, argv, { reader, expireAtMs }) {
+    restore(tx, argv, { reader, expireAtMs, level }) {
       collection.openEmpty(tx, argv, KEY_INDEX);
+      collection.useLevel(level);
       collection.record.expireAtMs = expireAtMs;
       const count = reader.takeCount();
       for (let i = 0; i < count; i++) elements.add(collection, reader);

@@ -136,7 +136,7 @@ function* checkPayload(context: DataContext, record: LiveRecord): Steps<StoreVal
   if (value === undefined || !value.isValid(reader)) return ERRORS.badDumpData;
   reader.rewind();
   return function* (expireAtMs) {
-    value.restore(tx, argv, { reader, expireAtMs });
+    value.restore(tx, argv, { reader, expireAtMs, level: levelOf(context) });
     yield;
   };
 }

@@ -18,7 +18,7 @@ import { Zset } from "../../datatypes/zset/zset.ts";
 import { RECORD_SET, RECORD_ZSET } from "../../engine/format/record-format.ts";
 import { NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
 import { parseDouble } from "../argument-reader.ts";
-import { openCollection } from "../elements/open-collection.ts";
+import { openCollection, openToReplace } from "../elements/open-collection.ts";
 import { storeEvents } from "../events/event-rules.ts";
 import type { MissRule } from "../events/key-events.ts";
 import { inSteps } from "../steps/in-steps.ts";
@@ -183,11 +183,11 @@ function* storeSelection(
   selection: Selection,
   { options, result }: { options: SortOptions; result: List },
 ): Steps {
-  const { argv, reply, tx } = context;
+  const { reply } = context;
   const patterns = patternsOf(options);
   let sizeBytes = 0;
   let checkedBytes = 0;
-  result.openEmpty(tx, argv, options.storeIndex);
+  openToReplace(context, result, options.storeIndex);
   for (let left = selection.count; left > 0; left--) {
     const element = selection.next();
     for (const pattern of patterns) {

@@ -9,6 +9,7 @@ import { ERRORS } from "../../resp/error-texts.ts";
 import { isWord, optionWord, readClampedInteger } from "../argument-reader.ts";
 import { BLOCKING_MULTI_POP, BLOCKING_POP } from "../blocking/blocking-hooks.ts";
 import { readTimeoutMs } from "../blocking/blocking-timeout.ts";
+import { openCollection } from "../elements/open-collection.ts";
 import { endOf, popEvents } from "../events/event-rules.ts";
 import { blockingPopEffects, numberedPopEffects } from "../multi-slot/slot-effects.ts";
 import { BLOCK, type DataContext } from "../table/command.ts";
@@ -48,12 +49,9 @@ function readRequest(argv: Argv, from: number): PopRequest | string {
 
 /** Pops from the first list that has elements. "nothing", and no reply, where none has; an error counts as a reply. */
 function popFirst(context: DataContext, request: PopRequest): "replied" | "nothing" {
-  const { argv, reply, tx } = context;
+  const { argv, reply } = context;
   for (let i = request.firstKey; i < request.firstKey + request.keyCount; i++) {
-    if (!list.open(tx, argv, i)) {
-      reply.error(ERRORS.wrongType);
-      return "replied";
-    }
+    if (!openCollection(context, list, i)) return "replied";
     if (!list.exists()) continue;
     const count = Math.min(Math.max(1, request.count), list.count());
     reply.array(2);

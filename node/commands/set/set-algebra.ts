@@ -17,6 +17,7 @@ import {
 import { MemberStream } from "../../datatypes/zset/member-stream.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
 import { isWord, optionWord, readClampedInteger } from "../argument-reader.ts";
+import { openToReplace } from "../elements/open-collection.ts";
 import { missesSources, storeEvents } from "../events/event-rules.ts";
 import { inSteps, noTools } from "../steps/in-steps.ts";
 import { roomCheckOf, UNMEASURED_BYTES } from "../steps/work-memory.ts";
@@ -68,11 +69,11 @@ function* replyMerged(context: DataContext, operation: Operation): Steps {
 }
 
 function* storeMerged(context: DataContext, operation: Operation, result: RedisSet): Steps {
-  const { argv, reply, tx } = context;
+  const { argv, reply } = context;
   const sources = yield* openSets(context, 2, argv.count);
   if (sources === undefined) return;
   const members = merge(operation, sources);
-  result.openEmpty(tx, argv, 1);
+  openToReplace(context, result);
   const { element } = members;
   let grownBytes = 0;
   yield* visitMerged(members, () => {

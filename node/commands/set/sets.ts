@@ -115,7 +115,7 @@ function readIntegers(all: RedisSet): (number | bigint)[] | undefined {
 }
 
 function executeSmove(context: DataContext): void {
-  const { argv, reply, tx } = context;
+  const { argv, reply } = context;
   if (!openCollection(context, set)) return;
   if (!set.exists()) {
     reply.integer(0);
@@ -125,10 +125,7 @@ function executeSmove(context: DataContext): void {
     reply.integer(isMember(context, 3) ? 1 : 0);
     return;
   }
-  if (!destination.open(tx, argv, 2)) {
-    reply.error(ERRORS.wrongType);
-    return;
-  }
+  if (!openCollection(context, destination, 2)) return;
   if (!set.remove(argv.buf, argv.start(3), argv.end(3))) {
     reply.integer(0);
     return;

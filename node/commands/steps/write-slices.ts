@@ -52,6 +52,11 @@ export interface WriteSlices {
   finish(context: DataContext, made: SlicedValue): void;
 }
 
+/** A long write folds no tree, so both limits are constants of LONG_RECORDS_LEVEL. */
+export function isLongWrite(argv: Argv): boolean {
+  return argv.count > LONG_WRITE_ARGUMENTS || argv.sizeBytes() > LONG_WRITE_BYTES;
+}
+
 /** The slices of a command, or undefined where it is small or cannot be cut. */
 export function sliceWrite(command: DataCommand, argv: Argv): WriteSlices | undefined {
   const { slicing } = command;
@@ -60,7 +65,7 @@ export function sliceWrite(command: DataCommand, argv: Argv): WriteSlices | unde
     const { valueIndex } = slicing;
     return argv.lengthOf(valueIndex) > LONG_WRITE_BYTES ? new StringSlices(command, argv, valueIndex) : undefined;
   }
-  if (argv.count <= LONG_WRITE_ARGUMENTS && argv.sizeBytes() <= LONG_WRITE_BYTES) return undefined;
+  if (!isLongWrite(argv)) return undefined;
   const elements = findElements(slicing, argv);
   return elements && new ElementSlices(command, elements);
 }
@@ -143,6 +148,7 @@ class ElementSlices implements WriteSlices {
       tx,
       part: WHOLE_REPLY,
       stamp: { level },
+      isSlice: true,
       isReordered: this.#order !== undefined,
     });
     if (sliceReply.buf[0] === ERROR_MARK) return false;

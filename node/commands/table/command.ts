@@ -43,6 +43,8 @@ export interface DataContext {
   readonly stamp?: { readonly level: number };
   /** The elements come in the order of their tree (element-order.ts), so a write buffer would gain nothing. */
   readonly isReordered?: boolean;
+  /** The arguments are one slice of a long write (write-slices.ts). */
+  readonly isSlice?: boolean;
   /** How often the key at that argument was used lately, from 0 to 255. Absent where no commands are sampled. */
   readonly frequencyOf?: (position: number) => number;
   /** The table of `tx`, and the node's unlogged polls of stream consumers. Absent where every poll is logged. */

@@ -20,6 +20,7 @@ import { ScoredMembers } from "../../datatypes/zset/scored-members.ts";
 import { Zset } from "../../datatypes/zset/zset.ts";
 import { ERRORS, noInputKeyText } from "../../resp/error-texts.ts";
 import { isWord, optionWord, readClampedInteger, readDouble } from "../argument-reader.ts";
+import { openToReplace } from "../elements/open-collection.ts";
 import { missesSources, storeEvents } from "../events/event-rules.ts";
 import { inSteps } from "../steps/in-steps.ts";
 import { roomCheckOf } from "../steps/work-memory.ts";
@@ -130,11 +131,11 @@ function* execute(context: DataContext, form: Form, result: Zset): Steps {
   else yield* replyMembers(context, yield* gather(context, members), request.hasScores);
 }
 
-function* store({ argv, reply, tx }: DataContext, members: ScoredMembers, result: Zset): Steps {
-  result.openEmpty(tx, argv, 1);
+function* store(context: DataContext, members: ScoredMembers, result: Zset): Steps {
+  openToReplace(context, result);
   if (members.count > 0) yield* result.fill(members);
   result.closeReplacing();
-  reply.integer(members.count);
+  context.reply.integer(members.count);
 }
 
 function* replyMembers({ reply }: DataContext, members: ScoredMembers, hasScores: boolean): Steps {

@@ -19,7 +19,7 @@ import { ScoredMembers } from "../../datatypes/zset/scored-members.ts";
 import { Zset } from "../../datatypes/zset/zset.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
 import { isWord, optionWord, parseDouble, readClampedInteger } from "../argument-reader.ts";
-import { openCollection } from "../elements/open-collection.ts";
+import { openCollection, openToReplace } from "../elements/open-collection.ts";
 import { counted, missesSources, storeEvents, when } from "../events/event-rules.ts";
 import { inSteps } from "../steps/in-steps.ts";
 import { beginPart } from "../steps/reply-part.ts";
@@ -186,7 +186,7 @@ function replyRange(context: DataContext, { from, to }: PositionRange, request: 
 }
 
 function* executeRangeStore(context: DataContext, { zset, result }: { zset: Zset; result: Zset }): Steps {
-  const { argv, reply, tx } = context;
+  const { reply } = context;
   const read = readRange(context, { by: undefined, isReverse: undefined, isStore: true }, zset);
   if (read === undefined) return;
   const members = new ScoredMembers(roomCheckOf(context));
@@ -196,7 +196,7 @@ function* executeRangeStore(context: DataContext, { zset, result }: { zset: Zset
     members.add(zset.element.buf, zset.element.start, zset.element.end, zset.score);
     if (isPauseDue(zset.element.end - zset.element.start)) yield;
   }
-  result.openEmpty(tx, argv, 1);
+  openToReplace(context, result);
   if (members.count > 0) yield* result.fill(members);
   result.closeReplacing();
   reply.integer(members.count);

@@ -1,20 +1,24 @@
 /**
- * What hashes, sets and sorted sets have in common: a key opened once for a command, looked at and changed in its
+ * What lists, hashes, sets and sorted sets have in common: a key opened once for a command, looked at and changed in its
  * inline form or as trees, and stored at the end by `close`.
  *
  * Invariants
  * 1. One object serves one key of one command at a time and is reused; nothing is stored before `close`.
- * 2. A value that becomes a tree stays one (level 1). A value without elements does not exist.
+ * 2. A value without elements does not exist.
+ * 3. The form depends only on the stored value, the command and its feature level (inline-limits.ts).
  */
 
 import type { Argv } from "../../base/argv.ts";
 import { assert } from "../../base/assert.ts";
-import { RECORD_ZSET, type RecordType } from "../../engine/format/record-format.ts";
+import { RECORD_LIST, RECORD_ZSET, type RecordType } from "../../engine/format/record-format.ts";
 import type { Transaction } from "../../engine/transaction.ts";
-import { DESCRIPTOR_BYTES, treeSizeBytes } from "../../engine/trees/tree-pages.ts";
+import { deletePages } from "../../engine/trees/page-walk.ts";
+import { DESCRIPTOR_BYTES, treeCount, treeSizeBytes } from "../../engine/trees/tree-pages.ts";
+import { LONG_RECORDS_LEVEL } from "../../meta/protocol-version.ts";
 import { LiveRecord, TREE_FORM } from "../record.ts";
 import { Scratch } from "../scratch.ts";
 import type { InlineEntries } from "./inline-entries.ts";
+import { KEYED_FOLD_LIMITS, LIST_FOLD_LIMITS, LONG_INLINE_BYTES } from "./inline-limits.ts";
 
 /**
  * From this feature level on, a large RESTORE and the removal of a large range of a sorted set build their trees from the
@@ -36,6 +40,7 @@ export abstract class Collection {
   readonly #type: RecordType;
   readonly #inline: InlineEntries;
   #tx: Transaction | undefined;
+  #mayFold = false;
 
   constructor(type: RecordType, inline: InlineEntries) {
     this.#type = type;
@@ -57,11 +62,22 @@ export abstract class Collection {
   openEmpty(tx: Transaction, argv: Argv, index: number): void {
     this.record.findArgument(tx, argv, index);
     this.record.expireAtMs = 0;
-    this.#tx = tx;
-    this.mayBuffer = false;
+    this.reset(tx);
     this.isTree = false;
-    this.isChanged = false;
     this.#inline.clear();
+  }
+
+  /** After opening: applies the inline limits of this feature level, instead of those of level 1. */
+  useLevel(level: number): void {
+    this.#inline.level = level;
+  }
+
+  /**
+   * After `useLevel`: lets `close` fold a small tree into its record. A hash with field expiries never folds, because a
+   * standby's retiming resumes at a position in the tree, and would shift the earlier fields twice.
+   */
+  allowFolding(): void {
+    this.#mayFold = this.isTree && this.#inline.level >= LONG_RECORDS_LEVEL && this.record.firstFieldExpiryMs === 0;
   }
 
   /** After `open`: elements that are written may go to new write buffers (engine/trees/buffered-tree.ts). */
@@ -86,32 +102,16 @@ export abstract class Collection {
   protected abstract attachTrees(buf: Buffer, start: number): void;
   /** Writes the trees' descriptors, one behind the other, at `buf[start]`. */
   protected abstract describeTrees(buf: Buffer, start: number): void;
+  /** Appends the trees' elements to the empty inline form, as far as they fit. */
+  protected abstract copyToInline(): void;
 
-  /** Where the elements of the inline form lie, for `goTo`, until it changes; undefined for a tree. */
-  places(): Int32Array | undefined {
-    return this.isTree ? undefined : this.#inline.places();
-  }
-
-  /** Stands before the element at one of `places`. */
-  goTo(place: number): void {
-    this.#inline.place = place;
-  }
-
-  /** Stores what was changed; a value that has become empty is deleted. */
+  /** Stores what was changed; a value that has become empty is deleted. @throws MISS if a tree folds. */
   close(): void {
     if (!this.isChanged) return;
     this.isChanged = false;
     if (this.count() === 0) this.record.delete(this.tx);
-    else if (this.isTree) {
-      const sizeBytes = this.#type === RECORD_ZSET ? 2 * DESCRIPTOR_BYTES : DESCRIPTOR_BYTES;
-      const start = scratch.take(sizeBytes);
-      this.describeTrees(scratch.buf, start);
-      this.record.write(this.tx, this.#type | TREE_FORM, scratch.buf, start, start + sizeBytes);
-    } else {
-      const inline = this.#inline;
-      const start = inline.finish();
-      this.record.write(this.tx, this.#type, inline.buf, start, inline.end);
-    }
+    else if (this.isTree) this.#closeTrees();
+    else this.#writeInline();
   }
 
   /** Stores what was added since `openEmpty` in place of what the key held; deletes the key where that is nothing. */
@@ -131,11 +131,52 @@ export abstract class Collection {
     this.#inline.clear();
   }
 
-  #begin(tx: Transaction): boolean {
-    const { record } = this;
+  /** Forgets the settings of the previous command. */
+  protected reset(tx: Transaction): void {
     this.#tx = tx;
+    this.#inline.lender = tx;
+    this.#inline.level = 1;
+    this.#mayFold = false;
     this.mayBuffer = false;
     this.isChanged = false;
+  }
+
+  #writeInline(): void {
+    const inline = this.#inline;
+    this.record.write(this.tx, this.#type, inline.buf, inline.finish(), inline.end);
+  }
+
+  #closeTrees(): void {
+    const sizeBytes = this.#type === RECORD_ZSET ? 2 * DESCRIPTOR_BYTES : DESCRIPTOR_BYTES;
+    const start = scratch.take(sizeBytes);
+    const { buf } = scratch;
+    this.describeTrees(buf, start);
+    if (this.#mayFold && this.#isFoldable(buf, start)) this.#fold(buf, start, start + sizeBytes);
+    else this.record.write(this.tx, this.#type | TREE_FORM, buf, start, start + sizeBytes);
+  }
+
+  /** The new descriptor lies at `buf[at]`. The record still has the old one. */
+  #isFoldable(buf: Buffer, at: number): boolean {
+    const limits = this.#type === RECORD_LIST ? LIST_FOLD_LIMITS : KEYED_FOLD_LIMITS;
+    const count = treeCount(buf, at);
+    if (count > limits.count || treeSizeBytes(buf, at) > limits.sizeBytes) return false;
+    // One large element that comes and goes, like a job in a queue, would otherwise change the form each time.
+    return this.sizeBytes() <= LONG_INLINE_BYTES || treeCount(this.record.buf, this.record.payloadStart) > count + 1;
+  }
+
+  /** Replaces the trees with the descriptors `buf[start, end)` by the inline form. */
+  #fold(buf: Buffer, start: number, end: number): void {
+    this.#inline.clear();
+    this.copyToInline();
+    assert(this.#inline.count === treeCount(buf, start), "a tree that folds fits into its record");
+    for (let at = start; at < end; at += DESCRIPTOR_BYTES) deletePages(this.tx, buf, at);
+    this.isTree = false;
+    this.#writeInline();
+  }
+
+  #begin(tx: Transaction): boolean {
+    const { record } = this;
+    this.reset(tx);
     this.isTree = record.isTree;
     if (!record.exists) {
       this.#inline.clear();

@@ -3,110 +3,70 @@
  * Worked example: {"a": "1", "bc": ""} is `02 01 61 01 31 02 62 63 00`.
  */
 
-import { copyRange } from "../../base/bytes/bytes.ts";
+import { copyRange, readU48 } from "../../base/bytes/bytes.ts";
 import { readVarint, varintSize, writeVarint } from "../../base/bytes/varint.ts";
-import { hasSameBytes, InlineEntries } from "./inline-entries.ts";
+import { FIELD_EXPIRY_BYTES } from "../../engine/format/record-format.ts";
+import { InlineEntries } from "./inline-entries.ts";
 
 export class InlineHash extends InlineEntries {
-  /** The entry that `find`, `at` or `next` stands on. */
-  entryStart = 0;
-  fieldStart = 0;
-  fieldEnd = 0;
-  valueStart = 0;
-  valueEnd = 0;
-
-  get place(): number {
-    return this.valueEnd;
+  constructor() {
+    super({ hasValues: true });
   }
 
-  set place(offset: number) {
-    this.valueEnd = offset;
-  }
-
-  /** Stands on the entry of a field; false where there is none. */
-  find(field: Uint8Array, start: number, end: number): boolean {
-    const { buf } = this;
-    const limit = this.end;
-    let at = this.start;
-    while (at < limit) {
-      const fieldSize = readVarint(buf, at);
-      const fieldStart = at + varintSize(fieldSize);
-      const fieldEnd = fieldStart + fieldSize;
-      const valueSize = readVarint(buf, fieldEnd);
-      const valueStart = fieldEnd + varintSize(valueSize);
-      if (hasSameBytes(buf, fieldStart, fieldEnd, field, start, end)) {
-        this.entryStart = at;
-        this.fieldStart = fieldStart;
-        this.fieldEnd = fieldEnd;
-        this.valueStart = valueStart;
-        this.valueEnd = valueStart + valueSize;
-        return true;
-      }
-      at = valueStart + valueSize;
-    }
-    return false;
-  }
-
-  /** Stands before the first entry. */
-  rewind(): void {
-    this.valueEnd = this.start;
-  }
-
-  /** Stands on the next entry; false at the end. */
-  next(): boolean {
-    const buf = this.buf;
-    const at = this.valueEnd;
-    if (at >= this.end) return false;
-    const fieldSize = readVarint(buf, at);
-    this.entryStart = at;
-    this.fieldStart = at + varintSize(fieldSize);
-    this.fieldEnd = this.fieldStart + fieldSize;
-    const valueSize = readVarint(buf, this.fieldEnd);
-    this.valueStart = this.fieldEnd + varintSize(valueSize);
-    this.valueEnd = this.valueStart + valueSize;
-    return true;
-  }
-
-  /** Stands on the entry of a position below `count`. */
-  at(index: number): void {
-    this.rewind();
-    for (let i = 0; i <= index; i++) this.next();
-  }
-
-  /** Replaces the value of the entry stood on. False, with nothing changed, where it does not fit. */
+  /** Replaces the value of the current entry. False, without a change, if it does not fit. */
   replaceValue(value: Buffer, start: number, end: number): boolean {
-    const size = end - start;
-    const sizeBytes = varintSize(size) + size;
-    const oldBytes = this.valueEnd - this.fieldEnd;
-    if (!this.fits(this.count, sizeBytes - oldBytes)) return false;
-    const gap = this.splice(this.fieldEnd, oldBytes, sizeBytes);
-    copyRange(value, start, end, this.buf, writeVarint(this.buf, gap, size));
+    return this.replaceRest(this.nameEnd, value, start, end);
+  }
+
+  /** Adds a new field at the end. False, without a change, if it does not fit. */
+  append(field: Buffer, fieldStart: number, fieldEnd: number, value: Buffer, start: number, end: number): boolean {
+    const restBytes = varintSize(end - start) + end - start;
+    if (!this.fitsEntry(fieldEnd - fieldStart, restBytes)) return false;
+    this.insertEntry(this.count, field, fieldStart, fieldEnd, restBytes);
+    copyRange(value, start, end, this.buf, writeVarint(this.buf, this.nameEnd, end - start));
     return true;
   }
 
-  /** Adds a field that is not there, at the end. False, with nothing changed, where it does not fit. */
-  append(
-    field: Buffer,
-    fieldStart: number,
-    fieldEnd: number,
-    value: Buffer,
-    valueStart: number,
-    valueEnd: number,
-  ): boolean {
-    const fieldSize = fieldEnd - fieldStart;
-    const valueSize = valueEnd - valueStart;
-    const sizeBytes = varintSize(fieldSize) + fieldSize + varintSize(valueSize) + valueSize;
-    if (!this.fits(this.count + 1, sizeBytes)) return false;
-    const gap = this.splice(this.end, 0, sizeBytes);
-    const behind = copyRange(field, fieldStart, fieldEnd, this.buf, writeVarint(this.buf, gap, fieldSize));
-    copyRange(value, valueStart, valueEnd, this.buf, writeVarint(this.buf, behind, valueSize));
-    this.count++;
+  /** Puts the time 0 in front of each value. False, without a change, if that does not fit. */
+  addTimes(): boolean {
+    let addedBytes = 0;
+    for (this.rewind(); this.next(); ) {
+      const size = this.entryEnd - this.valueStart;
+      addedBytes += FIELD_EXPIRY_BYTES + varintSize(size + FIELD_EXPIRY_BYTES) - varintSize(size);
+    }
+    if (!this.fits(this.count, addedBytes)) return false;
+    this.#rewriteValues(0, FIELD_EXPIRY_BYTES);
     return true;
   }
 
-  /** Removes the entry stood on. */
-  remove(): void {
-    this.splice(this.entryStart, this.valueEnd - this.entryStart, 0);
-    this.count--;
+  removeTimes(): void {
+    this.#rewriteValues(FIELD_EXPIRY_BYTES, 0);
+  }
+
+  /** Visits the time in front of each value. The current entry stays. */
+  visitTimes(visit: (timeMs: number) => void): void {
+    const { buf, end } = this;
+    for (let at = this.start; at < end; ) {
+      const fieldSize = readVarint(buf, at);
+      at += varintSize(fieldSize) + fieldSize;
+      const valueSize = readVarint(buf, at);
+      at += varintSize(valueSize);
+      visit(readU48(buf, at));
+      at += valueSize;
+    }
+  }
+
+  /** Replaces the first `cutBytes` of each value by `zeroBytes` of zeros. */
+  #rewriteValues(cutBytes: number, zeroBytes: number): void {
+    const old = new InlineHash();
+    old.show(this.buf, this.start, this.end);
+    this.clear();
+    for (old.rewind(); old.next(); ) {
+      const size = old.entryEnd - old.valueStart - cutBytes + zeroBytes;
+      this.insertEntry(this.count, old.buf, old.nameStart, old.nameEnd, varintSize(size) + size);
+      let at = writeVarint(this.buf, this.nameEnd, size);
+      for (let i = 0; i < zeroBytes; i++) this.buf[at++] = 0;
+      copyRange(old.buf, old.valueStart + cutBytes, old.entryEnd, this.buf, at);
+    }
   }
 }

@@ -12,6 +12,7 @@
  */
 
 import type { Argv } from "../../base/argv.ts";
+import { assert } from "../../base/assert.ts";
 import { copyRange, readU48, writeU48 } from "../../base/bytes/bytes.ts";
 import {
   earlierExpiry,
@@ -26,12 +27,12 @@ import { Scratch } from "../scratch.ts";
 import { ByteRange } from "./collection.ts";
 import { FieldExpiryTree, type Span } from "./field-expiry-tree.ts";
 import { InlineHash } from "./hash-inline.ts";
-import { INLINE_LIMIT_BYTES } from "./inline-entries.ts";
+import { LONG_INLINE_BYTES } from "./inline-limits.ts";
 import { KeyedCollection } from "./keyed-collection.ts";
 
 const scratch = new Scratch();
 /** An inline value with its time is put together here, and copied at once. */
-const timedValue = Buffer.allocUnsafeSlow(FIELD_EXPIRY_BYTES + INLINE_LIMIT_BYTES);
+const timedValue = Buffer.allocUnsafeSlow(FIELD_EXPIRY_BYTES + LONG_INLINE_BYTES);
 /** What a change reports as the earlier expiry of a field that was not stored. */
 const ABSENT = -1;
 
@@ -145,7 +146,8 @@ export class Hash extends KeyedCollection<InlineHash> {
     const { inline } = this;
     inline.find(field.buf, field.start, field.end);
     this.#showInlineValue();
-    this.#storeInline(field, this.value, expireAtMs);
+    const oldMs = this.#storeInline(field, this.value, expireAtMs);
+    assert(oldMs !== undefined, "a new time does not grow the record");
   }
 
   /** Removes a field, also one that has expired. False where it was absent. */
@@ -174,7 +176,7 @@ export class Hash extends KeyedCollection<InlineHash> {
     }
     const inline = this.inline;
     if (!inline.next()) return false;
-    this.element.set(inline.buf, inline.fieldStart, inline.fieldEnd);
+    this.element.set(inline.buf, inline.nameStart, inline.nameEnd);
     this.#showInlineValue();
     return true;
   }
@@ -249,6 +251,13 @@ export class Hash extends KeyedCollection<InlineHash> {
     this.hasExpiries = false;
   }
 
+  protected copyToInline(): void {
+    const { element, value } = this;
+    for (this.seek(0); this.nextStored(); ) {
+      this.inline.append(element.buf, element.start, element.end, value.buf, value.start, value.end);
+    }
+  }
+
   #writeDescriptors(): void {
     const start = scratch.take(2 * DESCRIPTOR_BYTES);
     this.tree.describe(scratch.buf, start);
@@ -264,8 +273,14 @@ export class Hash extends KeyedCollection<InlineHash> {
       const lastMs = count === this.storedCount() ? this.#expiries.timeAt(count - 1) : 0;
       return { firstMs: this.#expiries.timeAt(0), lastMs };
     }
-    const times = this.#inlineTimes();
-    return { firstMs: times.reduce(earlierExpiry, 0), lastMs: times.includes(0) ? 0 : Math.max(0, ...times) };
+    const range = { firstMs: 0, lastMs: 0 };
+    let hasLastingField = false;
+    this.inline.visitTimes((timeMs) => {
+      hasLastingField ||= timeMs === 0;
+      range.firstMs = earlierExpiry(range.firstMs, timeMs);
+      range.lastMs = hasLastingField ? 0 : Math.max(range.lastMs, timeMs);
+    });
+    return range;
   }
 
   #hasPassed(expireAtMs: number): boolean {
@@ -294,7 +309,7 @@ export class Hash extends KeyedCollection<InlineHash> {
       this.#firstExpiryMs = earlierExpiry(this.#firstExpiryMs, expireAtMs);
       return;
     }
-    if (!this.isTree && !this.#rewriteInline(FIELD_EXPIRY_BYTES)) this.#becomeTree();
+    if (!this.isTree && !this.inline.addTimes()) this.#becomeTree();
     if (this.isTree) this.#expiries.create(this.tx);
     this.hasExpiries = true;
     this.#firstExpiryMs = expireAtMs;
@@ -302,27 +317,13 @@ export class Hash extends KeyedCollection<InlineHash> {
 
   #dropExpiries(): void {
     if (this.isTree) this.#expiries.discard();
-    else this.#rewriteInline(0);
+    else this.inline.removeTimes();
     this.hasExpiries = false;
-  }
-
-  /** Puts so many zero bytes before each value, in place of its time. False, with nothing changed, where that does not fit. */
-  #rewriteInline(timeBytes: number): boolean {
-    const { inline, value } = this;
-    const rewritten = new InlineHash();
-    timedValue.fill(0, 0, timeBytes);
-    for (inline.rewind(); inline.next(); ) {
-      this.#showInlineValue();
-      const end = copyRange(value.buf, value.start, value.end, timedValue, timeBytes);
-      if (!rewritten.append(inline.buf, inline.fieldStart, inline.fieldEnd, timedValue, 0, end)) return false;
-    }
-    inline.take(rewritten);
-    return true;
   }
 
   /** Returns the field's earlier expiry or ABSENT. Undefined, with nothing changed, where the value does not fit. */
   #storeInline(field: Span, value: Span, expireAtMs: number): number | undefined {
-    if (value.end - value.start > INLINE_LIMIT_BYTES) return undefined;
+    if (value.end - value.start > LONG_INLINE_BYTES) return undefined;
     const { inline } = this;
     writeU48(timedValue, 0, expireAtMs);
     const end = copyRange(value.buf, value.start, value.end, timedValue, FIELD_EXPIRY_BYTES);
@@ -334,17 +335,14 @@ export class Hash extends KeyedCollection<InlineHash> {
   }
 
   #showInlineValue(): void {
-    const { buf, valueStart, valueEnd } = this.inline;
-    this.value.set(buf, this.hasExpiries ? valueStart + FIELD_EXPIRY_BYTES : valueStart, valueEnd);
+    const { buf, valueStart, entryEnd } = this.inline;
+    this.value.set(buf, this.hasExpiries ? valueStart + FIELD_EXPIRY_BYTES : valueStart, entryEnd);
   }
 
   /** The time of each inline field. The walk that is under way goes on where it was. */
   #inlineTimes(): number[] {
-    const { inline } = this;
-    const { place } = inline;
     const times: number[] = [];
-    for (inline.rewind(); inline.next(); ) times.push(readU48(inline.buf, inline.valueStart));
-    inline.place = place;
+    this.inline.visitTimes((timeMs) => times.push(timeMs));
     return times;
   }
 
@@ -360,7 +358,7 @@ export class Hash extends KeyedCollection<InlineHash> {
     if (this.hasExpiries) this.#expiries.create(this.tx);
     inline.rewind();
     while (inline.next()) {
-      const { buf, fieldStart, fieldEnd } = inline;
+      const { buf, nameStart: fieldStart, nameEnd: fieldEnd } = inline;
       const expireAtMs = this.readExpiry();
       this.#showInlineValue();
       this.tree.put(buf, fieldStart, fieldEnd, buf, value.start, value.end);

@@ -1,139 +1,266 @@
 /**
- * The inline form of a collection (docs/formats/keys.md): a count varint and then entries, worked on as bytes.
- * Reads look at the bytes where they lie (cache, overlay); the first change copies them once, with room to grow,
- * and all further changes of the command are made in that copy by moving the tail.
+ * The inline form of a collection (docs/formats/inline-collections.md), read and changed as bytes.
  *
- * Invariants: entries lie in `buf[start, end)`; `sizeBytes()` is the size of the payload they would be stored as,
- * and never passes the inline limit (a change that would is refused by `fits`, and the owner goes over to a tree).
+ *   payload   count varint · entry …
+ *   entry     prefix (a sorted set's score) · length varint · name · in a hash: length varint · value
+ *
+ * Invariants
+ * 1. A change that would grow the payload beyond the limits of `level` is refused, and the owner makes a tree.
+ * 2. A change that does not grow the payload always fits, even if a higher level has made the record.
+ * 3. A change leaves the current entry undefined.
  */
 
-import { assert } from "../../base/assert.ts";
 import { copyRange } from "../../base/bytes/bytes.ts";
 import { readVarint, varintSize, writeVarint } from "../../base/bytes/varint.ts";
-import { Scratch } from "../scratch.ts";
+import { EntryTable } from "./entry-table.ts";
+import { InlineBytes } from "./inline-bytes.ts";
+import { fitsInline } from "./inline-limits.ts";
 
-/** Level 1: a collection is inline while its payload is at most this many bytes. */
-export const INLINE_LIMIT_BYTES = 2048;
-/** Room kept in front of the entries of an own copy for the count varint. */
-const COUNT_ROOM_BYTES = 5;
-const EMPTY = Buffer.alloc(0);
-/** Own copies lie here: they are handed to the transaction and stay as they are. */
-const scratch = new Scratch();
+/** Tagging all names costs about as much as so many walks. */
+const SEARCHES_WITHOUT_TAGS = 8;
 
-/** Whether two ranges have the same bytes. From the end: names tend to begin alike. */
-export function hasSameBytes(
-  a: Uint8Array,
-  aStart: number,
-  aEnd: number,
-  b: Uint8Array,
-  bStart: number,
-  bEnd: number,
-): boolean {
-  const size = aEnd - aStart;
-  if (size !== bEnd - bStart) return false;
-  for (let i = size - 1; i >= 0; i--) if (a[aStart + i] !== b[bStart + i]) return false;
-  return true;
-}
+/** All collections share one table, because a union may open thousands. A collection that has lost it walks again. */
+const table = new EntryTable();
 
-export abstract class InlineEntries {
-  buf: Buffer = EMPTY;
-  start = 0;
-  end = 0;
+export abstract class InlineEntries extends InlineBytes {
   count = 0;
-  /** Where the room of the own copy ends in `buf`; 0 before the first change. */
-  #ownEnd = 0;
+  /** The feature level of the write. */
+  level = 1;
+  /** The current entry, which `find`, `at` or `next` has chosen: its position, and its parts in `buf`. */
+  index = 0;
+  entryStart = 0;
+  nameStart = 0;
+  nameEnd = 0;
+  valueStart = 0;
+  entryEnd = 0;
+  readonly #prefixBytes: number;
+  readonly #hasValues: boolean;
+  /** Owns the table in place of this object, whose buffers the table must not keep alive. */
+  readonly #identity = {};
+  /** The tag of the name that was last searched by tags. */
+  protected searchedTag = 0;
 
-  /** Stands before the first entry. */
-  abstract rewind(): void;
-  /** Stands on the next entry; false at the end. */
-  abstract next(): boolean;
-  /** Where the entry begins that `next` goes to. */
-  abstract place: number;
-
-  /** The places of all entries, until one changes: whoever picks many by position would walk to each of them. */
-  places(): Int32Array {
-    const places = new Int32Array(this.count);
-    this.rewind();
-    for (let i = 0; i < places.length; i++) {
-      places[i] = this.place;
-      this.next();
-    }
-    return places;
+  constructor({ prefixBytes = 0, hasValues = false }: { prefixBytes?: number; hasValues?: boolean } = {}) {
+    super();
+    this.#prefixBytes = prefixBytes;
+    this.#hasValues = hasValues;
   }
 
-  /** Takes the payload `buf[payloadStart, payloadEnd)` as it lies. */
+  /** Takes the payload `buf[payloadStart, payloadEnd)` where it lies. */
   attach(buf: Buffer, payloadStart: number, payloadEnd: number): void {
-    this.buf = buf;
     this.count = readVarint(buf, payloadStart);
-    this.start = payloadStart + varintSize(this.count);
-    this.end = payloadEnd;
-    this.#ownEnd = 0;
+    this.show(buf, payloadStart + varintSize(this.count), payloadEnd);
+    table.reset(this.#identity);
   }
 
-  /** Takes over the entries of another, which must not be used any more. */
-  take(other: InlineEntries): void {
-    this.buf = other.buf;
-    this.start = other.start;
-    this.end = other.end;
-    this.count = other.count;
-    this.#ownEnd = other.#ownEnd;
-  }
-
-  /** Starts with no entries. */
+  /** Starts with no entries. The former bytes stay as they are. */
   clear(): void {
-    this.buf = EMPTY;
-    this.start = 0;
-    this.end = 0;
     this.count = 0;
-    this.#ownEnd = 0;
+    this.show();
+    table.reset(this.#identity);
   }
 
-  /** Size of the payload, the count included. */
+  /** The size of the payload, with its count. */
   sizeBytes(): number {
     return varintSize(this.count) + this.end - this.start;
   }
 
-  /** Whether the payload stays within the inline limit with `count` entries and `addedBytes` more bytes of entries. */
-  fits(count: number, addedBytes: number): boolean {
-    return varintSize(count) + this.end - this.start + addedBytes <= INLINE_LIMIT_BYTES;
-  }
-
-  /**
-   * Replaces `removedBytes` at offset `at` (of `buf`, before the call) by a gap of `insertedBytes` for the caller to
-   * fill. Returns the gap's offset in the own copy, which `buf` is from then on. Does not change `count`.
-   */
-  splice(at: number, removedBytes: number, insertedBytes: number): number {
-    const tail = at + removedBytes;
-    const size = this.end - this.start - removedBytes + insertedBytes;
-    if (this.start + size <= this.#ownEnd) {
-      if (removedBytes !== insertedBytes) this.buf.copyWithin(at + insertedBytes, tail, this.end);
-      this.end = this.start + size;
-      return at;
-    }
-    const capacity = COUNT_ROOM_BYTES + size + roomFor(size);
-    const base = scratch.take(capacity);
-    const own = scratch.buf;
-    const start = base + COUNT_ROOM_BYTES;
-    const gap = start + at - this.start;
-    copyRange(this.buf, this.start, at, own, start);
-    copyRange(this.buf, tail, this.end, own, gap + insertedBytes);
-    this.buf = own;
-    this.start = start;
-    this.end = start + size;
-    this.#ownEnd = base + capacity;
-    return gap;
-  }
-
-  /** Writes the count in front of the entries and returns the payload's offset in `buf`; it ends at `end`. */
+  /** Writes the count in front of the entries, and returns the payload's offset in `buf`. The payload ends at `end`. */
   finish(): number {
-    assert(this.#ownEnd > 0, "only changed entries are finished");
-    const payloadStart = this.start - varintSize(this.count);
+    const payloadStart = this.countOffset(varintSize(this.count));
     writeVarint(this.buf, payloadStart, this.count);
     return payloadStart;
   }
+
+  /** Makes `next` go to the first entry. */
+  rewind(): void {
+    this.index = -1;
+    this.entryEnd = this.start;
+  }
+
+  /** Makes `next` go to the entry of this position. */
+  seek(index: number): void {
+    this.index = index - 1;
+    this.entryEnd = this.offsetOf(index);
+  }
+
+  /** Goes to the next entry. False at the end. */
+  next(): boolean {
+    if (this.entryEnd >= this.end) return false;
+    this.#read(this.index + 1, this.entryEnd);
+    return true;
+  }
+
+  /** Goes to the entry of a position below `count`. */
+  at(index: number): void {
+    this.#read(index, this.offsetOf(index));
+  }
+
+  /** Goes to the entry with this name. False if there is none. */
+  find(name: Buffer, start: number, end: number): boolean {
+    if (++this.ownTable().searchCount <= SEARCHES_WITHOUT_TAGS) return this.#findByWalk(name, start, end);
+    if (!table.hasTags) this.#tagAll();
+    const tag = this.tagOf(name, start, end);
+    this.searchedTag = tag;
+    for (let i = table.findTag(tag, 0); i >= 0; i = table.findTag(tag, i + 1)) {
+      this.at(i);
+      const isAsLong = this.nameEnd - this.nameStart === end - start;
+      if (isAsLong && findDifference(this.buf, this.nameStart, name, start, end) < 0) return true;
+    }
+    return false;
+  }
+
+  /** Removes the current entry. */
+  remove(): void {
+    this.splice(this.entryStart, this.entryEnd, 0);
+    this.ownTable().noteRemoved(this.index, this.index + 1);
+    this.count--;
+  }
+
+  /** Removes the entries of the positions [from, to). */
+  removeRange(from: number, to: number): void {
+    this.splice(this.offsetOf(from), this.offsetOf(to), 0);
+    this.ownTable().noteRemoved(from, to);
+    this.count -= to - from;
+  }
+
+  /** Whether the payload stays inline with `count` entries and `addedBytes` more bytes. */
+  protected fits(count: number, addedBytes: number): boolean {
+    return addedBytes <= 0 || fitsInline(this.level, count, varintSize(count) + this.end - this.start + addedBytes);
+  }
+
+  /** Whether one more entry fits, with a name of this size and `restBytes` behind it. */
+  protected fitsEntry(nameBytes: number, restBytes = 0): boolean {
+    return this.fits(this.count + 1, this.#prefixBytes + varintSize(nameBytes) + nameBytes + restBytes);
+  }
+
+  /**
+   * Inserts an entry, and writes its name. The caller writes the prefix at `entryStart`, and `restBytes` at `nameEnd`.
+   * If the command searches this collection at all, its last search must have been for this name.
+   */
+  protected insertEntry(index: number, name: Buffer, start: number, end: number, restBytes = 0): void {
+    const sizeBytes = this.#prefixBytes + varintSize(end - start) + end - start + restBytes;
+    const at = this.offsetOf(index);
+    const gap = this.splice(at, at, sizeBytes);
+    const { buf } = this;
+    this.entryStart = gap;
+    this.nameEnd = copyRange(name, start, end, buf, writeVarint(buf, gap + this.#prefixBytes, end - start));
+    this.count++;
+    this.ownTable().noteInserted(index, sizeBytes);
+    if (table.hasTags) table.setTag(index, this.searchedTag);
+  }
+
+  /** Replaces the current entry from the offset `from` on by a length and these bytes. False, without a change, if they do not fit. */
+  protected replaceRest(from: number, bytes: Buffer, start: number, end: number): boolean {
+    const sizeBytes = varintSize(end - start) + end - start;
+    const addedBytes = sizeBytes - (this.entryEnd - from);
+    if (!this.fits(this.count, addedBytes)) return false;
+    const gap = this.splice(from, this.entryEnd, sizeBytes);
+    copyRange(bytes, start, end, this.buf, writeVarint(this.buf, gap, end - start));
+    this.ownTable().noteResized(this.index, addedBytes);
+    return true;
+  }
+
+  /** Where the entry of a position begins in `buf`, or `end` if there is none. */
+  protected offsetOf(index: number): number {
+    if (index >= this.count) return this.end;
+    if (index > this.ownTable().knownCount) this.#walkTo(index);
+    return this.start + (table.offsets[index] as number);
+  }
+
+  protected ownTable(): EntryTable {
+    if (table.owner !== this.#identity) table.reset(this.#identity);
+    return table;
+  }
+
+  /** A hash of a name, as a signed 32-bit number. It needs no key, because collisions cost no more than a walk. */
+  protected tagOf(name: Buffer, start: number, end: number): number {
+    let tag = end - start;
+    let at = start;
+    for (; at + 1 < end; at += 2)
+      tag = Math.imul(tag ^ (name[at] as number) ^ ((name[at + 1] as number) << 8), 0x9e3779b1);
+    if (at < end) tag = Math.imul(tag ^ (name[at] as number), 0x9e3779b1);
+    return tag ^ (tag >>> 17);
+  }
+
+  #read(index: number, at: number): void {
+    const { buf } = this;
+    const lengthAt = at + this.#prefixBytes;
+    const nameEnd = skipSized(buf, lengthAt);
+    this.index = index;
+    this.entryStart = at;
+    this.nameStart = skipLength(buf, lengthAt);
+    this.nameEnd = nameEnd;
+    if (this.#hasValues) {
+      this.valueStart = skipLength(buf, nameEnd);
+      this.entryEnd = skipSized(buf, nameEnd);
+    } else this.entryEnd = nameEnd;
+  }
+
+  #walkTo(index: number): void {
+    const { buf, start } = this;
+    const { offsets, knownCount } = table;
+    const prefixBytes = this.#prefixBytes;
+    const hasValues = this.#hasValues;
+    let at = start + (offsets[knownCount] as number);
+    for (let i = knownCount + 1; i <= index; i++) {
+      at = skipSized(buf, at + prefixBytes);
+      if (hasValues) at = skipSized(buf, at);
+      offsets[i] = at - start;
+    }
+    table.knownCount = index;
+  }
+
+  #findByWalk(name: Buffer, start: number, end: number): boolean {
+    const { buf, count, start: base } = this;
+    const { offsets } = table;
+    const prefixBytes = this.#prefixBytes;
+    const hasValues = this.#hasValues;
+    const size = end - start;
+    const lengthBytes = varintSize(size);
+    const headBytes = prefixBytes + lengthBytes;
+    // Names often share a prefix or a suffix, so the byte that differed last is compared first.
+    let probe = size - 1;
+    let probed = size === 0 ? 0 : (name[end - 1] as number);
+    let at = base;
+    let index = 0;
+    while (index < count) {
+      let next = skipSized(buf, at + prefixBytes);
+      if (next === at + headBytes + size && buf[at + headBytes + probe] === probed) {
+        probe = findDifference(buf, at + headBytes, name, start, end);
+        if (probe < 0) break;
+        probed = name[start + probe] as number;
+      }
+      if (hasValues) next = skipSized(buf, next);
+      at = next;
+      offsets[++index] = at - base;
+    }
+    if (index > table.knownCount) table.knownCount = index;
+    if (index < count) this.#read(index, at);
+    return index < count;
+  }
+
+  #tagAll(): void {
+    this.#walkTo(this.count);
+    table.beginTags();
+    for (this.rewind(); this.next(); ) table.setTag(this.index, this.tagOf(this.buf, this.nameStart, this.nameEnd));
+  }
 }
 
-/** Spare room of an own copy: what a command with several elements will want next, within the inline limit. */
-function roomFor(sizeBytes: number): number {
-  return Math.max(0, Math.min(sizeBytes >> 1, INLINE_LIMIT_BYTES - sizeBytes));
+/** The offset behind the length at `buf[at]`. Within the inline limits, a length has one byte or two. */
+function skipLength(buf: Buffer, at: number): number {
+  return at + 1 + ((buf[at] as number) >> 7);
+}
+
+/** The offset behind the length at `buf[at]` and the bytes that it counts. */
+function skipSized(buf: Buffer, at: number): number {
+  const first = buf[at] as number;
+  return first < 0x80 ? at + 1 + first : at + 2 + (first & 0x7f) + ((buf[at + 1] as number) << 7);
+}
+
+/** The last position at which `name[start, end)` differs from the bytes at `buf[at]`, or -1. */
+function findDifference(buf: Buffer, at: number, name: Buffer, start: number, end: number): number {
+  let i = end - start - 1;
+  while (i >= 0 && buf[at + i] === name[start + i]) i--;
+  return i;
 }

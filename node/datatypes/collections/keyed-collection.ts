@@ -10,16 +10,7 @@ import type { HashOrder } from "./hash-order.ts";
 import { HashedTree, type ValuedElements } from "./hashed-tree.ts";
 import type { InlineEntries } from "./inline-entries.ts";
 
-interface KeyedEntries extends InlineEntries {
-  /** Stands on the entry of an element; false where there is none. */
-  find(element: Uint8Array, start: number, end: number): boolean;
-  /** Stands on the entry of a position below `count`. */
-  at(index: number): void;
-  /** Removes the entry stood on. */
-  remove(): void;
-}
-
-export abstract class KeyedCollection<Inline extends KeyedEntries> extends Collection {
+export abstract class KeyedCollection<Inline extends InlineEntries> extends Collection {
   /** The field or member that `next` stands on. It is valid until the next call. */
   readonly element: ByteRange = new ByteRange();
   protected readonly inline: Inline;
@@ -80,8 +71,7 @@ export abstract class KeyedCollection<Inline extends KeyedEntries> extends Colle
   /** Stands before the element of a position. */
   seek(index: number): void {
     if (this.isTree) this.tree.seek(index);
-    else if (index === 0) this.inline.rewind();
-    else this.inline.at(index - 1);
+    else this.inline.seek(index);
   }
 
   /** For scans: stands before the first element with at least this hash; before all of an inline one. */

@@ -79,10 +79,10 @@ export class List extends Collection {
   /** The same, from `position` back to the first. */
   visitBackward(position: number, visit: (position: number) => boolean): void {
     if (!this.isTree) {
-      this.#inline.visitBackward(position, (at) => {
-        this.#showInline();
-        return visit(at);
-      });
+      for (let at = position; at >= 0; at--) {
+        this.get(at);
+        if (!visit(at)) break;
+      }
       return;
     }
     let at = position;
@@ -175,6 +175,11 @@ export class List extends Collection {
     this.#tree.writeDescriptor(buf, start);
   }
 
+  protected override copyToInline(): void {
+    const { element } = this;
+    this.visitForward(0, (position) => this.#inline.insert(position, element.buf, element.start, element.end));
+  }
+
   #removeInline(wanted: BufferRange, limit: number, isFromEnd: boolean): number {
     const found: number[] = [];
     const collect = (position: number): boolean => {
@@ -199,14 +204,14 @@ export class List extends Collection {
     this.#tree.create(this.tx);
     this.#appender = new TreeAppender(this.#tree);
     this.isTree = true;
-    for (inline.rewind(); inline.next(); ) this.append(inline.buf, inline.elementStart, inline.elementEnd);
+    for (inline.rewind(); inline.next(); ) this.append(inline.buf, inline.nameStart, inline.nameEnd);
   }
 
   #showInline(): void {
     const { element } = this;
     element.buf = this.#inline.buf;
-    element.start = this.#inline.elementStart;
-    element.end = this.#inline.elementEnd;
+    element.start = this.#inline.nameStart;
+    element.end = this.#inline.nameEnd;
   }
 
   #showCursor(): void {

@@ -6,6 +6,7 @@
 
 import { hash32 } from "../../base/bytes/hash.ts";
 import { RECORD_SET } from "../../engine/format/record-format.ts";
+import type { Transaction } from "../../engine/transaction.ts";
 import { ByteRange } from "./collection.ts";
 import { KeyedCollection } from "./keyed-collection.ts";
 import { InlineSet } from "./set-inline.ts";
@@ -26,7 +27,7 @@ export class RedisSet extends KeyedCollection<InlineSet> {
     if (!this.isTree) {
       if (this.inline.find(member, start, end)) return false;
       this.isChanged = true;
-      if (this.inline.insert(this.tx.hashKey, member, start, end)) return true;
+      if (this.inline.insert(member, start, end)) return true;
       this.#startTree();
       this.finishAppending();
     }
@@ -73,8 +74,18 @@ export class RedisSet extends KeyedCollection<InlineSet> {
     }
     const inline = this.inline;
     if (!inline.next()) return false;
-    this.element.set(inline.buf, inline.memberStart, inline.memberEnd);
+    this.element.set(inline.buf, inline.nameStart, inline.nameEnd);
     return true;
+  }
+
+  protected override reset(tx: Transaction): void {
+    super.reset(tx);
+    this.inline.hashKey = tx.hashKey;
+  }
+
+  protected copyToInline(): void {
+    const { element } = this;
+    for (this.seek(0); this.next(); ) this.inline.append(element.buf, element.start, element.end);
   }
 
   /** Goes on as a tree that is being appended to. */

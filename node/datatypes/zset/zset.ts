@@ -116,9 +116,7 @@ export class Zset extends Collection {
   update(member: Buffer, start: number, end: number, score: number): void {
     this.isChanged = true;
     if (!this.isTree) {
-      this.#inline.remove();
-      const isIn = this.#inline.insert(score, member, start, end);
-      if (!isIn) this.add(member, start, end, score);
+      this.#inline.update(score, member, start, end);
       return;
     }
     writeScore(scoreBytes, 0, score);
@@ -251,8 +249,7 @@ export class Zset extends Collection {
   /** Stands before the member of a position, for `next`. */
   seek(index: number): void {
     if (this.isTree) this.#scores.seek(index);
-    else if (index === 0) this.#inline.rewind();
-    else this.#inline.at(index - 1);
+    else this.#inline.seek(index);
   }
 
   /** Stands behind the last member before a position, for `previous`. */
@@ -304,6 +301,11 @@ export class Zset extends Collection {
     this.#scores.describe(buf, start + DESCRIPTOR_BYTES);
   }
 
+  protected copyToInline(): void {
+    const { element } = this;
+    for (this.seek(0); this.next(); ) this.#inline.append(this.score, element.buf, element.start, element.end);
+  }
+
   #takeScoreTree(isThere: boolean): boolean {
     if (!isThere) return false;
     const { buf, start, end } = this.#scores.element;
@@ -315,7 +317,7 @@ export class Zset extends Collection {
   #takeInline(isThere: boolean): boolean {
     if (!isThere) return false;
     const inline = this.#inline;
-    this.element.set(inline.buf, inline.memberStart, inline.memberEnd);
+    this.element.set(inline.buf, inline.nameStart, inline.nameEnd);
     this.score = inline.score();
     return true;
   }
@@ -327,9 +329,9 @@ export class Zset extends Collection {
     this.isTree = true;
     inline.rewind();
     while (inline.next()) {
-      const { buf, memberStart, memberEnd } = inline;
-      this.#members.put(buf, memberStart, memberEnd, buf, inline.entryStart, inline.entryStart + SCORE_BYTES);
-      this.#scores.put(inline.score(), buf, memberStart, memberEnd);
+      const { buf, nameStart, nameEnd } = inline;
+      this.#members.put(buf, nameStart, nameEnd, buf, inline.entryStart, inline.entryStart + SCORE_BYTES);
+      this.#scores.put(inline.score(), buf, nameStart, nameEnd);
     }
   }
 }

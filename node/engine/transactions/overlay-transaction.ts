@@ -15,6 +15,7 @@
  */
 
 import { assert } from "../../base/assert.ts";
+import { copyRange } from "../../base/bytes/bytes.ts";
 import { type HashKey, hash32 } from "../../base/bytes/hash.ts";
 import { Prng } from "../../base/prng.ts";
 import { INTERNAL_DATABASE, type Keyspace, type ReplacedDatabases } from "../../meta/tables/databases.ts";
@@ -44,6 +45,7 @@ import { OverlayCommit } from "./overlay-commit.ts";
 import { OVERLAY_DELETED, OVERLAY_KNOWN, OVERLAY_LOADED, OVERLAY_WRITTEN, type OverlayEntry } from "./overlay-entry.ts";
 import { OverlayPages } from "./overlay-pages.ts";
 import { PageEdits } from "./page-edits.ts";
+import { RecordBuffers } from "./record-buffers.ts";
 import { scanKeyspace } from "./record-scan.ts";
 import { ScanOrder } from "./scan-order.ts";
 import type { SlotChanges, TransactionDeps } from "./transaction-deps.ts";
@@ -68,6 +70,7 @@ export class OverlayTransaction implements Transaction {
   readonly #edits: PageEdits;
   readonly #commit: OverlayCommit;
   readonly #pages: OverlayPages;
+  readonly #buffers = new RecordBuffers();
   readonly #view = new View();
   readonly #discarded: TreeId[] = [];
   /** Records with trees that were read from the database, in a slot that estimates its dead bytes. */
@@ -287,8 +290,17 @@ export class OverlayTransaction implements Transaction {
     if (entry.database !== 0) this.#databases.requireMap(this.activeSpace());
     entry.state = OVERLAY_WRITTEN;
     if (this.#isLasting) entry.setWhole(Buffer.concat([head, body.subarray(bodyStart, bodyEnd)]));
-    else entry.setValue(head, body, bodyStart, bodyEnd);
+    else if (body === this.#buffers.last && bodyStart >= head.length) {
+      // A later command of the transaction can then read the record without joining its parts.
+      copyRange(head, 0, head.length, body, bodyStart - head.length);
+      entry.setValue(EMPTY, body, bodyStart - head.length, bodyEnd);
+    } else entry.setValue(head, body, bodyStart, bodyEnd);
     this.#hasWrites = true;
+  }
+
+  /** Only the engine's main transaction keeps buffers, because there may be one of the others for each slot. */
+  borrowBuffer(sizeBytes: number): Buffer | undefined {
+    return this.#isBeside || this.#isLasting ? undefined : this.#buffers.take(sizeBytes);
   }
 
   deleteRecord(buf: Buffer, start: number, end: number): void {
@@ -416,6 +428,7 @@ export class OverlayTransaction implements Transaction {
     this.#scanOrder = undefined;
     this.#overlayKeys = undefined;
     this.#edits.end();
+    this.#buffers.giveBackAll();
     if (this.#discarded.length > 0) this.#discarded.length = 0;
     this.#space = undefined;
     this.#misses.isForcedSync = false;

@@ -1,7 +1,7 @@
 /** Visits the pages of a tree as they are stored. It holds no View between two pages, so the cache may evict there. */
 
 import { readU48 } from "../../base/bytes/bytes.ts";
-import type { PageNumber, Transaction, View } from "../transaction.ts";
+import { type PageNumber, type Transaction, View } from "../transaction.ts";
 import { pagesBelow, treeRoot } from "./tree-pages.ts";
 
 /**
@@ -20,4 +20,9 @@ export function* walkPages(
     waiting.push(...pagesBelow(page).reverse());
     yield number;
   }
+}
+
+/** Deletes a small tree page by page, which spares the collector an iterator. @throws MISS */
+export function deletePages(tx: Transaction, buf: Buffer, at: number): void {
+  for (const number of [...walkPages(tx, { buf, at }, new View())]) tx.deletePage(readU48(buf, at), number);
 }

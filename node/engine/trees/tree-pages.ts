@@ -47,6 +47,11 @@ export function treeSizeBytes(buf: Buffer, at: number): number {
   return readU48(buf, at + 26);
 }
 
+/** The number of elements of the tree whose descriptor lies at `buf[at]`. */
+export function treeCount(buf: Buffer, at: number): number {
+  return readU48(buf, at + 18);
+}
+
 /** An upper bound of what a byte tree stores, without its holes. A hole has no page. */
 export function storedBytesOfByteTree(buf: Buffer, at: number): number {
   return Math.min(treeSizeBytes(buf, at), treeLastPage(buf, at) * CHUNK_MAX_BYTES);
@@ -128,7 +133,7 @@ export class TreePages {
     this.#nextPage = readU32(buf, at + 12);
     this.pageLimit = PAGE_NUMBER_END;
     this.mayHaveBuffers = treeMayHaveBuffers(buf, at);
-    this.count = readU48(buf, at + 18);
+    this.count = treeCount(buf, at);
     this.sizeBytes = treeSizeBytes(buf, at);
     this.isChanged = false;
   }

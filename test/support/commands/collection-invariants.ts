@@ -22,7 +22,6 @@ import { DESCRIPTOR_BYTES } from "../../../node/engine/trees/tree-pages.ts";
 import type { MapTransaction } from "../storage/map-transaction.ts";
 import { checkTree } from "../storage/tree-invariants.ts";
 
-const INLINE_LIMIT_BYTES = 2048;
 const SCORE_BYTES = 8;
 const HASH_BYTES = 4;
 
@@ -45,7 +44,7 @@ export function checkCollections(tx: MapTransaction): void {
 
 function checkInlineForm(tx: MapTransaction, type: number, payload: Buffer): void {
   if (type !== RECORD_HASH && type !== RECORD_SET && type !== RECORD_ZSET) return;
-  assert.ok(payload.length <= INLINE_LIMIT_BYTES);
+  assert.ok(payload.length <= (readVarint(payload, 0) <= 256 ? 16_384 : 2048));
   const names: Buffer[] = [];
   const keys: Buffer[] = [];
   let at = varintSize(readVarint(payload, 0));

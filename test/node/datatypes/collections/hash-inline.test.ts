@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
 import { InlineHash } from "../../../../node/datatypes/collections/hash-inline.ts";
-import { INLINE_LIMIT_BYTES } from "../../../../node/datatypes/collections/inline-entries.ts";
+import { SHORT_INLINE_BYTES } from "../../../../node/datatypes/collections/inline-limits.ts";
 
 function append(hash: InlineHash, field: string, value: string): boolean {
   const f = Buffer.from(field);
@@ -10,7 +10,7 @@ function append(hash: InlineHash, field: string, value: string): boolean {
 
 function find(hash: InlineHash, field: string): string | undefined {
   const f = Buffer.from(field);
-  return hash.find(f, 0, f.length) ? hash.buf.toString("latin1", hash.valueStart, hash.valueEnd) : undefined;
+  return hash.find(f, 0, f.length) ? hash.buf.toString("latin1", hash.valueStart, hash.entryEnd) : undefined;
 }
 
 function payload(hash: InlineHash): string {
@@ -42,12 +42,12 @@ it("changes a copy, never the bytes that it was given", () => {
 it("takes what fits the limit to the byte, and refuses one more with nothing changed", () => {
   const hash = new InlineHash();
   // 1 byte of count, 1 + 1 of the field, 2 of the value's length.
-  expect(append(hash, "f", "x".repeat(INLINE_LIMIT_BYTES - 4))).toBe(false);
-  expect(append(hash, "f", "x".repeat(INLINE_LIMIT_BYTES - 5))).toBe(true);
-  expect(hash.sizeBytes()).toBe(INLINE_LIMIT_BYTES);
+  expect(append(hash, "f", "x".repeat(SHORT_INLINE_BYTES - 4))).toBe(false);
+  expect(append(hash, "f", "x".repeat(SHORT_INLINE_BYTES - 5))).toBe(true);
+  expect(hash.sizeBytes()).toBe(SHORT_INLINE_BYTES);
   expect(append(hash, "", "")).toBe(false);
-  expect(find(hash, "f")?.length).toBe(INLINE_LIMIT_BYTES - 5);
-  expect(hash.replaceValue(Buffer.alloc(INLINE_LIMIT_BYTES - 4), 0, INLINE_LIMIT_BYTES - 4)).toBe(false);
+  expect(find(hash, "f")?.length).toBe(SHORT_INLINE_BYTES - 5);
+  expect(hash.replaceValue(Buffer.alloc(SHORT_INLINE_BYTES - 4), 0, SHORT_INLINE_BYTES - 4)).toBe(false);
   expect(find(hash, "f")).toMatch(/^x+$/);
 });
 

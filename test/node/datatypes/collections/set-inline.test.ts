@@ -6,13 +6,14 @@ const KEY = { k0: 3, k1: 4 };
 
 function insert(set: InlineSet, member: string): boolean {
   const bytes = Buffer.from(member);
-  return set.find(bytes, 0, bytes.length) ? false : set.insert(KEY, bytes, 0, bytes.length);
+  set.hashKey = KEY;
+  return set.find(bytes, 0, bytes.length) ? false : set.insert(bytes, 0, bytes.length);
 }
 
 function members(set: InlineSet): string[] {
   const all: string[] = [];
   set.rewind();
-  while (set.next()) all.push(set.buf.toString("latin1", set.memberStart, set.memberEnd));
+  while (set.next()) all.push(set.buf.toString("latin1", set.nameStart, set.nameEnd));
   return all;
 }
 

@@ -10,7 +10,7 @@ function make(...entries: readonly (readonly [member: string, score: number])[])
 function read(zset: InlineZset): [string, number][] {
   const all: [string, number][] = [];
   zset.rewind();
-  while (zset.next()) all.push([zset.buf.toString("latin1", zset.memberStart, zset.memberEnd), zset.score()]);
+  while (zset.next()) all.push([zset.buf.toString("latin1", zset.nameStart, zset.nameEnd), zset.score()]);
   return all;
 }
 
@@ -37,7 +37,7 @@ it("walks back from any position to the beginning", () => {
   const zset = make(["a", 1], ["b", 2], ["c", 3]);
   const walked: [string, number][] = [];
   zset.seekBack(2);
-  while (zset.previous()) walked.push([zset.buf.toString("latin1", zset.memberStart, zset.memberEnd), zset.index]);
+  while (zset.previous()) walked.push([zset.buf.toString("latin1", zset.nameStart, zset.nameEnd), zset.index]);
   expect(walked).toEqual([
     ["b", 1],
     ["a", 0],

@@ -1,0 +1,81 @@
+/**
+ * What a command has learnt about the entries of an inline collection: their offsets, and after several searches a tag
+ * (a hash) of each name. It saves a command with many elements from walking the record for each of them.
+ *
+ * Invariants
+ * 1. `offsets[0..knownCount]` are valid, and count from the first entry.
+ * 2. A table that has tags knows all entries, and its filter has the bit of each tag.
+ */
+
+import { MAX_INLINE_COUNT } from "./inline-limits.ts";
+
+const FILTER_WORDS = 128;
+
+export class EntryTable {
+  readonly offsets: Uint16Array = new Uint16Array(MAX_INLINE_COUNT + 1);
+  readonly tags: Int32Array = new Int32Array(MAX_INLINE_COUNT);
+  knownCount = 0;
+  hasTags = false;
+  searchCount = 0;
+  /** Identifies the collection that the table describes. */
+  owner: object | undefined = undefined;
+  readonly #filter = new Int32Array(FILTER_WORDS);
+
+  reset(owner: object): void {
+    this.owner = owner;
+    this.knownCount = 0;
+    this.hasTags = false;
+    this.searchCount = 0;
+  }
+
+  /** The caller then sets the tag of every entry. */
+  beginTags(): void {
+    this.#filter.fill(0);
+    this.hasTags = true;
+  }
+
+  setTag(index: number, tag: number): void {
+    const word = (tag >>> 5) % FILTER_WORDS;
+    this.tags[index] = tag;
+    this.#filter[word] = (this.#filter[word] as number) | (1 << tag);
+  }
+
+  /** The first position from `from` on that has this tag, or -1. */
+  findTag(tag: number, from: number): number {
+    if (((this.#filter[(tag >>> 5) % FILTER_WORDS] as number) & (1 << tag)) === 0) return -1;
+    const { tags, knownCount } = this;
+    for (let i = from; i < knownCount; i++) if (tags[i] === tag) return i;
+    return -1;
+  }
+
+  /** If the table has tags, the caller then sets that of the new entry. */
+  noteInserted(index: number, sizeBytes: number): void {
+    if (!this.hasTags) {
+      this.knownCount = Math.min(this.knownCount, index);
+      return;
+    }
+    const { offsets, knownCount } = this;
+    for (let i = knownCount; i >= index; i--) offsets[i + 1] = (offsets[i] as number) + sizeBytes;
+    if (index < knownCount) this.tags.copyWithin(index + 1, index, knownCount);
+    this.knownCount++;
+  }
+
+  noteResized(index: number, addedBytes: number): void {
+    const { offsets, knownCount } = this;
+    if (addedBytes !== 0)
+      for (let i = index + 1; i <= knownCount; i++) offsets[i] = (offsets[i] as number) + addedBytes;
+  }
+
+  noteRemoved(from: number, to: number): void {
+    const { offsets, knownCount } = this;
+    if (to >= knownCount) {
+      this.knownCount = Math.min(knownCount, from);
+      return;
+    }
+    const count = to - from;
+    const sizeBytes = (offsets[to] as number) - (offsets[from] as number);
+    for (let i = to; i <= knownCount; i++) offsets[i - count] = (offsets[i] as number) - sizeBytes;
+    if (this.hasTags) this.tags.copyWithin(from, to, knownCount);
+    this.knownCount -= count;
+  }
+}

@@ -1,0 +1,84 @@
+/**
+ * The bytes of an inline collection's entries. Reads use them where they lie, in the cache or the overlay. A command's first
+ * change copies them once, with room on both sides. Each further change moves the shorter side within that copy.
+ */
+
+import { assert } from "../../base/assert.ts";
+import { copyRange } from "../../base/bytes/bytes.ts";
+import type { Transaction } from "../../engine/transaction.ts";
+import { Scratch } from "../scratch.ts";
+
+/** A copy keeps this room in front of its entries, for the count. */
+const COUNT_ROOM_BYTES = 2;
+const EMPTY = Buffer.alloc(0);
+/** Holds the copies for which the transaction has no buffer. */
+const scratch = new Scratch();
+
+export class InlineBytes {
+  /** The entries lie in `buf[start, end)`. */
+  buf: Buffer = EMPTY;
+  start = 0;
+  end = 0;
+  /** Lends the buffer for the copy. */
+  lender: Pick<Transaction, "borrowBuffer"> | undefined = undefined;
+  /** The entries may spread over `buf[#roomStart, #roomEnd)`. The end is 0 before the first change. */
+  #roomStart = 0;
+  #roomEnd = 0;
+
+  /** Points at bytes that must not be changed. */
+  protected show(buf: Buffer = EMPTY, start = 0, end = 0): void {
+    this.buf = buf;
+    this.start = start;
+    this.end = end;
+    this.#roomEnd = 0;
+  }
+
+  /** Where a count of this size goes. */
+  protected countOffset(sizeBytes: number): number {
+    assert(this.#roomEnd > 0 && sizeBytes <= COUNT_ROOM_BYTES, "only changed entries get a new count");
+    return this.start - sizeBytes;
+  }
+
+  /** Replaces `buf[from, to)` by a gap for the caller to fill. Returns the gap's offset in `buf`, which may be a new buffer. */
+  protected splice(from: number, to: number, gapBytes: number): number {
+    if (this.#roomEnd === 0) return this.#copyAround(from, to, gapBytes);
+    const { buf, start, end } = this;
+    const addedBytes = gapBytes - (to - from);
+    if (addedBytes === 0) return from;
+    if (from - start < end - to) {
+      if (start - addedBytes < this.#roomStart) return this.#copyAround(from, to, gapBytes);
+      if (from > start) buf.copyWithin(start - addedBytes, start, from);
+      this.start = start - addedBytes;
+      return from - addedBytes;
+    }
+    if (end + addedBytes > this.#roomEnd) return this.#copyAround(from, to, gapBytes);
+    if (to < end) buf.copyWithin(to + addedBytes, to, end);
+    this.end = end + addedBytes;
+    return from;
+  }
+
+  #copyAround(from: number, to: number, gapBytes: number): number {
+    const { buf, start, end } = this;
+    const sizeBytes = from - start + gapBytes + end - to;
+    this.#takeRoom(sizeBytes);
+    this.start = (this.#roomStart + this.#roomEnd - sizeBytes) >> 1;
+    const gap = copyRange(buf, start, from, this.buf, this.start);
+    this.end = copyRange(buf, to, end, this.buf, gap + gapBytes);
+    return gap;
+  }
+
+  #takeRoom(sizeBytes: number): void {
+    const borrowed = this.lender?.borrowBuffer?.(COUNT_ROOM_BYTES + sizeBytes);
+    if (borrowed !== undefined) {
+      this.buf = borrowed;
+      this.#roomStart = COUNT_ROOM_BYTES;
+      this.#roomEnd = borrowed.length;
+      return;
+    }
+    // Most commands make one change, so only a second copy gets spare room.
+    const roomBytes = this.#roomEnd === 0 ? sizeBytes : 3 * sizeBytes;
+    this.#roomStart = scratch.take(COUNT_ROOM_BYTES + roomBytes) + COUNT_ROOM_BYTES;
+    this.#roomEnd = this.#roomStart + roomBytes;
+    this.buf = scratch.buf;
+  }
+}

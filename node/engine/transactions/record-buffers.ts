@@ -1,0 +1,27 @@
+/**
+ * The buffers in which commands change inline collections. A transaction gets them all back at its end, when the cache has
+ * copied the records. Allocating 10 kB for each write would cost more than the rest of the command.
+ */
+
+/** The longest inline collection can grow from the middle of a buffer to either side. */
+const BUFFER_BYTES = 33 * 1024;
+const MAX_BUFFERS = 16;
+
+export class RecordBuffers {
+  /** The buffer that was taken last. */
+  last: Buffer | undefined = undefined;
+  readonly #buffers: Buffer[] = [];
+  #takenCount = 0;
+
+  /** Undefined if all buffers are in use, or too short. */
+  take(sizeBytes: number): Buffer | undefined {
+    if (sizeBytes > BUFFER_BYTES || this.#takenCount === MAX_BUFFERS) return undefined;
+    if (this.#takenCount === this.#buffers.length) this.#buffers.push(Buffer.allocUnsafeSlow(BUFFER_BYTES));
+    this.last = this.#buffers[this.#takenCount++];
+    return this.last;
+  }
+
+  giveBackAll(): void {
+    this.#takenCount = 0;
+  }
+}
