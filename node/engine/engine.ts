@@ -77,7 +77,7 @@ export interface EngineDeps extends Partial<RecordWriterDeps> {
   readonly fatal: FlusherDeps["fatal"];
   /** Damage does not end the node if this is given. It is notified when the database takes no more writes because of damage. */
   readonly onUnwritable?: FlusherDeps["onUnwritable"];
-  /** Is notified of a long record that has lost a half. The store reports all other damage itself. */
+  /** Is notified of a long record that has lost its body. The store reports all other damage itself. */
   readonly onDamage?: ((error: unknown) => void) | undefined;
   /** See FlusherDeps; no ceiling when absent. */
   readonly ceilingOf?: FlusherDeps["ceilingOf"];

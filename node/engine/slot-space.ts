@@ -144,6 +144,8 @@ export class SlotSpace {
   isIndexWanted: boolean | undefined;
   /** A batch with index entries was refused since the last flush. They may appear when the database is opened again. */
   isIndexInDoubt = false;
+  /** A batch of the slot was refused since the database was opened, and may appear when it is opened again. */
+  isInDoubt = false;
 
   constructor(identity: SlotIdentity, record: SlotRecord, isComplete: boolean) {
     this.table = identity.table;

@@ -33,6 +33,10 @@ export const FLAG_PAGE = 1 << 26;
 export const FLAG_AWAITED = 1 << 25;
 /** A dirty record that has replaced a long one, whose body the database may have or get. */
 export const FLAG_WAS_LONG = 1 << 24;
+/** A long record with a map to its stored body behind its value (long-entries.ts). */
+export const FLAG_MAPPED = 1 << 23;
+/** A dirty record that its latest encoding has given a new body. */
+export const FLAG_NEW_BODY = 1 << 22;
 export const KEY_LENGTH_MASK = 0xffff;
 
 export const PAGE_KEY_BYTES = 10;

@@ -8,11 +8,14 @@ import { hash32 } from "../../base/bytes/hash.ts";
 import { bodyKey, expiryKey, rawPageKey, recordKey } from "../format/key-codec.ts";
 import { keyspaceOf } from "../format/keyspace-salt.ts";
 import { recordDueMs } from "../format/record-format.ts";
+import { encodeHead } from "../long-records/head.ts";
 import type { BatchOutput } from "../long-records/record-writer.ts";
 import type { FrozenSet } from "../slot-space.ts";
 import {
   ENTRY_HEADER_BYTES,
   FLAG_ABSENT,
+  FLAG_MAPPED,
+  FLAG_NEW_BODY,
   FLAG_PAGE,
   FLAG_WAS_LONG,
   KEY_LENGTH_MASK,
@@ -20,6 +23,7 @@ import {
   WORD_HASH,
   WORD_LENGTH,
 } from "./cache-entry.ts";
+import { loadMap } from "./long-entries.ts";
 import type { Ref, Slab } from "./slab.ts";
 
 const NOTHING = Buffer.alloc(0);
@@ -53,8 +57,12 @@ export function encodeEntry(
     out.put(key, value);
     return;
   }
-  const hasBody = frozen.writer.put(out, key, value);
-  if (!hasBody && flags & FLAG_WAS_LONG) out.delete(bodyKey(key));
+  if (flags & FLAG_MAPPED) out.put(key, encodeHead(value, loadMap(slab, ref)));
+  else if (frozen.writer.put(out, key, value)) words[at + WORD_FLAGS] = flags | FLAG_NEW_BODY;
+  else if (flags & (FLAG_WAS_LONG | FLAG_NEW_BODY)) {
+    words[at + WORD_FLAGS] = (flags & ~FLAG_NEW_BODY) | FLAG_WAS_LONG;
+    out.delete(bodyKey(key));
+  }
   const expireAtMs = recordDueMs(buf, end);
   if (expireAtMs !== 0) {
     out.put(expiryKey(generation, { expireAtMs, hash }, range), NOTHING);

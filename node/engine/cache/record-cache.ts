@@ -11,9 +11,11 @@
  * - Nothing cached refers to memory of others: keys and values are copied in.
  */
 
+import { assert } from "../../base/assert.ts";
 import type { Generation } from "../format/key-codec.ts";
 import { storesBytes } from "../format/record-format.ts";
 import { LONG_RECORD_BYTES } from "../long-records/head.ts";
+import type { StoredValue } from "../long-records/point-reads.ts";
 import type { FrozenSet, SlotSpace } from "../slot-space.ts";
 import type { TreeId, View } from "../transaction.ts";
 import type { OverlayEntry } from "../transactions/overlay-entry.ts";
@@ -26,7 +28,6 @@ import {
   FLAG_PAGE,
   FLAG_PARITY,
   FLAG_REFERENCED,
-  FLAG_WAS_LONG,
   KEY_LENGTH_MASK,
   mixEntryHash,
   PAGE_KEY_BYTES,
@@ -40,6 +41,7 @@ import {
 import type { DirtyList } from "./dirty-list.ts";
 import type { DirtyTracker } from "./dirty-tracker.ts";
 import { EvictedFilter } from "./evicted-filter.ts";
+import { LONG_FLAGS, mapRoomFor, mapWrite, noteFlushed, noteRead, noteReplaced } from "./long-entries.ts";
 import { PageReaders } from "./page-readers.ts";
 import { Probation } from "./probation.ts";
 import { ALLOCATED, type Ref, type Slab } from "./slab.ts";
@@ -61,13 +63,11 @@ const FILTER_SHARE = 1 / 32;
 const USE_FLAGS = FLAG_REFERENCED | FLAG_AWAITED;
 
 /** A record or page that was read from the database, and enters the cache without a transaction. */
-export interface LoadedEntry {
+export interface LoadedEntry extends StoredValue {
   readonly generation: Generation;
   readonly pageFlag: number;
   readonly hash: number;
   readonly key: Buffer;
-  /** Undefined: known not to exist. */
-  readonly value: Buffer | undefined;
 }
 
 export class RecordCache {
@@ -180,34 +180,50 @@ export class RecordCache {
    * have its value in this entry's memory, so that it can be overwritten in place.
    */
   write(space: SlotSpace, entry: OverlayEntry, isAlone: boolean): void {
+    if (!wasLong(entry)) {
+      this.dirty.afterChange(space, this.#writeItem(space, entry, isAlone));
+      return;
+    }
+    const map = mapWrite(this.slab, entry);
+    const ref = this.#writeItem(space, entry, isAlone);
+    noteReplaced(this.slab, ref, map);
+    // A replay reads a collection once, and then repeats each edit from a short command.
+    const isEdit = (this.flagsOf(ref) & FLAG_DIRTY) !== 0 && !storesBytes(entry.type);
+    this.dirty.afterChange(
+      space,
+      ref,
+      isEdit ? EDIT_BYTES + Math.max(0, this.sizeOf(ref) - entry.oldBytes) : undefined,
+    );
+  }
+
+  /** Returns the item that holds the new value. */
+  #writeItem(space: SlotSpace, entry: OverlayEntry, isAlone: boolean): Ref {
     const { ref } = entry;
     const valueBytes = entry.head.length + entry.bodyEnd - entry.bodyStart;
-    const sizeBytes = ENTRY_HEADER_BYTES + entry.keyEnd - entry.keyStart + valueBytes;
     if (ref === 0) {
       const made = this.#make(space.generation, entry, valueBytes);
       this.#copyValue(made, entry);
       this.index.insert(made);
-      this.#changed(space, made, entry);
-      return;
+      return made;
     }
     if (entry.undo === undefined) this.dirty.beforeChange(space, ref);
-    if (isAlone && this.slab.fits(ref, sizeBytes)) {
+    if (isAlone && this.slab.fits(ref, itemBytes(entry.keyEnd - entry.keyStart, valueBytes, entry.pageFlag))) {
       const { words } = this.slab.chunkOf(ref);
       const at = this.slab.wordOf(ref);
       words[at + WORD_FLAGS] = ((words[at + WORD_FLAGS] as number) & ~(FLAG_ABSENT | FLAG_AWAITED)) | FLAG_REFERENCED;
       words[at + WORD_LENGTH] = valueBytes;
       this.#copyValue(ref, entry);
-      this.#changed(space, ref, entry);
-      return;
+      return ref;
     }
     const moved = this.#make(space.generation, entry, valueBytes);
     this.#copyValue(moved, entry);
     this.#replace(ref, moved, isAlone);
-    this.#changed(space, moved, entry);
+    return moved;
   }
 
   /** The entry's page was edited in place: it has the length and content that `entry` says, and is dirty. */
   edited(space: SlotSpace, entry: OverlayEntry): void {
+    assert(entry.pageFlag !== 0, "a record is not edited in place, because its map needs the old bytes");
     const { words } = this.slab.chunkOf(entry.ref);
     words[this.slab.wordOf(entry.ref) + WORD_LENGTH] = entry.bodyEnd - entry.bodyStart;
     this.dirty.afterChange(space, entry.ref, EDIT_BYTES);
@@ -220,40 +236,24 @@ export class RecordCache {
       const made = this.#make(space.generation, entry, 0);
       this.#setAbsent(made);
       this.index.insert(made);
-      this.#changed(space, made, entry);
+      this.#removed(space, made, entry);
       return;
     }
     if (entry.undo === undefined) this.dirty.beforeChange(space, ref);
     if (this.slab.chunkOf(ref).itemBytes <= ENTRY_HEADER_BYTES + LARGE_TOMBSTONE_BYTES) {
       this.#setAbsent(ref);
-      this.#changed(space, ref, entry);
+      this.#removed(space, ref, entry);
       return;
     }
     const moved = this.#make(space.generation, entry, 0);
     this.#setAbsent(moved);
     this.#replace(ref, moved, isAlone);
-    this.#changed(space, moved, entry);
+    this.#removed(space, moved, entry);
   }
 
-  /** The item at `ref` now holds what `entry` has written or deleted. */
-  #changed(space: SlotSpace, ref: Ref, entry: OverlayEntry): void {
-    if (entry.oldBytes < LONG_RECORD_BYTES || entry.pageFlag !== 0) {
-      this.dirty.afterChange(space, ref);
-      return;
-    }
-    const flags = this.flagsOf(ref);
-    this.#setFlags(ref, flags | FLAG_WAS_LONG);
-    // A replay reads a collection once, and then repeats each edit from a short command.
-    const isEdit = (flags & (FLAG_DIRTY | FLAG_ABSENT)) === FLAG_DIRTY && !storesBytes(entry.type);
-    this.dirty.afterChange(
-      space,
-      ref,
-      isEdit ? EDIT_BYTES + Math.max(0, this.sizeOf(ref) - entry.oldBytes) : undefined,
-    );
-  }
-
-  #setFlags(ref: Ref, flags: number): void {
-    this.slab.chunkOf(ref).words[this.slab.wordOf(ref) + WORD_FLAGS] = flags;
+  #removed(space: SlotSpace, ref: Ref, entry: OverlayEntry): void {
+    if (wasLong(entry)) noteReplaced(this.slab, ref, undefined);
+    this.dirty.afterChange(space, ref);
   }
 
   /** Makes the page at `ref`, which is in no dirty list, the slot's page of that key, without copying its bytes. */
@@ -290,7 +290,8 @@ export class RecordCache {
     const made = this.#make(space.generation, entry, entry.bodyEnd - entry.bodyStart);
     if (entry.existed) this.#copyValue(made, entry);
     else this.#setAbsent(made);
-    this.#setFlags(made, this.flagsOf(made) & ~FLAG_REFERENCED);
+    if (entry.stored?.head !== undefined) noteRead(this.slab, made, entry.stored.head);
+    this.slab.chunkOf(made).words[this.slab.wordOf(made) + WORD_FLAGS] = this.flagsOf(made) & ~FLAG_REFERENCED;
     this.index.insert(made);
     if (entry.pageFlag === 0) this.#startProbation(made, mixEntryHash(entry.hash, space.generation, 0));
   }
@@ -299,7 +300,7 @@ export class RecordCache {
   insertRead(loaded: LoadedEntry): void {
     const { generation, pageFlag, hash, key, value } = loaded;
     if (this.index.findLoaded(loaded) !== 0) return;
-    const made = this.slab.allocate(ENTRY_HEADER_BYTES + key.length + (value?.length ?? 0));
+    const made = this.slab.allocate(itemBytes(key.length, value?.length ?? 0, pageFlag));
     this.#writeHeader(made, {
       generation,
       hash,
@@ -311,6 +312,7 @@ export class RecordCache {
     copyBytes(key, 0, key.length, buf, at);
     if (value) buf.set(value, at + key.length);
     else this.#setAbsent(made);
+    if (loaded.head !== undefined) noteRead(this.slab, made, loaded.head);
     this.index.insert(made);
     if (pageFlag === 0) this.#startProbation(made, mixEntryHash(hash, generation, 0));
   }
@@ -339,7 +341,7 @@ export class RecordCache {
     this.readers.beforeClean(ref, !isDropped);
     this.dirty.clean(frozen, position);
     const flags = this.flagsOf(ref);
-    if (flags & FLAG_WAS_LONG) this.#setFlags(ref, flags & ~FLAG_WAS_LONG);
+    if (flags & LONG_FLAGS) noteFlushed(this.slab, ref);
     if (flags & FLAG_ABSENT) {
       if (space.isComplete) this.drop(ref);
     } else if (isDropped) {
@@ -487,7 +489,7 @@ export class RecordCache {
   #make(generation: Generation, entry: OverlayEntry, valueBytes: number): Ref {
     const { keyBuf, keyStart, keyEnd, ref: previous } = entry;
     const keyBytes = keyEnd - keyStart;
-    const made = this.slab.allocate(ENTRY_HEADER_BYTES + keyBytes + valueBytes);
+    const made = this.slab.allocate(itemBytes(keyBytes, valueBytes, entry.pageFlag));
     const { words, buf } = this.slab.chunkOf(made);
     const at = this.slab.wordOf(made);
     let flags = ALLOCATED | FLAG_REFERENCED | entry.pageFlag | keyBytes;
@@ -539,6 +541,15 @@ export class RecordCache {
     if (isAlone) this.slab.free(ref);
     else this.#retired.push(ref);
   }
+}
+
+function itemBytes(keyBytes: number, valueBytes: number, pageFlag: number): number {
+  return ENTRY_HEADER_BYTES + keyBytes + valueBytes + mapRoomFor(valueBytes, pageFlag);
+}
+
+/** Whether the entry replaces a record that may have a body. `oldBytes` includes the key, which costs a needless deletion at worst. */
+function wasLong(entry: OverlayEntry): boolean {
+  return entry.oldBytes >= LONG_RECORD_BYTES && entry.pageFlag === 0;
 }
 
 function copyBytes(from: Buffer, start: number, end: number, to: Buffer, at: number): void {

@@ -513,6 +513,7 @@ export class Flusher {
       this.#noteFull();
       for (const { space, frozen } of parts) {
         const { index } = frozen.record.applied;
+        space.isInDoubt = true;
         this.#doubtful.set(space, Math.max(index, this.#doubtful.get(space) ?? 0));
         if (frozen.index?.index.mayBeStored) this.#deps.onIndexRefused(space);
       }
@@ -561,6 +562,7 @@ export class Flusher {
 
   #readDoubtful(): void {
     for (const space of this.#doubtful.keys()) {
+      space.isInDoubt = false;
       const value = space.isDropped ? undefined : this.#deps.store.getSync(slotKey(space.table, space.slot));
       if (value === undefined) continue;
       space.flushed = decodeSlotRecord(value);

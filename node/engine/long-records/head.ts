@@ -1,33 +1,59 @@
 /**
- * A long record is stored under two keys, so that a walk over the records reads no long value (docs/formats/keys.md, "Long records").
- * The body is the whole record. The head has the record's own key.
+ * A long record is stored under two keys (docs/formats/keys.md, "Long records"). The body is the whole record as it once was.
+ * The head has the record's own key, and holds the changes since then. So a walk over the records reads no long value, and a small
+ * write stores none.
  *
- * Grammar of a head: the record's header, or its first 9 bytes if those are more, with the flag 0x80; then the record's length u32.
+ *   head      the record's header, or its first 9 bytes if those are more, with the flag 0x80; the record's length u32; [changes]
+ *   changes   the body's length u16; range count u8; (offset in the record, offset in the body, length: u16 each) for each range
+ *             that is copied from the body; all other bytes of the record, in their order
+ *
  * Example: a string of 8,000 times `x` without an expiry has the head 81 78 78 78 78 78 78 78 78 00 00 1f 41.
+ * After APPEND of `y`, the head ends with 00 00 1f 42  1f 41 01  00 03 00 03 1f 3e  01 78 78 79.
  * The functions of record-format.ts that read a header work on a head too.
  */
 
 import { copyRange, readU32, writeU32 } from "../../base/bytes/bytes.ts";
 import { OperatingError } from "../../base/errors.ts";
+import { noteValues } from "../../base/network/large-reads.ts";
 import { generationOf } from "../format/key-codec.ts";
 import { scannedBytes } from "../format/record-format.ts";
+import { BodyMap, MAX_MAPPED_BYTES } from "./body-map.ts";
 
 /** RocksDB's addon puts values of this size into blob files, and its iterators read every blob that they pass. */
 export const LONG_RECORD_BYTES = 2048;
 
 const IS_HEAD = 0x80;
 const LENGTH_BYTES = 4;
+const MAP_HEADER_BYTES = 3;
+const RANGE_BYTES = 6;
+
+const joined = new BodyMap();
 
 /** Whether the stored value of a record's key, at `buf[start]`, is a head. */
 export function isHead(buf: Uint8Array, start: number): boolean {
   return ((buf[start] as number) & IS_HEAD) !== 0;
 }
 
-export function encodeHead(record: Buffer): Buffer {
+/** @param map given if the record keeps an earlier body. */
+export function encodeHead(record: Buffer, map?: BodyMap): Buffer {
   const keptBytes = scannedBytes(record, 0);
-  const head = Buffer.allocUnsafe(keptBytes + LENGTH_BYTES);
+  const changesBytes = map ? MAP_HEADER_BYTES + RANGE_BYTES * map.count + record.length - map.mappedBytes : 0;
+  const head = Buffer.allocUnsafe(keptBytes + LENGTH_BYTES + changesBytes);
   writeU32(head, copyRange(record, 0, keptBytes, head, 0), record.length);
   head[0] = (record[0] as number) | IS_HEAD;
+  if (map === undefined) return head;
+  let rangeAt = head.writeUInt8(map.count, head.writeUInt16BE(map.bodyBytes, keptBytes + LENGTH_BYTES));
+  let bytesAt = rangeAt + RANGE_BYTES * map.count;
+  let end = 0;
+  for (let i = 0; i < map.count; i++) {
+    const start = map.starts[i] as number;
+    rangeAt = head.writeUInt16BE(start, rangeAt);
+    rangeAt = head.writeUInt16BE(map.sources[i] as number, rangeAt);
+    rangeAt = head.writeUInt16BE(map.lengths[i] as number, rangeAt);
+    bytesAt = copyRange(record, end, start, head, bytesAt);
+    end = start + (map.lengths[i] as number);
+  }
+  copyRange(record, end, record.length, head, bytesAt);
   return head;
 }
 
@@ -36,17 +62,60 @@ export function wholeRecordBytes(buf: Buffer, start: number, end: number): numbe
   return isHead(buf, start) ? readU32(buf, start + scannedBytes(buf, start)) : end - start;
 }
 
-/** The whole record, or undefined if the body is missing or belongs to another head. */
-export function joinRecord(head: Buffer, body: Buffer | undefined): Buffer | undefined {
-  return body?.length === wholeRecordBytes(head, 0, head.length) ? body : undefined;
+/** Fills `map` from a head. False if the head is malformed, or its record is too long for a map. */
+export function decodeBodyMap(head: Buffer, map: BodyMap): boolean {
+  const recordBytes = wholeRecordBytes(head, 0, head.length);
+  let at = changesStart(head);
+  if (recordBytes > MAX_MAPPED_BYTES) return false;
+  if (at === head.length) {
+    map.setWhole(recordBytes);
+    return true;
+  }
+  const count = head[at + 2] ?? 0;
+  if (at + MAP_HEADER_BYTES + RANGE_BYTES * count > head.length) return false;
+  map.clear(head.readUInt16BE(at));
+  at += MAP_HEADER_BYTES;
+  for (let i = 0, end = 0; i < count; i++, at += RANGE_BYTES) {
+    const start = head.readUInt16BE(at);
+    const source = head.readUInt16BE(at + 2);
+    const length = head.readUInt16BE(at + 4);
+    if (start < end || start + length > recordBytes || source + length > map.bodyBytes) return false;
+    map.add(start, source, length);
+    end = start + length;
+  }
+  return map.count === count && head.length - at === recordBytes - map.mappedBytes;
 }
 
-/** The error for a head or a body whose other half the database lacked at the same moment. */
-export function tornRecord(key: Buffer): OperatingError {
+/** The whole record, or undefined if the body is missing or does not fit the head. */
+export function joinRecord(head: Buffer, body: Buffer | undefined): Buffer | undefined {
+  const recordBytes = wholeRecordBytes(head, 0, head.length);
+  if (changesStart(head) === head.length) return body?.length === recordBytes ? body : undefined;
+  if (!decodeBodyMap(head, joined) || body?.length !== joined.bodyBytes) return undefined;
+  const record = Buffer.allocUnsafe(recordBytes);
+  noteValues(recordBytes);
+  let bytesAt = changesStart(head) + MAP_HEADER_BYTES + RANGE_BYTES * joined.count;
+  let end = 0;
+  for (let i = 0; i < joined.count; i++) {
+    const start = joined.starts[i] as number;
+    const source = joined.sources[i] as number;
+    copyRange(head, bytesAt, bytesAt + start - end, record, end);
+    bytesAt += start - end;
+    end = copyRange(body, source, source + (joined.lengths[i] as number), record, start);
+  }
+  copyRange(head, bytesAt, head.length, record, end);
+  return record;
+}
+
+function changesStart(head: Buffer): number {
+  return scannedBytes(head, 0) + LENGTH_BYTES;
+}
+
+/** The error for a head whose body the database lacked at the same moment. */
+export function lostBody(key: Buffer): OperatingError {
   const generation = generationOf(key);
   return new OperatingError(
     "StoreCorrupt",
-    `a long record of generation ${generation} lacks its head or its body: restore this node from its replicas`,
+    `the body of a long record of generation ${generation} is missing or does not match its head: restore this node from its replicas`,
     { data: { generation } },
   );
 }

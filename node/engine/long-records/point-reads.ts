@@ -1,24 +1,23 @@
-/**
- * Reads values of live generations by their keys, with whole records in place of heads.
- * Such a generation has no lone body, so a body that is found is the record, and its head need not be read.
- */
+/** Reads values by their keys, with whole records in place of heads. */
 
 import { bodyKey, isRecordKey } from "../format/key-codec.ts";
 import type { Store } from "../store/store.ts";
 import { isHead, joinRecord } from "./head.ts";
 
-/** Stands for a record whose head was found without its body. The caller knows whether the record can have changed meanwhile. */
-export const TORN: Buffer = Buffer.alloc(0);
+export interface StoredValue {
+  /** A page or a whole record. Undefined if there is none. */
+  readonly value: Buffer | undefined;
+  /** Set if the record is stored as a head and a body. */
+  readonly head?: Buffer | undefined;
+}
 
-/** From this share of long records on, a lookup of a missing body costs less than a second job for those that exist. */
-const BOTH_FROM_SHARE = 1 / 4;
-/** From this share on, a second job for the few other records costs less than the lookups of all heads. */
-const BODY_FROM_SHARE = 7 / 8;
+/** Stands for a record whose head was found without its body. The caller knows whether the record can have changed meanwhile. */
+export const TORN: StoredValue = { value: undefined, head: undefined };
+
+/** From this share of long records on, the lookups of bodies that do not exist cost less than a second job for those that do. */
+const TOGETHER_FROM_SHARE = 1 / 4;
 /** The share is the mean of about 16 reads. */
 const WEIGHT = 1 / 16;
-
-/** The keys that a read looks up: a page's, a record's own, its body's, or both of those. */
-type Lookup = "page" | "record" | "body" | "both";
 
 export interface PointRead {
   readonly databaseKey: Buffer;
@@ -26,64 +25,42 @@ export interface PointRead {
   readonly space: { longReadShare: number };
 }
 
-export function readWholeSync(store: Pick<Store, "getSync">, key: Buffer): Buffer | undefined {
+/** The record must not be flushed meanwhile. */
+export function readWholeSync(store: Pick<Store, "getSync">, key: Buffer): StoredValue {
   const value = store.getSync(key);
-  if (value === undefined || !isHead(value, 0) || !isRecordKey(key)) return value;
-  return joinRecord(value, store.getSync(bodyKey(key))) ?? TORN;
+  return join(key, value, hasBody(key, value) ? store.getSync(bodyKey(key)) : undefined);
 }
 
 /**
- * One job of the thread pool reads the keys that each slot's latest reads make likely. A second job reads both keys of the records
- * for which that guess was wrong.
+ * One job of the thread pool reads both halves in slots where long records are common. Elsewhere, a second job reads the few long
+ * records. That job reads their heads again, because only the keys of one job are read at one moment.
  */
 export async function readWhole(
   store: Pick<Store, "getMany">,
   reads: readonly PointRead[],
-): Promise<readonly (Buffer | undefined)[]> {
-  const lookups = reads.map(chooseLookup);
-  const values = joinValues(reads, lookups, await store.getMany(keysOf(reads, lookups)));
-  if (values.includes(TORN)) {
-    const rest = reads.filter((_, i) => values[i] === TORN);
-    const both = rest.map((): Lookup => "both");
-    const found = joinValues(rest, both, await store.getMany(keysOf(rest, both)));
-    for (let i = 0, at = 0; i < values.length; i++) if (values[i] === TORN) values[i] = found[at++];
-  }
-  return values;
-}
-
-function chooseLookup({ space, databaseKey }: PointRead): Lookup {
-  if (!isRecordKey(databaseKey)) return "page";
-  if (space.longReadShare < BOTH_FROM_SHARE) return "record";
-  return space.longReadShare < BODY_FROM_SHARE ? "both" : "body";
-}
-
-function keysOf(reads: readonly PointRead[], lookups: readonly Lookup[]): Buffer[] {
-  const keys: Buffer[] = [];
-  for (let i = 0; i < reads.length; i++) {
-    const { databaseKey } = reads[i] as PointRead;
-    if (lookups[i] !== "body") keys.push(databaseKey);
-    if (lookups[i] === "body" || lookups[i] === "both") keys.push(bodyKey(databaseKey));
-  }
-  return keys;
-}
-
-/** One value for each read, which is TORN where the keys that were read do not decide it. Updates the slots' shares. */
-function joinValues(
-  reads: readonly PointRead[],
-  lookups: readonly Lookup[],
-  found: readonly (Buffer | undefined)[],
-): (Buffer | undefined)[] {
-  let at = 0;
-  return reads.map(({ space }, i) => {
-    const lookup = lookups[i];
-    let value = found[at++];
-    if (lookup === "page") return value;
-    const body = lookup === "both" ? found[at++] : undefined;
-    let isLong = true;
-    if (lookup === "body") value ??= TORN;
-    else if (value !== undefined && isHead(value, 0)) value = joinRecord(value, body) ?? TORN;
-    else isLong = false;
-    if (value !== TORN) space.longReadShare += (Number(isLong) - space.longReadShare) * WEIGHT;
-    return value;
+): Promise<readonly StoredValue[]> {
+  const keys = reads.map(({ databaseKey }) => databaseKey);
+  const bodyPositions = reads.map(({ space, databaseKey }) =>
+    space.longReadShare >= TOGETHER_FROM_SHARE && isRecordKey(databaseKey) ? keys.push(bodyKey(databaseKey)) - 1 : 0,
+  );
+  const found = await store.getMany(keys);
+  const values = reads.map(({ space, databaseKey: key }, i) => {
+    if (isRecordKey(key)) space.longReadShare += (Number(hasBody(key, found[i])) - space.longReadShare) * WEIGHT;
+    const position = bodyPositions[i] as number;
+    return join(key, found[i], position === 0 ? undefined : found[position]);
   });
+  if (!values.includes(TORN)) return values;
+  const pairs = await store.getMany(keys.flatMap((key, i) => (values[i] === TORN ? [key, bodyKey(key)] : [])));
+  let at = 0;
+  return values.map((value, i) => (value === TORN ? join(keys[i] as Buffer, pairs[at++], pairs[at++]) : value));
+}
+
+function hasBody(key: Buffer, value: Buffer | undefined): boolean {
+  return value !== undefined && isHead(value, 0) && isRecordKey(key);
+}
+
+function join(key: Buffer, first: Buffer | undefined, body: Buffer | undefined): StoredValue {
+  if (first === undefined || !hasBody(key, first)) return { value: first, head: undefined };
+  const value = joinRecord(first, body);
+  return value === undefined ? TORN : { value, head: first };
 }

@@ -3,18 +3,17 @@
  * Heads and bodies have the same order, so one iterator over each finds all pairs.
  */
 
-import { assert } from "../../base/assert.ts";
 import { EntryView } from "../../base/bytes/entry-view.ts";
 import { bodyKey, bodyRange, isRecordKey, withoutBodies } from "../format/key-codec.ts";
 import type { Store, StoreEntry, StoreIterator, StoreRange, StoreSnapshot } from "../store/store.ts";
-import { isHead, joinRecord, tornRecord } from "./head.ts";
+import { isHead, joinRecord, lostBody } from "./head.ts";
 
 const READ_BODIES = 256;
 const READ_BODY_BYTES = 256 * 1024;
 
 /** How a range is read. */
 export type WholeRead =
-  /** At one moment of a live generation. A lone half is damage. */
+  /** At one moment of a live generation. A head without its body is damage. */
   | { readonly snapshot: StoreSnapshot; readonly onDamage: (error: unknown) => void }
   /**
    * Where halves may be alone, as in an interrupted copy. A lone head is returned as it is. The key of a lone body is reported
@@ -38,7 +37,6 @@ export class WholeIterator implements StoreIterator {
   }
 
   async next(count: number, maxBytes = Number.POSITIVE_INFINITY): Promise<readonly StoreEntry[]> {
-    assert(count > 0 && maxBytes > 0, "a read asks for at least one entry");
     const found: StoreEntry[] = [];
     for (let sizeBytes = 0; found.length < count && sizeBytes < maxBytes; ) {
       if (this.#entriesAhead.length === 0) {
@@ -50,9 +48,11 @@ export class WholeIterator implements StoreIterator {
       found.push(entry);
       sizeBytes += entry instanceof EntryView ? entry.valueEnd - entry.valueStart : entry.value.length;
     }
-    const last = found.at(-1);
-    const lone = await this.#takeBody(last && bodyKey(last.key));
-    if (lone !== undefined) this.#noteLoneBody(lone);
+    if (this.#how.snapshot === undefined) {
+      const last = found.at(-1);
+      const lone = await this.#takeBody(last && bodyKey(last.key));
+      if (lone !== undefined) this.#how.onLoneBody(lone.key);
+    }
     return found;
   }
 
@@ -63,18 +63,8 @@ export class WholeIterator implements StoreIterator {
   #join(head: StoreEntry, body: StoreEntry | undefined): StoreEntry {
     const value = joinRecord(head.value, body?.value);
     if (value !== undefined) return { key: head.key, value };
-    this.#failIfLive(head);
-    return head;
-  }
-
-  #noteLoneBody(body: StoreEntry): void {
-    this.#failIfLive(body);
-    if (this.#how.snapshot === undefined) this.#how.onLoneBody(body.key);
-  }
-
-  #failIfLive(half: StoreEntry): void {
-    if (this.#how.snapshot === undefined) return;
-    const error = tornRecord(half.key);
+    if (this.#how.snapshot === undefined) return head;
+    const error = lostBody(head.key);
     this.#how.onDamage(error);
     throw error;
   }
@@ -92,7 +82,7 @@ export class WholeIterator implements StoreIterator {
       if (order > 0) break;
       this.#bodiesAhead.pop();
       if (order === 0) return body;
-      this.#noteLoneBody(body);
+      if (this.#how.snapshot === undefined) this.#how.onLoneBody(body.key);
     }
     return undefined;
   }

@@ -16,8 +16,8 @@ import type { Keyspace } from "../../meta/tables/databases.ts";
 import type { RecordCache } from "../cache/record-cache.ts";
 import { generationOf, recordKey, recordKeyOffset, recordRange } from "../format/key-codec.ts";
 import { saltOf } from "../format/keyspace-salt.ts";
-import { tornRecord } from "../long-records/head.ts";
-import { readWhole, readWholeSync, TORN } from "../long-records/point-reads.ts";
+import { lostBody } from "../long-records/head.ts";
+import { readWhole, readWholeSync, type StoredValue, TORN } from "../long-records/point-reads.ts";
 import { PieceLoader } from "../ordered/piece-loader.ts";
 import type { SlotSpace } from "../slot-space.ts";
 import { isStoreDamage, type RangeRead, type RangeSlice, type Store } from "../store/store.ts";
@@ -85,6 +85,10 @@ export class ReadPath {
   readonly #fatal: (error: unknown) => void;
   readonly #onDamage: ((error: unknown) => void) | undefined;
   readonly #poolReads: number;
+  /** The second job of a read may come while the database is closed, and then waits as a first job does. */
+  readonly #pool: Pick<Store, "getMany"> = {
+    getMany: (keys) => this.#paused?.resumed.then(() => this.#pool.getMany(keys)) ?? this.#store.getMany(keys),
+  };
   #isStopped = false;
   #missCount = 0;
   #turnReadCount = 0;
@@ -182,28 +186,28 @@ export class ReadPath {
   }
 
   /** Reads one value here and now. A failure other than damage ends the node. */
-  readSync(key: Buffer): Buffer | undefined {
+  readSync(space: SlotSpace, key: Buffer): StoredValue {
     const startMs = this.#clock.monotonicMs();
-    let value: Buffer | undefined;
+    let stored: StoredValue;
     try {
-      value = readWholeSync(this.#store, key);
+      stored = readWholeSync(this.#store, key);
     } catch (error) {
       throw this.#failed(error);
     }
     // A record that is not cached is in no flush, so its halves cannot have changed between the two reads.
-    if (value === TORN) {
-      const error = tornRecord(key);
+    if (stored === TORN) {
+      const error = lostBody(key);
       this.#onDamage?.(error);
       throw this.#failed(error);
     }
     const elapsedMs = this.#clock.monotonicMs() - startMs;
     this.mode = nextReadMode(this.mode, 1000 * elapsedMs, {
       isPoolBusy: this.#inFlightCount > 0,
-      sizeBytes: value?.length ?? 0,
+      sizeBytes: stored.value?.length ?? 0,
     });
     this.#gatheringSinceMs += elapsedMs;
     this.syncReadCount++;
-    return value;
+    return withTrustedHead(space, stored);
   }
 
   /** See Engine.readAhead. */
@@ -327,7 +331,7 @@ export class ReadPath {
     while (this.#paused !== undefined) await this.#paused.resumed;
     const settleCounts = batch.map(({ entry }) => entry.space.settleCount);
     const values = await readWhole(
-      this.#store,
+      this.#pool,
       batch.map(({ entry }) => entry),
     );
     this.asyncReadCount += batch.length;
@@ -336,12 +340,18 @@ export class ReadPath {
       const { space, pageFlag, hash, key, databaseKey } = wanted.entry;
       const { generation } = space;
       if (generationOf(databaseKey) !== generation || space.isDropped) continue;
+      const { value, head } = withTrustedHead(space, values[i] as StoredValue);
       if (settleCounts[i] !== space.settleCount) stale.push(wanted);
       // The command's next attempt reads the record on this thread, and reports the damage if it is real.
       else if (values[i] === TORN) this.#suspect(databaseKey);
-      else this.#cache.insertRead({ generation, pageFlag, hash, key, value: values[i] });
+      else this.#cache.insertRead({ generation, pageFlag, hash, key, value, head });
     }
     this.#cache.trim();
     return stale;
   }
+}
+
+/** A refused batch may yet replace a body that is read now. Without its head, the record gets a new body at its next flush. */
+function withTrustedHead(space: SlotSpace, stored: StoredValue): StoredValue {
+  return space.isInDoubt ? { value: stored.value, head: undefined } : stored;
 }

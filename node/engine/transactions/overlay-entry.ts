@@ -7,6 +7,7 @@ import type { Keyspace } from "../../meta/tables/databases.ts";
 import { FLAG_PAGE, hashPage, PAGE_KEY_BYTES, writePageKey } from "../cache/cache-entry.ts";
 import type { Ref } from "../cache/slab.ts";
 import { hasAnyExpiry, hasRecordExpiry, recordDueMs, recordEndMs, recordType } from "../format/record-format.ts";
+import type { StoredValue } from "../long-records/point-reads.ts";
 import type { PageNumber, TreeId, View } from "../transaction.ts";
 
 /** In use for nothing: its tree was discarded, or it was made and deleted. */
@@ -48,6 +49,8 @@ export class OverlayEntry {
   /** For a record that existed: what the ordered index says of it. */
   oldType = 0;
   oldEndMs = 0;
+  /** For a record that this transaction has read from the database: what it found. */
+  stored: StoredValue | undefined;
   /** The value is `head` and then `body[bodyStart, bodyEnd)`. */
   head: Buffer = EMPTY;
   body: Buffer = EMPTY;
@@ -214,5 +217,6 @@ export class OverlayEntry {
     this.head = EMPTY;
     this.body = EMPTY;
     this.undo = undefined;
+    this.stored = undefined;
   }
 }

@@ -137,7 +137,7 @@ export class OverlayPages {
       if (origin === undefined && !this.#isLasting) this.#missRestOfValue(tree, page);
       throw MISS;
     }
-    const value = this.#reads.readSync(databaseKey);
+    const { value } = this.#reads.readSync(space, databaseKey);
     if (value === undefined) throw lostPage(space, tree, page);
     return value;
   }

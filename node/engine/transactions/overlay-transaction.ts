@@ -26,6 +26,7 @@ import { type DeadBytes, visitTrees } from "../cleanup/dead-bytes.ts";
 import { recordKey } from "../format/key-codec.ts";
 import type { KeySpan } from "../format/key-span.ts";
 import { isRecordTree } from "../format/record-format.ts";
+import type { StoredValue } from "../long-records/point-reads.ts";
 import { scanOrdered } from "../ordered/key-scan.ts";
 import { OverlayKeys } from "../ordered/overlay-keys.ts";
 import type { ReadPath } from "../reads/read-path.ts";
@@ -251,7 +252,8 @@ export class OverlayTransaction implements Transaction {
     const databaseKey = this.#databaseKey(hash, buf, start, end);
     const mustMiss = this.#misses.mustMiss(databaseKey);
     if (mustMiss) this.#misses.noteEntry(missedRecord(space, hash, databaseKey));
-    else this.#setLoadedRecord(this.#reads.readSync(databaseKey), this.#overlay.addRecord(hash, buf, start, end));
+    else
+      this.#setLoadedRecord(this.#reads.readSync(space, databaseKey), this.#overlay.addRecord(hash, buf, start, end));
     return mustMiss;
   }
 
@@ -507,11 +509,13 @@ export class OverlayTransaction implements Transaction {
   }
 
   #loadRecord(hash: number, buf: Buffer, start: number, end: number): OverlayEntry {
-    const value = this.#readStored(hash, buf, start, end);
-    return this.#setLoadedRecord(value, this.#overlay.addRecord(hash, buf, start, end));
+    const stored = this.#readStored(hash, buf, start, end);
+    return this.#setLoadedRecord(stored, this.#overlay.addRecord(hash, buf, start, end));
   }
 
-  #setLoadedRecord(value: Buffer | undefined, entry: OverlayEntry): OverlayEntry {
+  #setLoadedRecord(stored: StoredValue, entry: OverlayEntry): OverlayEntry {
+    const { value } = stored;
+    entry.stored = stored;
     entry.keyspace = this.#databases.keyspace;
     this.#overlay.setLoaded(entry, value);
     if (this.activeSpace().deadBytes !== undefined && value !== undefined && isRecordTree(value, 0)) {
@@ -524,15 +528,15 @@ export class OverlayTransaction implements Transaction {
   /** Adding an entry evicts and moves nothing, so the command's Views stay valid. */
   #cacheRecord(hash: number, buf: Buffer, start: number, end: number): Ref {
     const { generation } = this.activeSpace();
-    const value = this.#readStored(hash, buf, start, end);
-    this.#cache.insertRead({ generation, pageFlag: 0, hash, key: buf.subarray(start, end), value });
+    const { value, head } = this.#readStored(hash, buf, start, end);
+    this.#cache.insertRead({ generation, pageFlag: 0, hash, key: buf.subarray(start, end), value, head });
     return this.#cache.index.find(generation, hash, buf, start, end);
   }
 
-  #readStored(hash: number, buf: Buffer, start: number, end: number): Buffer | undefined {
+  #readStored(hash: number, buf: Buffer, start: number, end: number): StoredValue {
     const databaseKey = this.#databaseKey(hash, buf, start, end);
     if (this.#misses.mustMiss(databaseKey)) this.#misses.missEntry(missedRecord(this.activeSpace(), hash, databaseKey));
-    return this.#reads.readSync(databaseKey);
+    return this.#reads.readSync(this.activeSpace(), databaseKey);
   }
 
   #databaseKey(hash: number, buf: Buffer, start: number, end: number): Buffer {

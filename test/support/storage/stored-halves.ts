@@ -12,7 +12,13 @@ export async function countLongRecords(store: Store, generation: number): Promis
   const heads = entries.filter(({ key, value }) => (key[8] === 1 || key[8] === 5) && value.readUInt8(0) >= 0x80);
   assert.deepEqual(
     bodies.map(({ key, value }) => [key.toString("hex", 9), value.length]),
-    heads.map(({ key, value }) => [key.toString("hex", 8), value.readUInt32BE(value.length - 4)]),
+    heads.map(({ key, value }) => [key.toString("hex", 8), bodyBytesOf(value)]),
   );
   return heads.length;
+}
+
+function bodyBytesOf(head: Buffer): number {
+  const flags = head.readUInt8(0);
+  const at = Math.max(9, 1 + (flags & 0x10 ? 8 : 0) + (flags & 0x40 ? 12 : 0));
+  return head.length === at + 4 ? head.readUInt32BE(at) : head.readUInt16BE(at + 4);
 }

@@ -40,7 +40,7 @@ test("records stay whole below level 6, and the directory's version rises once b
   expect(await flushAfter(harness, set(LONG))).toBe(1);
   expect(events).toEqual(["write", "raise", "write", "write"]);
   level = 5;
-  expect(await flushAfter(harness, set(LONG))).toBe(0);
+  expect(await flushAfter(harness, set("y".repeat(8000)))).toBe(0);
 });
 
 test("a long collection raises the version on a node that has not learned of level 6 yet", async () => {

@@ -82,7 +82,7 @@ describe.each(["memory", "RocksDB", "LevelDB"] as const)("in %s", (engine) => {
       });
       await store.write(batch, { sync: false });
       for (const { key, value, form } of rows) {
-        assert.deepEqual(readWholeSync(store, key), value);
+        assert.deepEqual(readWholeSync(store, key).value, value);
         if (form !== "record") continue;
         const stored = store.getSync(key) as Buffer;
         assert.ok(stored.length < 2048);
@@ -94,7 +94,7 @@ describe.each(["memory", "RocksDB", "LevelDB"] as const)("in %s", (engine) => {
           rows.map(({ key }) => ({ databaseKey: key, space: { longReadShare } })),
         );
         assert.deepEqual(
-          values,
+          values.map(({ value }) => value),
           rows.map(({ value }) => value),
         );
       }
@@ -112,21 +112,21 @@ describe.each(["memory", "RocksDB", "LevelDB"] as const)("in %s", (engine) => {
     await fc.assert(property, { numRuns: budget(15) });
   });
 
-  test.each(["head", "body"])("an iterator reports a record without its %s as damage", async (half) => {
+  test("an iterator reports a record without its body as damage", async () => {
     for (const position of [0, 2]) {
       const key = (await storeStrings([3000, 3000, 3000]))[position] as Buffer;
       const batch = store.newBatch();
-      batch.delete(half === "head" ? key : bodyKey(key));
+      batch.delete(bodyKey(key));
       await store.write(batch, { sync: false });
       const onDamage = vi.fn();
       await expect(readAll(generationRange(generation), { onDamage })).rejects.toMatchObject({ code: "StoreCorrupt" });
       expect(onDamage).toHaveBeenCalledOnce();
-      expect(readWholeSync(store, key)).toBe(half === "head" ? undefined : TORN);
+      expect(readWholeSync(store, key)).toBe(TORN);
     }
   });
 
   test.each([
-    ["only long records", (_: number) => 3000, { jobs: 100, keys: 100 }],
+    ["only long records", (_: number) => 3000, { jobs: 100, keys: 200 }],
     ["one long record in a hundred", (i: number) => (i === 50 ? 3000 : 500), { jobs: 101, keys: 102 }],
     ["as many long records as short ones", (i: number) => (i % 2 ? 3000 : 500), { jobs: 100, keys: 200 }],
   ])("a slot with %s learns which keys to look up", async (_, sizeOf, expected) => {

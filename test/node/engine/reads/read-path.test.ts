@@ -60,7 +60,7 @@ test.each([
   const harness = await EngineHarness.open();
   const { reads } = readPathOver(harness);
   harness.slowReads(latencyUs);
-  for (let i = 0; i < 50; i++) reads.readSync(Buffer.of(i));
+  for (let i = 0; i < 50; i++) reads.readSync(harness.space, Buffer.of(i));
   const counts = { alone: 0, together: 0 };
   for (let i = 0; i < 20; i++, await nextTurn()) if (reads.shouldMiss(false)) counts.alone++;
   for (let i = 0; i < 20; i++) if (reads.shouldMiss(false)) counts.together++;

@@ -1,0 +1,130 @@
+/**
+ * What the cache knows about the stored bodies of its long records. Such an entry has room for a BodyMap behind its value.
+ *
+ * Invariants
+ * 1. An entry with FLAG_MAPPED has a map to the body that the database holds, and no flush changes that body.
+ * 2. An entry gets a map only when it is read, or when the flush that stored its body has ended and it has not changed since.
+ *    A write updates the map or drops it. So once any version of a dirty record needs a new body, all later versions do.
+ * 3. A record that is read while a refused batch may still appear gets no map (`SlotSpace.isInDoubt`).
+ */
+
+import { assert } from "../../base/assert.ts";
+import { recordPayloadStart } from "../format/record-format.ts";
+import { BODY_MAP_BYTES, BodyMap, changedBytesLimit, MAX_MAPPED_BYTES } from "../long-records/body-map.ts";
+import { decodeBodyMap, LONG_RECORD_BYTES } from "../long-records/head.ts";
+import { diffRecords, type Payload } from "../long-records/record-diff.ts";
+import type { OverlayEntry } from "../transactions/overlay-entry.ts";
+import {
+  ENTRY_HEADER_BYTES,
+  FLAG_MAPPED,
+  FLAG_NEW_BODY,
+  FLAG_WAS_LONG,
+  KEY_LENGTH_MASK,
+  WORD_FLAGS,
+  WORD_LENGTH,
+} from "./cache-entry.ts";
+import type { Ref, Slab } from "./slab.ts";
+
+export const LONG_FLAGS = FLAG_WAS_LONG | FLAG_MAPPED | FLAG_NEW_BODY;
+/** So many writes between two flushes share the cost of a new body, and later ones are spared the comparison. */
+const MAX_EDITS = 8;
+
+const loaded = new BodyMap();
+const edit = new BodyMap();
+const composed = new BodyMap();
+
+/** The bytes that an item needs behind its value. */
+export function mapRoomFor(valueBytes: number, pageFlag: number): number {
+  return valueBytes >= LONG_RECORD_BYTES && pageFlag === 0 && valueBytes <= MAX_MAPPED_BYTES ? BODY_MAP_BYTES : 0;
+}
+
+/** The map of the entry at `ref`, if it has one. It is valid until the next call of a function of this file. */
+export function loadMap(slab: Slab, ref: Ref): BodyMap | undefined {
+  if ((flagsOf(slab, ref) & FLAG_MAPPED) === 0) return undefined;
+  loaded.load(slab.chunkOf(ref).buf, valueEnd(slab, ref));
+  return loaded;
+}
+
+/** The entry at `ref` was just read from the database, where it has this head. */
+export function noteRead(slab: Slab, ref: Ref, head: Buffer): void {
+  if (decodeBodyMap(head, loaded)) saveMap(slab, ref, loaded);
+}
+
+/**
+ * The map of the record that `entry` writes over a long one, or undefined if it needs a new body.
+ * Call it while the old record is still in place. The map is valid until the next call.
+ */
+export function mapWrite(slab: Slab, entry: OverlayEntry): BodyMap | undefined {
+  const { head, body, bodyStart, bodyEnd } = entry;
+  const recordBytes = head.length + bodyEnd - bodyStart;
+  const before = mapRoomFor(recordBytes, entry.pageFlag) === 0 ? undefined : loadOld(slab, entry);
+  if (before === undefined || loaded.editCount >= MAX_EDITS) return undefined;
+  const after =
+    head.length > 0
+      ? { buf: body, start: bodyStart, end: bodyEnd, headerBytes: head.length }
+      : payloadOf(body, bodyStart, bodyEnd);
+  diffRecords(before, after, edit);
+  composed.compose(edit, loaded);
+  const { mappedBytes, bodyBytes } = composed;
+  // A record that has shrunk by a quarter gets a new body, which frees the disk space.
+  const isWorthKeeping =
+    recordBytes - mappedBytes <= changedBytesLimit(recordBytes) && 4 * mappedBytes >= 3 * bodyBytes;
+  return isWorthKeeping ? composed : undefined;
+}
+
+/** The entry at `ref` has replaced or deleted a long record. */
+export function noteReplaced(slab: Slab, ref: Ref, map: BodyMap | undefined): void {
+  setFlags(slab, ref, (flagsOf(slab, ref) & ~LONG_FLAGS) | FLAG_WAS_LONG);
+  if (map !== undefined) saveMap(slab, ref, map);
+}
+
+/** The database now holds the entry at `ref` as it is. */
+export function noteFlushed(slab: Slab, ref: Ref): void {
+  const flags = flagsOf(slab, ref);
+  const isMapped = loadMap(slab, ref) !== undefined;
+  setFlags(slab, ref, flags & ~LONG_FLAGS);
+  if (isMapped) loaded.editCount = 0;
+  else if (flags & FLAG_NEW_BODY) loaded.setWhole(lengthOf(slab, ref));
+  else return;
+  saveMap(slab, ref, loaded);
+}
+
+/** The payload of the record that `entry` replaces, with its map in `loaded`. Undefined if that record has no map. */
+function loadOld(slab: Slab, { ref, stored }: OverlayEntry): Payload | undefined {
+  if (ref !== 0) {
+    const end = valueEnd(slab, ref);
+    return loadMap(slab, ref) && payloadOf(slab.chunkOf(ref).buf, end - lengthOf(slab, ref), end);
+  }
+  if (stored?.head === undefined || stored.value === undefined || !decodeBodyMap(stored.head, loaded)) return undefined;
+  return payloadOf(stored.value, 0, stored.value.length);
+}
+
+function payloadOf(buf: Buffer, start: number, end: number): Payload {
+  const payloadStart = recordPayloadStart(buf, start);
+  return { buf, start: payloadStart, end, headerBytes: payloadStart - start };
+}
+
+function saveMap(slab: Slab, ref: Ref, map: BodyMap): void {
+  if (mapRoomFor(lengthOf(slab, ref), 0) === 0) return;
+  const { buf, itemBytes } = slab.chunkOf(ref);
+  const start = valueEnd(slab, ref);
+  assert(start + BODY_MAP_BYTES <= (slab.wordOf(ref) << 2) + itemBytes, "the item of a long record has room for a map");
+  map.save(buf, start);
+  setFlags(slab, ref, flagsOf(slab, ref) | FLAG_MAPPED);
+}
+
+function flagsOf(slab: Slab, ref: Ref): number {
+  return slab.chunkOf(ref).words[slab.wordOf(ref) + WORD_FLAGS] as number;
+}
+
+function setFlags(slab: Slab, ref: Ref, flags: number): void {
+  slab.chunkOf(ref).words[slab.wordOf(ref) + WORD_FLAGS] = flags;
+}
+
+function lengthOf(slab: Slab, ref: Ref): number {
+  return slab.chunkOf(ref).words[slab.wordOf(ref) + WORD_LENGTH] as number;
+}
+
+function valueEnd(slab: Slab, ref: Ref): number {
+  return (slab.wordOf(ref) << 2) + ENTRY_HEADER_BYTES + (flagsOf(slab, ref) & KEY_LENGTH_MASK) + lengthOf(slab, ref);
+}

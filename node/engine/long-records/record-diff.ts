@@ -1,0 +1,76 @@
+/**
+ * Finds the ranges that a write has left unchanged in a long record. It knows no data type, and is quick rather than thorough:
+ * it takes the common start and end of the payloads, and searches the rest a bounded number of times.
+ * Invariant: every range that it reports has been compared byte for byte.
+ */
+
+import type { BufferRange } from "../../base/bytes/bytes.ts";
+import { type BodyMap, changedBytesLimit } from "./body-map.ts";
+
+/** A collection's payload begins with its count, which most writes change. */
+const COUNT_BYTES = 2;
+/** Up to this length a loop compares faster than a native call. */
+const LOOP_BYTES = 64;
+/** A shorter gap is probably one new element, and is not searched. */
+const SEARCHED_GAP_BYTES = 192;
+const NEEDLE_BYTES = 32;
+const MAX_SEARCHES = 24;
+
+/** A record's payload, wherever it lies, and the length of the header before it. */
+export interface Payload extends BufferRange {
+  readonly headerBytes: number;
+}
+
+/** Fills `edit` with the ranges of the new record that equal ranges of the old one. */
+export function diffRecords(before: Payload, after: Payload, edit: BodyMap): void {
+  const old = before.buf.subarray(before.start + COUNT_BYTES, before.end);
+  const next = after.buf.subarray(after.start + COUNT_BYTES, after.end);
+  const add = (start: number, source: number, length: number): void =>
+    edit.add(after.headerBytes + COUNT_BYTES + start, before.headerBytes + COUNT_BYTES + source, length);
+  edit.clear(before.headerBytes + before.end - before.start);
+  let at = commonPrefix(old, next, Math.min(old.length, next.length));
+  let source = at;
+  const suffixBytes = commonSuffix(old, next, Math.min(old.length, next.length) - at);
+  const end = next.length - suffixBytes;
+  add(0, 0, at);
+  // A needle that is not found lies in new bytes, so the next one is taken twice as far behind the last match.
+  for (let skip = 0, left = MAX_SEARCHES; left > 0 && end - at > SEARCHED_GAP_BYTES; left--) {
+    const needle = at + skip;
+    if (needle + NEEDLE_BYTES > end || skip > 2 * changedBytesLimit(next.length)) break;
+    const found = old.indexOf(next.subarray(needle, needle + NEEDLE_BYTES), source);
+    skip = Math.max(LOOP_BYTES, 2 * skip);
+    if (found < 0) continue;
+    const ahead = commonPrefix(old.subarray(found), next.subarray(needle), Math.min(old.length - found, end - needle));
+    const behind = commonSuffix(old.subarray(0, found), next.subarray(0, needle), Math.min(found, needle - at));
+    // A short match is more likely a similar element than the place where the old record goes on.
+    if (behind + ahead < SEARCHED_GAP_BYTES) continue;
+    add(needle - behind, found - behind, behind + ahead);
+    [at, source, skip] = [needle + ahead, found + ahead, 0];
+  }
+  add(end, old.length - suffixBytes, suffixBytes);
+}
+
+/** How many of the first `limit` bytes are equal, up to the first difference. */
+function commonPrefix(a: Buffer, b: Buffer, limit: number): number {
+  let length = 0;
+  for (let most = a[0] === b[0] ? limit : 0; most - length > LOOP_BYTES; ) {
+    const middle = (length + most) >>> 1;
+    if (a.compare(b, length, middle, length, middle) === 0) length = middle;
+    else most = middle;
+  }
+  while (length < limit && a[length] === b[length]) length++;
+  return length;
+}
+
+/** The same, from the ends. */
+function commonSuffix(a: Buffer, b: Buffer, limit: number): number {
+  const [aEnd, bEnd] = [a.length, b.length];
+  let length = 0;
+  for (let most = a[aEnd - 1] === b[bEnd - 1] ? limit : 0; most - length > LOOP_BYTES; ) {
+    const middle = (length + most) >>> 1;
+    if (a.compare(b, bEnd - middle, bEnd - length, aEnd - middle, aEnd - length) === 0) length = middle;
+    else most = middle;
+  }
+  while (length < limit && a[aEnd - 1 - length] === b[bEnd - 1 - length]) length++;
+  return length;
+}

@@ -1,0 +1,139 @@
+/** Small writes to long records store only a head, and that head always fits the stored body. */
+
+import { createHash } from "node:crypto";
+import fc from "fast-check";
+import { expect, test } from "vitest";
+import { nextTurn } from "../../../../node/base/clock.ts";
+import { OperatingError } from "../../../../node/base/errors.ts";
+import { deleteText, readText, writeText } from "../../../contract/transaction.contract.ts";
+import { budget } from "../../../support/random-budget.ts";
+import { EngineHarness, TINY_CACHE_BYTES } from "../../../support/storage/engine-harness.ts";
+import { type Event, event, Scenario } from "../../../support/storage/engine-scenario.ts";
+
+/** Elements of 100 bytes that begin alike, as JSON objects do. */
+const element = (id: number) =>
+  `{"kind":"profile-picture","value":"${createHash("sha256").update(`${id}`).digest("hex")}"`;
+const ELEMENTS = Array.from({ length: 60 }, (_, id) => element(id));
+
+/** The bytes that the next flush writes after the key gets these elements. */
+async function flushedBy(harness: EngineHarness, elements: readonly string[]): Promise<number> {
+  const before = harness.engine.stats.flushedBytes;
+  await harness.run((tx) => writeText(tx, "k", elements.join("")));
+  await harness.engine.flusher.flushAll();
+  return harness.engine.stats.flushedBytes - before;
+}
+
+async function expectStored(harness: EngineHarness, elements: readonly string[]): Promise<void> {
+  expect(await (await harness.crash()).run((tx) => readText(tx, "k"))).toBe(elements.join(""));
+}
+
+test.each([
+  ["replaces an element", ELEMENTS.with(30, element(99))],
+  ["replaces three distant elements", ELEMENTS.with(5, element(97)).with(30, element(98)).with(50, element(99))],
+  ["pushes and trims", [element(99), ...ELEMENTS.slice(0, -1)]],
+  ["appends and cuts the start", [...ELEMENTS.slice(1), element(99)]],
+  ["moves an element forward", ELEMENTS.toSpliced(50, 1).toSpliced(10, 0, element(50))],
+])("a write that %s stores no body, however the record was read", async (_, elements) => {
+  for (const way of ["cached", "on this thread", "earlier", "on the pool"]) {
+    let harness = await EngineHarness.open();
+    await flushedBy(harness, ELEMENTS);
+    if (way !== "cached") harness = await (way === "on the pool" ? harness.restartOnSlowDisk() : harness.crash());
+    if (way === "earlier") await harness.run((tx) => readText(tx, "k"));
+    expect(await flushedBy(harness, elements), way).toBeLessThan(600);
+    await expectStored(harness, elements);
+  }
+});
+
+test("a record gets a new body when its changes reach an eighth, or when it has shrunk by a quarter", async () => {
+  const harness = await EngineHarness.open();
+  const withBodies: number[] = [];
+  let elements = ELEMENTS;
+  for (let i = 0; i < 18; i++) {
+    elements = [...elements.slice(1), element(100 + i)];
+    if ((await flushedBy(harness, elements)) > 2048) withBodies.push(i);
+  }
+  expect(withBodies).toEqual([0, 8, 16]);
+  expect(await flushedBy(harness, elements.slice(0, 40))).toBeGreaterThan(4000);
+});
+
+test("a record that is read while a refused deletion may still appear gets a new body", async () => {
+  const harness = await EngineHarness.open();
+  const { store, engine, space } = harness;
+  await flushedBy(harness, ELEMENTS);
+  // The expirer deletes without a log entry, so no replay repeats this deletion.
+  const tx = engine.begin(space, harness.nowMs, 0);
+  deleteText(tx, "k");
+  tx.commit();
+  store.faults.keepsRefused = true;
+  store.faults.beforeWrite = () => Promise.reject(new OperatingError("StoreFull", "no room"));
+  await expect(engine.flusher.flushAll()).rejects.toMatchObject({ code: "StoreFull" });
+  store.faults.beforeWrite = async () => {};
+  await engine.revert(space);
+  await flushedBy(harness, ELEMENTS.with(3, element(99)));
+  await expectStored(harness, ELEMENTS.with(3, element(99)));
+});
+
+test("the second job of a read waits while the database is opened again", async () => {
+  const first = await EngineHarness.open();
+  await flushedBy(first, ELEMENTS);
+  const harness = await first.restartOnSlowDisk();
+  const { store, engine } = harness;
+  const getMany = store.getMany.bind(store);
+  store.faults.beforeOpen = () => nextTurn().then(nextTurn).then(nextTurn);
+  store.getMany = async (keys) => {
+    store.getMany = getMany;
+    const values = await getMany(keys);
+    void engine.flusher.reopenStore();
+    await nextTurn();
+    return values;
+  };
+  expect(await harness.run((tx) => readText(tx, "k"))).toBe(ELEMENTS.join(""));
+  expect(harness.missCount).toBeGreaterThan(0);
+});
+
+const key = fc.constantFrom("a", "b", "c", "d");
+const value = fc
+  .tuple(fc.nat(3), fc.constantFrom(20, 23, 50, 59, 60, 60, 60), fc.array(fc.nat(59), { maxLength: 3 }))
+  .map(([from, to, changed]) =>
+    ELEMENTS.map((one, i) => (changed.includes(i) ? element(-i) : one))
+      .slice(from, to)
+      .join(""),
+  );
+const operation = fc.oneof(
+  { weight: 12, arbitrary: fc.record({ kind: fc.constantFrom("write", "writeExpiring"), key, value }) },
+  fc.record({ kind: fc.constant("delete"), key }),
+);
+const write = fc
+  .array(operation, { minLength: 1, maxLength: 2 })
+  .map((operations) => ({ kind: "run", operations, keeps: true }) as Event);
+
+test.each([
+  [TINY_CACHE_BYTES, 1],
+  [TINY_CACHE_BYTES, 1000],
+  [64 * 1024 * 1024, 1],
+])(
+  "edits survive flushes, full disks and crashes with a cache of %i bytes and reads of %i µs",
+  async (cacheBytes, readUs) => {
+    const events = fc.array(
+      fc.oneof(
+        write,
+        event.filter(({ kind }) => kind !== "run"),
+      ),
+      { maxLength: 60, size: "max" },
+    );
+    const property = fc.asyncProperty(events, async (drawn) => {
+      const options = { engine: { cacheBytes } };
+      const first = await EngineHarness.open(options);
+      first.slowReads(readUs);
+      first.store.faults.beforeWrite = () => nextTurn().then(nextTurn);
+      first.store.faults.delayRead = nextTurn;
+      const scenario = new Scenario(first, async () => {
+        const next = await scenario.harness.crash(options);
+        next.slowReads(readUs);
+        return next;
+      });
+      for (const each of [...drawn, { kind: "flush" }, { kind: "crash" }] as Event[]) await scenario.play(each);
+    });
+    await fc.assert(property, { numRuns: budget(30) });
+  },
+);
