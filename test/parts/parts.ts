@@ -82,6 +82,10 @@ const SIM: Readonly<Record<string, Part>> = {
 /** The parts that test/bench/run.ts does not have. */
 const BENCH: Readonly<Record<string, Part>> = {
   against: script("bench/against.ts", "the CPU of GET and SET against another checkout: ARGS=CHECKOUT"),
+  "cached-collections": script(
+    "bench/node/cached-collections.ts",
+    "the CPU of cached collections against another checkout: ARGS=CHECKOUT",
+  ),
   shapes: script("bench/shapes/run.ts", 'ordinary data beyond memory, beside Kvrocks: ARGS="--shapes feeds,pages"'),
   expiry: script("bench/shapes/expiry.ts", 'the CPU for a key that expires, beside Kvrocks: ARGS="--cases cold"'),
   "shape-copies": script("bench/shapes/copies.ts", 'moves and base copies of those shapes: ARGS="--against COMMIT"'),

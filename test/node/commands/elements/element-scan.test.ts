@@ -65,7 +65,7 @@ it("answers members of the same hash together", () => {
     seen.set(hash, name);
   }
   expect(pair).toBeDefined();
-  runner.call("SADD", "s", ...(pair ?? []), "x".repeat(3000));
+  runner.call("SADD", "s", ...(pair ?? []), "x".repeat(17_000));
   let cursor = "0";
   let members: string[] = [];
   do [cursor, members] = scan(runner, cursor, "COUNT", 1);

@@ -13,7 +13,7 @@ import { hasNewerServers, NEWER_SERVERS, type NewerServer, startNewer } from "..
 import { waitFor } from "../../../support/wait-for.ts";
 
 const SEED = seedOr(1);
-const WORDS = { keys: ["a", "b", "text"], fields: ["f", "g", "h", "", "7"], values: ["1", "", "v".repeat(700)] };
+const WORDS = { keys: ["a", "b", "text"], fields: ["f", "g", "h", "", "7"], values: ["1", "", "v".repeat(5600)] };
 const MARK = "next";
 
 /** Relative times count from different moments, so they are compared in steps of 1,000 s, and never with each other. */

@@ -51,7 +51,7 @@ class World {
   }
 
   pairs(): [string, string][] {
-    const sizes = [1, 1, 1, 3, this.random.chance(0.02) ? 2040 : 15];
+    const sizes = [1, 1, 1, 3, this.random.chance(0.02) ? 16_376 : 15];
     return this.names().map((name) => [name, String(this.random.integer(1, 9)).repeat(this.random.pick(sizes))]);
   }
 

@@ -134,7 +134,7 @@ describe("as a model has it", () => {
   // Names that make large elements and many small ones, so that some hashes pass the inline limit.
   const field = fc.oneof(
     { weight: 3, arbitrary: fc.integer({ min: 0, max: 40 }).map((n) => `field:${n}`) },
-    { weight: 1, arbitrary: fc.constantFrom("", "\xff\x00", "x".repeat(200), "y".repeat(3000)) },
+    { weight: 1, arbitrary: fc.constantFrom("", "\xff\x00", "x".repeat(200), "y".repeat(3000), "z".repeat(17_000)) },
   );
   const value = fc.oneof(
     fc.constantFrom("", "1", "-5", "\r\n", "v".repeat(127), "v".repeat(128), "w".repeat(5000)),

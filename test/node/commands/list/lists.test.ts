@@ -38,7 +38,7 @@ const keys = fc.array(key, { minLength: 1, maxLength: 3 });
 const element = fc.oneof(
   { weight: 6, arbitrary: fc.constantFrom("", "x", "y", "\xff\0", "z z") },
   { weight: 2, arbitrary: fc.integer({ min: 0, max: 700 }).map((size) => "e".repeat(size)) },
-  { weight: 1, arbitrary: fc.integer({ min: 1000, max: 6000 }).map((size) => "f".repeat(size)) },
+  { weight: 1, arbitrary: fc.integer({ min: 1000, max: 20_000 }).map((size) => "f".repeat(size)) },
 );
 const elements = fc.oneof(
   { weight: 4, arbitrary: fc.array(element, { minLength: 1, maxLength: 4 }) },

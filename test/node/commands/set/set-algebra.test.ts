@@ -6,7 +6,7 @@ import { setCommands } from "../../../../node/commands/set/sets.ts";
 import { CommandRunner } from "../../../support/commands/run-command.ts";
 import { budget } from "../../../support/random-budget.ts";
 
-const member = fc.integer({ min: 0, max: 150 }).map((n) => `member:${n}`);
+const member = fc.integer({ min: 0, max: 150 }).map((n) => `member:${n}`.padEnd(200, "#"));
 const sets = fc.array(fc.array(member, { maxLength: 200, size: "max" }), { minLength: 1, maxLength: 12, size: "max" });
 
 it("merges many sets, inline and as trees, in the same order of (hash, member) as one", () => {

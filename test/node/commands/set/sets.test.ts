@@ -152,8 +152,8 @@ describe("as a model has it", () => {
   const key = fc.constantFrom(...KEYS);
   // Long members, so that some sets pass the inline limit and some do not.
   const member = fc.oneof(
-    { weight: 4, arbitrary: fc.integer({ min: 0, max: 40 }).map((n) => `member:${n}:${"#".repeat(2 * n)}`) },
-    { weight: 1, arbitrary: fc.constantFrom("", "\xff\x00", "x".repeat(200), "y".repeat(3000)) },
+    { weight: 4, arbitrary: fc.integer({ min: 0, max: 40 }).map((n) => `member:${n}:${"#".repeat(16 * n)}`) },
+    { weight: 1, arbitrary: fc.constantFrom("", "\xff\x00", "x".repeat(200), "y".repeat(3000), "z".repeat(17_000)) },
   );
   const members = fc.array(member, { minLength: 1, maxLength: 30, size: "max" });
   type Model = Map<string, Set<string>>;

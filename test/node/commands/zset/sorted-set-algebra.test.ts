@@ -14,7 +14,7 @@ const AGGREGATES: Readonly<Record<string, (a: number, b: number) => number>> = {
 };
 
 it("weighs and aggregates as a model does, over sorted sets and sets", () => {
-  const member = fc.integer({ min: 0, max: 80 }).map((n) => `member:${n}:${"#".repeat(n)}`);
+  const member = fc.integer({ min: 0, max: 80 }).map((n) => `member:${n}:${"#".repeat(12 * n)}`);
   const score = fc.integer({ min: -100, max: 100 });
   const source = fc.record({
     entries: fc.array(fc.tuple(member, score), { minLength: 1, maxLength: 60, size: "max" }),

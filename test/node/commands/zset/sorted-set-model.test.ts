@@ -13,8 +13,8 @@ type Entry = readonly [member: string, score: number];
 const key = fc.constantFrom("a", "b", "c");
 // Long members, so that some sets pass the inline limit and some do not.
 const member = fc.oneof(
-  { weight: 4, arbitrary: fc.integer({ min: 0, max: 50 }).map((n) => `m${n}:${"#".repeat(2 * n)}`) },
-  { weight: 1, arbitrary: fc.constantFrom("", "\xff\x00", "x".repeat(200), "y".repeat(3000)) },
+  { weight: 4, arbitrary: fc.integer({ min: 0, max: 50 }).map((n) => `m${n}:${"#".repeat(16 * n)}`) },
+  { weight: 1, arbitrary: fc.constantFrom("", "\xff\x00", "x".repeat(200), "y".repeat(3000), "z".repeat(17_000)) },
 );
 const members = fc.array(member, { minLength: 1, maxLength: 20, size: "max" });
 const score = fc.oneof(
@@ -218,7 +218,7 @@ it("has ranges by name as a model has them", () => {
     return high === "+" || (high !== "-" && (high[0] === "[" ? one <= name : one < name));
   };
   const names = fc.array(
-    fc.integer({ min: 0, max: 60 }).map((n) => `m${n}:${"#".repeat(n)}`),
+    fc.integer({ min: 0, max: 60 }).map((n) => `m${n}:${"#".repeat(12 * n)}`),
     { maxLength: 60 },
   );
   const run = (all: readonly string[], low: string, high: string): void => {
