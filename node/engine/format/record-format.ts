@@ -131,6 +131,7 @@ export function recordPayloadStart(buf: Uint8Array, start: number): number {
 }
 
 export const SCANNED_VALUE_BYTES = 9;
+export const MAX_HEADER_BYTES = 1 + EXPIRY_BYTES + 2 * FIELD_EXPIRY_BYTES;
 
 /** How many bytes of a record a scan can rely on: its header, and SCANNED_VALUE_BYTES at least. A head stores as many. */
 export function scannedBytes(buf: Uint8Array, start: number): number {

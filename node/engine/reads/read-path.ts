@@ -16,6 +16,7 @@ import type { Keyspace } from "../../meta/tables/databases.ts";
 import type { RecordCache } from "../cache/record-cache.ts";
 import { generationOf, recordKey, recordKeyOffset, recordRange } from "../format/key-codec.ts";
 import { saltOf } from "../format/keyspace-salt.ts";
+import { MAX_HEADER_BYTES } from "../format/record-format.ts";
 import { lostBody } from "../long-records/head.ts";
 import { readWhole, readWholeSync, type StoredValue, TORN } from "../long-records/point-reads.ts";
 import { PieceLoader } from "../ordered/piece-loader.ts";
@@ -262,7 +263,8 @@ export class ReadPath {
   }
 
   async #readRecords(place: Omit<LoadedRange, "pack">): Promise<Pick<LoadedRange, "pack">> {
-    const iterator = this.#store.iterate(recordRange(place, place.fromHash, place.limit));
+    const range = recordRange(place, place.fromHash, place.limit);
+    const iterator = this.#store.iterate({ ...range, valueBytes: MAX_HEADER_BYTES });
     const pack = new RecordPack();
     try {
       for (;;) {

@@ -45,7 +45,10 @@ export async function readPrefix(
 }
 
 /** Undefined if the read meets damage. */
-async function tryRead(store: Store, range: Required<StoreRange>): Promise<readonly StoreEntry[] | undefined> {
+async function tryRead(
+  store: Store,
+  range: StoreRange & { readonly limit: number },
+): Promise<readonly StoreEntry[] | undefined> {
   const iterator = store.iterate(range);
   try {
     return await iterator.next(range.limit).catch(ignoreDamage);

@@ -214,7 +214,7 @@ export class RecordSampler {
     return [...tail, ...(await this.#read({ gte, lt: from, limit: count - tail.length }))];
   }
 
-  async #read(range: Required<StoreRange>): Promise<readonly StoreEntry[]> {
+  async #read(range: StoreRange & { readonly limit: number }): Promise<readonly StoreEntry[]> {
     const iterator = this.#store.iterate(range);
     try {
       return await iterator.next(range.limit, MAX_STORED_BYTES);

@@ -25,7 +25,7 @@ import { type FileUse, parseBlobFiles } from "./blob-files.ts";
 import { Compactor } from "./compactor.ts";
 import { forceClose } from "./forced-close.ts";
 import { openWithOptionsFile } from "./options-file.ts";
-import { RangeReader } from "./range-reader.ts";
+import { RangeReader, type SliceLimits } from "./range-reader.ts";
 import { parseStatistics } from "./statistics-text.ts";
 import {
   allOpenFiles,
@@ -136,8 +136,8 @@ export class DatabaseHost {
     this.#iterators.set(id, { native, snapshot });
   }
 
-  readIterator(id: number, count: number, maxBytes: number): { chunks: Chunks; isEnd: boolean } {
-    return this.#opened.ranges.read(present(this.#iterators.get(id), "an open iterator").native, count, maxBytes);
+  readIterator(id: number, limits: SliceLimits): { chunks: Chunks; isEnd: boolean } {
+    return this.#opened.ranges.read(present(this.#iterators.get(id), "an open iterator").native, limits);
   }
 
   closeIterator(id: number): void {

@@ -9,6 +9,13 @@ import { loadBinding, type NativeDatabase, type NativeIterator, type NativeTrans
 const KEY_BYTES = 2 * 66 * 1024;
 const VALUE_BYTES = 64 * 1024;
 
+/** See StoreIterator and StoreRange. */
+export interface SliceLimits {
+  readonly count: number;
+  readonly maxBytes: number;
+  readonly valueBytes: number;
+}
+
 export class RangeReader {
   readonly #database: NativeDatabase;
   readonly #key = new ScratchBuffer(KEY_BYTES);
@@ -34,20 +41,24 @@ export class RangeReader {
     return new Iterator(snapshot ?? this.#database, flags, gte.length, gte.length, gte.length + lt.length);
   }
 
-  /** See StoreIterator. @throws the addon's error if a block is damaged. */
-  read(iterator: NativeIterator, count: number, maxBytes: number): { chunks: Chunks; isEnd: boolean } {
+  /** @throws the addon's error if a block is damaged. */
+  read(iterator: NativeIterator, { count, maxBytes, valueBytes }: SliceLimits): { chunks: Chunks; isEnd: boolean } {
     const entries = new PackedBatch();
-    let valueBytes = 0;
-    const isEnd = this.visit(iterator, (key, value) => {
-      entries.put(key, value);
-      valueBytes += value.length;
-      return entries.operationCount < count && valueBytes < maxBytes;
-    });
+    let sizeBytes = 0;
+    const isEnd = this.visit(
+      iterator,
+      (key, value) => {
+        entries.put(key, value);
+        sizeBytes += value.length;
+        return entries.operationCount < count && sizeBytes < maxBytes;
+      },
+      valueBytes,
+    );
     return { chunks: entries.take(), isEnd };
   }
 
   /** Visits entries until the visitor returns false. They are valid during the visit only. Returns whether the range has ended. */
-  visit(iterator: NativeIterator, visitor: (key: Buffer, value: Buffer) => boolean): boolean {
+  visit(iterator: NativeIterator, visitor: (key: Buffer, value: Buffer) => boolean, valueBytes = VALUE_BYTES): boolean {
     const isShared = loadBinding().constants.ITERATOR_RESULT_FAST;
     const lengths = this.#lengths;
     for (;;) {
@@ -55,7 +66,10 @@ export class RangeReader {
       if (typeof found === "number" && found !== isShared) return true;
       const wantsMore =
         typeof found === "number"
-          ? visitor(this.#key.first(lengths[0] as number), this.#value.first(lengths[1] as number))
+          ? visitor(
+              this.#key.first(lengths[0] as number),
+              this.#value.first(Math.min(valueBytes, lengths[1] as number)),
+            )
           : visitor(found.key, found.value);
       if (!wantsMore) return false;
     }

@@ -206,12 +206,13 @@ export class RocksStore implements DiskStore {
     const id = ++this.#lastId;
     const opened = opening.thread.call("openIterator", [id, toSent(range), source?.id]);
     opened.catch(() => undefined);
+    const { valueBytes = Number.POSITIVE_INFINITY } = range;
     let leftCount = range.limit ?? Number.POSITIVE_INFINITY;
     const read = async (count: number, maxBytes: number): Promise<readonly StoreEntry[]> => {
       if (count === 0) return [];
       const [, { chunks, isEnd }] = await Promise.all([
         opened,
-        opening.thread.call("readIterator", [id, count, maxBytes]),
+        opening.thread.call("readIterator", [id, { count, maxBytes, valueBytes }]),
       ]);
       const entries = this.#entriesOf(chunks);
       leftCount = isEnd ? 0 : leftCount - entries.length;

@@ -33,6 +33,8 @@ export interface StoreRange {
   readonly lt: Buffer;
   /** Highest number of entries; all when absent. */
   readonly limit?: number;
+  /** An iterator may cut each value to so many bytes, if that saves it work. */
+  readonly valueBytes?: number;
 }
 
 /** Key and value may lie in a buffer that other entries share. */

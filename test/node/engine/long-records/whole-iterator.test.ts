@@ -112,6 +112,13 @@ describe.each(["memory", "RocksDB", "LevelDB"] as const)("in %s", (engine) => {
     await fc.assert(property, { numRuns: budget(15) });
   });
 
+  test("an iterator that may cut values keeps the bytes that were asked for", async () => {
+    await storeStrings([5, 500]);
+    const iterator = store.iterate({ ...generationRange(generation), valueBytes: 21 });
+    const values = (await iterator.next(9).finally(() => iterator.close())).map(({ value }) => value);
+    expect(values).toEqual([Buffer.alloc(5, 1), Buffer.alloc(engine === "RocksDB" ? 21 : 500, 1)]);
+  });
+
   test("an iterator reports a record without its body as damage", async () => {
     for (const position of [0, 2]) {
       const key = (await storeStrings([3000, 3000, 3000]))[position] as Buffer;
