@@ -100,6 +100,7 @@ export class ServerProcess {
     });
     while (!(await answers(this.port))) {
       if (this.#child.exitCode !== null || performance.now() - startedAt > START_DEADLINE_MS) {
+        await this.kill("SIGKILL");
         throw new Error(
           `${this.name} did not start: ${readFileSync(join(this.directory, "log"), "utf8").slice(-2000)}`,
         );
