@@ -6,19 +6,26 @@ const LEAST_ADVICE_BYTES = 256 * 1024 * 1024;
 /** A recommended limit lets the database grow by this factor. */
 const GROWTH_FACTOR = 2;
 
-/** The part of the record cache that indexes may take. The other half may be dirty. */
-const CACHE_SHARE = 1 / 2;
+/**
+ * The parts of the record cache that indexes take before and after their part of the buffers. The last part keeps filters that
+ * would otherwise be dropped. They save several disk reads for each cache miss.
+ */
+const CACHE_SHARES = { first: 1 / 2, last: 1 / 4 };
 /** The part of the buffers that indexes may take. The other half holds the largest command. */
 const BUFFER_SHARE = 1 / 2;
 
-/** Indexes fill their own share first, then a part of the record cache, and then a part of the buffers. */
+/** Indexes fill their own share first, and then borrow from the record cache and the buffers. */
 export function indexLimitBytes({ rocks, cacheBytes, bufferBytes }: MemoryBudget): number {
-  return Math.floor(rocks.indexBytes + CACHE_SHARE * cacheBytes + BUFFER_SHARE * bufferBytes);
+  const cacheShare = CACHE_SHARES.first + CACHE_SHARES.last;
+  return Math.floor(rocks.indexBytes + cacheShare * cacheBytes + BUFFER_SHARE * bufferBytes);
 }
 
 /** The size of the record cache beside indexes of `indexBytes`. */
-export function cacheBytesBeside({ rocks, cacheBytes }: MemoryBudget, indexBytes: number): number {
-  return Math.ceil(cacheBytes - Math.max(0, Math.min(indexBytes - rocks.indexBytes, CACHE_SHARE * cacheBytes)));
+export function cacheBytesBeside(budget: MemoryBudget, indexBytes: number): number {
+  const { rocks, cacheBytes } = budget;
+  const firstBytes = Math.min(indexBytes - rocks.indexBytes, CACHE_SHARES.first * cacheBytes);
+  const lastBytes = CACHE_SHARES.last * cacheBytes - Math.max(0, indexLimitBytes(budget) - indexBytes);
+  return Math.ceil(cacheBytes - Math.max(0, firstBytes) - Math.max(0, lastBytes));
 }
 
 /**

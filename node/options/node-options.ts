@@ -67,12 +67,6 @@ export const nodeOptions = {
     choices: ["auto", "rocksdb", "leveldb"],
     help: "storage engine; a database of the other engine is converted at startup; auto: keep it, and use RocksDB for a new one",
   },
-  compression: {
-    kind: "choice",
-    default: "lz4",
-    choices: COMPRESSIONS,
-    help: "compression of the files that RocksDB writes from now on; zstd takes less disk and more CPU; LevelDB always uses Snappy",
-  },
   managers: {
     kind: "list",
     default: [],
@@ -166,6 +160,12 @@ export const nodeOptions = {
     min: AUTOMATIC_IO_THREADS,
     max: 16,
     help: "threads for clients' sockets and TLS; -1: 2 if the node may use at least 3 cores and 512Mi, otherwise none",
+  },
+  compression: {
+    kind: "choice",
+    default: "lz4",
+    choices: COMPRESSIONS,
+    help: "compression of the files that RocksDB writes from now on; zstd takes less disk and more CPU; LevelDB always uses Snappy",
   },
   fsync: {
     kind: "choice",

@@ -45,7 +45,7 @@ export class ElasticCache {
     return Math.max(0, this.sizeBytes - this.#leastBytes);
   }
 
-  /** Sets the largest size, which must leave room for all that may be dirty. The cache shrinks over the next rounds. */
+  /** Sets the largest size. Below half of the usual size, that lowers the dirty limit too. The cache shrinks over the next rounds. */
   setCeiling(sizeBytes: number): void {
     this.#ceilingBytes = sizeBytes;
     this.#setLimit();
@@ -73,7 +73,7 @@ export class ElasticCache {
   #setLimit(): void {
     const limitBytes = Math.min(this.#ceilingBytes, Math.max(this.#leftBytes, this.#leastBytes));
     this.#deps.cache.limitBytes = Math.floor(limitBytes);
-    const share = Math.max(this.#leftBytes, this.#floorBytes) / this.#cacheBytes;
+    const share = Math.min(2 * this.#ceilingBytes, Math.max(this.#leftBytes, this.#floorBytes)) / this.#cacheBytes;
     this.#deps.scaleDirtyLimit(Math.min(1, Math.max(LEAST_DIRTY_SHARE, share)));
   }
 }

@@ -2,8 +2,8 @@
 
 import { z } from "zod";
 
-/** From this share of the limit on, the node's log, a finding and an alert ask for more memory. Reads are not slower yet. */
-export const INDEX_WARNING_SHARE = 0.7;
+/** From this share of the limit on, the node's log and a finding ask for more memory. The alert PikaIndexMemoryLow has the same share. */
+const INDEX_WARNING_SHARE = 0.7;
 /** The warning ends below this share, so that compactions do not turn it on and off. */
 const WARNING_END_SHARE = 0.6;
 

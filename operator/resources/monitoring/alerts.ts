@@ -3,7 +3,6 @@
  * Each alert has a section of its name in docs/operations/troubleshoot.md. Released names and labels stay. Pure.
  */
 
-import { INDEX_WARNING_SHARE } from "../../../node/meta/reports/index-report.ts";
 import { CLUSTER, maxBy, type Select, sumBy, TABLE } from "./series.ts";
 
 export interface Alert {
@@ -479,7 +478,7 @@ function overloadAlerts(select: Select): Alert[] {
     },
     {
       name: "PikaIndexMemoryLow",
-      expr: `${node("index_recommended_memory_bytes")} and ${node("index_bytes")} > ${INDEX_WARNING_SHARE} * ${node("index_limit_bytes")}`,
+      expr: `${node("index_recommended_memory_bytes")} and ${node("index_bytes")} > 0.7 * ${node("index_limit_bytes")}`,
       for: "15m",
       severity: "warning",
       summary: `Node ${THE_NODE} needs a memory limit of {{ $value | humanize1024 }} for its growing indexes.`,

@@ -1228,6 +1228,15 @@ spec:
             summary: Node {{ $labels.namespace }}/{{ $labels.pod }} uses {{ $value | humanizePercentage }} of its memory limit.
             description: At the limit, the kernel kills the node. Raise the limit, or lower spec.nodes.config.cacheBytes.
             runbook_url: https://git.example.com/pika/blob/v0.3.0/docs/operations/troubleshoot.md#pikanodememoryhigh
+        - alert: PikaIndexMemoryLow
+          expr: pika_node_index_recommended_memory_bytes and pika_node_index_bytes > 0.7 * pika_node_index_limit_bytes unless on (job, instance) (up{pika_io_cluster!="",service!=""} and on (instance) up{pika_io_cluster!="",service=""}) unless on (namespace, pika_io_cluster) pika:cluster_rules:present
+          for: 15m
+          labels:
+            severity: warning
+          annotations:
+            summary: Node {{ $labels.namespace }}/{{ $labels.pod }} needs a memory limit of {{ $value | humanize1024 }} for its growing indexes.
+            description: Uncached reads slow down once the indexes do not fit. Raise the limit in spec.nodes.podTemplate.resources, or add nodes.
+            runbook_url: https://git.example.com/pika/blob/v0.3.0/docs/operations/troubleshoot.md#pikaindexmemorylow
 
 ---
 # Source: pika-operator/templates/service-monitor.yaml

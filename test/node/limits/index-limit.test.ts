@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { indexLimitBytes, recommendMemory } from "../../../node/limits/index-limit.ts";
 import { memoryBudget } from "../../../node/limits/memory.ts";
-import { INDEX_WARNING_SHARE, isIndexMemoryLow } from "../../../node/meta/reports/index-report.ts";
+import { isIndexMemoryLow } from "../../../node/meta/reports/index-report.ts";
 
 const MIB = 2 ** 20;
 
@@ -16,7 +16,7 @@ test.each([
   "in %i MiB with a cache of %i and %i threads, the recommended limit is higher and ends the warning",
   (mib, cacheMib, threads) => {
     const limitIn = (memoryBytes: number) => indexLimitBytes(memoryBudget(memoryBytes, cacheMib * MIB, threads));
-    for (const share of [INDEX_WARNING_SHARE, 1, 5]) {
+    for (const share of [0.7, 1, 5]) {
       const neededBytes = share * limitIn(mib * MIB);
       const recommendedBytes = recommendMemory(neededBytes, cacheMib * MIB, threads);
       expect(recommendedBytes).toBeGreaterThan(mib * MIB);

@@ -75,3 +75,16 @@ test("dirty entries stay, and writes are delayed sooner until they are flushed",
   await expectAll(harness, (i) => textOf(i < 1500 ? i + 1 : i));
   await harness.close();
 });
+
+test("a ceiling below half of the cache delays writes sooner", async () => {
+  const harness = await openFull();
+  const { elasticCache, flusher } = harness.engine;
+  await harness.run((tx) => {
+    for (let i = 0; i < 1500; i++) writeText(tx, `k${i}`, textOf(i + 1));
+  });
+  elasticCache.setCeiling(CACHE_BYTES / 2);
+  expect(flusher.writeDelayMs()).toBe(0);
+  elasticCache.setCeiling(CACHE_BYTES / 4);
+  expect(flusher.writeDelayMs()).toBeGreaterThan(0);
+  await harness.close();
+});
