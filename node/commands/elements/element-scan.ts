@@ -2,6 +2,7 @@
  * HSCAN, SSCAN and ZSCAN: one walk for all. The cursor is the hash of the next element, a plain number below 2^32,
  * and no state is kept: what is there from the first call to the last is seen, whatever changes in between. All
  * elements of one hash are answered together. Small collections are answered whole, with cursor 0, as Redis does.
+ * That holds for any cursor, so a scan misses nothing if its tree folds.
  */
 
 import type { Argv } from "../../base/argv.ts";

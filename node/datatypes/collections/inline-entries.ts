@@ -203,7 +203,16 @@ export abstract class InlineEntries extends InlineBytes {
     const prefixBytes = this.#prefixBytes;
     const hasValues = this.#hasValues;
     let at = start + (offsets[knownCount] as number);
-    for (let i = knownCount + 1; i <= index; i++) {
+    let i = knownCount + 1;
+    const length = buf[at + prefixBytes] as number;
+    if (!hasValues && length < 0x80) {
+      // Ids often have one length. With a fixed stride, the processor need not wait for one length before it loads the next.
+      for (const stride = prefixBytes + 1 + length; i <= index && buf[at + prefixBytes] === length; i++) {
+        at += stride;
+        offsets[i] = at - start;
+      }
+    }
+    for (; i <= index; i++) {
       at = skipSized(buf, at + prefixBytes);
       if (hasValues) at = skipSized(buf, at);
       offsets[i] = at - start;
@@ -241,7 +250,7 @@ export abstract class InlineEntries extends InlineBytes {
   }
 
   #tagAll(): void {
-    this.#walkTo(this.count);
+    if (table.knownCount < this.count) this.#walkTo(this.count);
     table.beginTags();
     for (this.rewind(); this.next(); ) table.setTag(this.index, this.tagOf(this.buf, this.nameStart, this.nameEnd));
   }

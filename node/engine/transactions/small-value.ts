@@ -8,7 +8,7 @@ import { descriptorsOffset, isRecordTree, recordPayloadStart, recordType } from 
 import type { PageNumber, TreeId, View } from "../transaction.ts";
 import { DESCRIPTOR_BYTES, treeLastPage, treeRoot } from "../trees/tree-pages.ts";
 
-/** A value with more page numbers is read page by page. A sorted set of 200 short members has about eight. */
+/** A value with more page numbers is read page by page. A sorted set of 300 short members has about ten. */
 const SMALL_VALUE_PAGES = 12;
 
 export interface PageAddress {

@@ -61,10 +61,14 @@ test.each([
   expect(waits).toBeLessThanOrEqual(10);
 });
 
-test("a small sorted set is read at once, also if some of its pages were deleted", async () => {
-  const fill: Command[] = [zadd(range(200)), ["zremrangebyrank", "k", 0, 120]];
+test("a sorted set of a few pages is read at once, also if some of its pages were deleted", async () => {
+  const fill: Command[] = [zadd(range(346)), ["zremrangebyrank", "k", 0, 120]];
   expect(await runCold(fill.slice(0, 1), zadd([1000]), ZRANGE)).toMatchObject({ waits: 2 });
   expect(await runCold(fill, zadd(range(300, 3)), ZRANGE)).toMatchObject({ waits: 2 });
+});
+
+test("a sorted set of 200 members takes one read", async () => {
+  expect(await runCold([zadd(range(200))], zadd([1000]), ZRANGE)).toEqual({ waits: 1, entries: 1 });
 });
 
 test("a range with open ends reads no page to count, and a large sorted set is not read ahead", async () => {

@@ -46,7 +46,7 @@ test("strings come back as they were, with the expiry that RESTORE says", () => 
 });
 
 test("collections come back as they were, small and large", () => {
-  for (const count of [1, 20, 1000]) {
+  for (const count of [1, 20, 250, 1000]) {
     const names = Array.from({ length: count }, (_, i) => `n${i}`);
     run.call("HSET", "hash", ...names.flatMap((name, i) => [name, i]));
     run.call("SADD", "set", ...names);

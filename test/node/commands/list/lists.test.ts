@@ -237,7 +237,7 @@ describe("what would block", () => {
 
 test("a list that expires is gone with its pages, and a write keeps the expiry of one that is not", () => {
   const runner = new CommandRunner(ALL, { check: checkStored });
-  const long = "e".repeat(1000);
+  const long = "e".repeat(6000);
   runner.call("RPUSH", "l", long, long, long);
   runner.call("PEXPIRE", "l", 1000);
   runner.call("LPUSH", "l", "head");

@@ -15,7 +15,7 @@ function execute(tx: Transaction, parts: readonly string[]): string {
   return reply.buf.toString("latin1", 0, reply.length);
 }
 
-const name = fc.integer({ min: 0, max: 60 }).map((n) => `name:${n}:${"#".repeat(12 * n)}`);
+const name = fc.integer({ min: 0, max: 60 }).map((n) => `name:${n}:${"#".repeat(32 * n)}`);
 const names = fc.array(name, { minLength: 1, maxLength: 15, size: "max" });
 const command = fc.oneof(
   names.map((all) => ["hset", "h", ...all.flatMap((one) => [one, one])]),

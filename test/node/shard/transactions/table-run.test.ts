@@ -75,9 +75,9 @@ const KEYS = [..."lszxt"].flatMap((type) => [0, 1, 2, 3].map((number) => `${type
 function randomCommand(random: Prng): Parts {
   const pick = <T>(...among: T[]) => among[random.nextBelow(among.length)] as T;
   const key = (type: string) => (random.nextBelow(12) === 0 ? pick(...KEYS) : `${type}${random.nextBelow(4)}`);
-  const member = () => `m${random.nextBelow(400)}`.padEnd(30, ".");
+  const member = () => `m${random.nextBelow(400)}`.padEnd(120, ".");
   const many = (make: () => Parts) => Array.from({ length: pick(1, 3, 200) }, make).flat();
-  const text = () => member().repeat(pick(1, 1, 700));
+  const text = () => member().repeat(pick(1, 1, 175));
   const [side, end, any] = [pick("LEFT", "right"), pick("MIN", "MAX"), pick(..."lszxt")];
   return pick<() => Parts>(
     () => ["RPUSH", key("l"), ...many(() => [member()])],
