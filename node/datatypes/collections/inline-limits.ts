@@ -9,7 +9,7 @@ import { LONG_RECORDS_LEVEL } from "../../meta/protocol-version.ts";
 export const SHORT_INLINE_BYTES = 2048;
 /** From LONG_RECORDS_LEVEL, a payload is also inline within both of these limits. */
 export const LONG_INLINE_BYTES = 16_384;
-export const LONG_INLINE_COUNT = 256;
+const LONG_INLINE_COUNT = 256;
 /** No inline collection has more elements, because each takes at least a byte. */
 export const MAX_INLINE_COUNT = SHORT_INLINE_BYTES;
 
