@@ -157,7 +157,8 @@ export class Expirer extends BackgroundRounds<ExpirerDeps> {
     const nowMs = this.deps.clock.monotonicMs();
     for (const [space, retryMs] of waiting) {
       // A search that is under way ends first, or it might never get past the same hashes.
-      if (!space.isDropped && (nowMs < retryMs || space.nextExpiryMs <= space.nowMs)) continue;
+      const isSearching = space.nextExpiryMs <= (this.#searchedUpToMs.get(space) ?? space.nowMs);
+      if (!space.isDropped && (nowMs < retryMs || isSearching)) continue;
       waiting.delete(space);
       searchAgain(space);
     }

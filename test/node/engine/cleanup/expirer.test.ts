@@ -3,6 +3,7 @@ import { expect, test, vi } from "vitest";
 import { OperatingError } from "../../../../node/base/errors.ts";
 import { DAMAGE_PAUSE_MS } from "../../../../node/engine/background-rounds.ts";
 import {
+  RECORD_HASH,
   RECORD_SET,
   RECORD_STRING,
   type RecordType,
@@ -361,4 +362,29 @@ test("each key is reported once and leaves no entry, whatever happens during the
     }),
     { numRuns: budget(40) },
   );
+});
+
+test("postponed fields are tried again in a slot whose keys expire all the time", async () => {
+  const harness = await EngineHarness.open();
+  const { engine, space, clock, nowMs } = harness;
+  await harness.run((tx) => {
+    const head = Buffer.alloc(13);
+    writeRecordHeader(head, 0, { type: RECORD_HASH, isTree: false, expireAtMs: 0, firstFieldExpiryMs: nowMs + 1 });
+    tx.writeRecord({ buf: Buffer.from("h"), start: 0, end: 1 }, head, Buffer.of(0), 0, 1);
+    for (let i = 1; i < 1000; i++) writeExpiring(tx, `k${i}`, { expireAtMs: nowMs + 4 * i });
+  });
+  await engine.flusher.flushAll();
+  const pass = (ms: number) => {
+    clock.advance(ms);
+    space.advanceTime(Math.max(nowMs, space.nowMs) + ms);
+  };
+  const removeSome = vi.fn().mockResolvedValueOnce(undefined).mockResolvedValue(0);
+  engine.expirer.fields = { removeSome, noteEmptied: () => {}, countStored: () => 0 };
+  // Further keys fall due during each search.
+  engine.expirer.listeners.push(() => pass(engine.expirer.expiredCount % 5 === 0 ? 1 : 0));
+  for (let i = 0; i < 20; i++) {
+    pass(100);
+    await engine.expirer.runRound();
+  }
+  expect(removeSome).toHaveBeenCalledTimes(2);
 });
