@@ -3,7 +3,7 @@
  * time, so that results of any size are replied or stored without being gathered first.
  */
 
-import { isPauseDue, type Steps } from "../../base/steps.ts";
+import type { Steps } from "../../base/steps.ts";
 import { RedisSet } from "../../datatypes/collections/set.ts";
 import {
   DifferenceMerge,
@@ -17,6 +17,7 @@ import {
 import { MemberStream } from "../../datatypes/zset/member-stream.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
 import { isWord, optionWord, readClampedInteger } from "../argument-reader.ts";
+import { openMergeSources } from "../elements/merge-sources.ts";
 import { openToReplace } from "../elements/open-collection.ts";
 import { missesSources, storeEvents } from "../events/event-rules.ts";
 import { inSteps, noTools } from "../steps/in-steps.ts";
@@ -35,18 +36,10 @@ const GROWTH_BYTES = 2 * UNMEASURED_BYTES;
 const MEMBER_BYTES = 12;
 
 /** Opens the sets of arguments [from, to); undefined after replying WRONGTYPE. */
-function* openSets({ argv, reply, tx }: DataContext, from: number, to: number): Steps<MergeSource[] | undefined> {
-  const sources: MergeSource[] = [];
-  for (let i = from; i < to; i++) {
-    const stream = MemberStream.ofSet(tx, argv, i);
-    if (stream === undefined) {
-      reply.error(ERRORS.wrongType);
-      return undefined;
-    }
-    sources.push({ stream, weight: 1 });
-    if (isPauseDue()) yield;
-  }
-  return sources;
+function* openSets(context: DataContext, from: number, to: number): Steps<MergeSource[] | undefined> {
+  const streams = yield* openMergeSources(context, { from, to }, MemberStream.ofSet);
+  if (streams === undefined) context.reply.error(ERRORS.wrongType);
+  return streams?.map((stream) => ({ stream, weight: 1 }));
 }
 
 function merge(operation: Operation, sources: readonly MergeSource[]): MemberMerge {

@@ -20,6 +20,7 @@ import { ScoredMembers } from "../../datatypes/zset/scored-members.ts";
 import { Zset } from "../../datatypes/zset/zset.ts";
 import { ERRORS, noInputKeyText } from "../../resp/error-texts.ts";
 import { isWord, optionWord, readClampedInteger, readDouble } from "../argument-reader.ts";
+import { openMergeSources } from "../elements/merge-sources.ts";
 import { openToReplace } from "../elements/open-collection.ts";
 import { missesSources, storeEvents } from "../events/event-rules.ts";
 import { inSteps } from "../steps/in-steps.ts";
@@ -54,20 +55,16 @@ const LIMIT = optionWord("limit");
 const AGGREGATES = (["sum", "min", "max"] as const).map((name) => ({ name, word: optionWord(name) }));
 
 /** Reads all arguments and opens the sources; the error to reply where something is wrong. */
-function* readRequest({ argv, tx }: DataContext, form: Form): Steps<Request | string> {
+function* readRequest(context: DataContext, form: Form): Steps<Request | string> {
+  const { argv } = context;
   const countIndex = form.purpose === "store" ? 2 : 1;
   const keyCount = readClampedInteger(argv, countIndex);
   if (keyCount === undefined) return ERRORS.notInteger;
   if (keyCount < 1) return noInputKeyText(form.name);
   if (keyCount > argv.count - countIndex - 1) return ERRORS.syntax;
-  const streams: MemberStream[] = [];
   const behindKeys = countIndex + 1 + keyCount;
-  for (let i = countIndex + 1; i < behindKeys; i++) {
-    const stream = MemberStream.ofScored(tx, argv, i);
-    if (stream === undefined) return ERRORS.wrongType;
-    streams.push(stream);
-    if (isPauseDue()) yield;
-  }
+  const streams = yield* openMergeSources(context, { from: countIndex + 1, to: behindKeys }, MemberStream.ofScored);
+  if (streams === undefined) return ERRORS.wrongType;
   return readOptions({ argv }, form, { streams, from: behindKeys });
 }
 

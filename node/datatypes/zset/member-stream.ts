@@ -17,9 +17,11 @@ const STEPS_A_SEARCH = 4;
 const WALK_MIN_FINDS = 64;
 const MAX_STEPS_A_FIND = 256;
 
+/** Hash, start, end and score. */
+const MEMBER_NUMBERS = 4;
+
 interface OrderedMember {
   readonly hash: number;
-  readonly buf: Buffer;
   readonly start: number;
   readonly end: number;
   readonly score: number;
@@ -33,7 +35,8 @@ export class MemberStream {
   readonly #hashKey: HashKey;
   readonly #set: RedisSet | undefined;
   readonly #zset: Zset | undefined;
-  #ordered: readonly OrderedMember[] = [];
+  /** The members of an inline sorted set, as MEMBER_NUMBERS each. Objects would take three times the memory. */
+  #ordered: number[] | undefined;
   #index = 0;
   /** Whether `find` walks on to each member, and does not search for it. */
   #isWalkedAlong = false;
@@ -60,6 +63,16 @@ export class MemberStream {
 
   count(): number {
     return this.#set?.count() ?? this.#zset?.count() ?? 0;
+  }
+
+  /** About the memory that the stream's record and its order take. */
+  get heldBytes(): number {
+    return ((this.#set ?? this.#zset)?.record.payloadSize ?? 0) + 8 * (this.#ordered?.length ?? 0);
+  }
+
+  /** Sorts an inline sorted set by hash, which the first `rewind` would do otherwise. */
+  putInOrder(): void {
+    if (this.#zset?.isTree === false) this.#ordered ??= orderByHash(this.#zset, this.#hashKey);
   }
 
   /** Prepares for about so many calls of `find`. It is not to be mixed with `next`. */
@@ -101,18 +114,18 @@ export class MemberStream {
     this.#index = 0;
     this.#set?.seek(0);
     if (this.#zset?.isTree) this.#zset.seekHash(0);
-    else if (this.#zset) this.#ordered = orderByHash(this.#zset, this.#hashKey);
+    else this.putInOrder();
   }
 
   /** Stands on the next member; false at the end. */
   next(): boolean {
     if (this.#set) return this.#nextOfSet(this.#set);
     if (this.#zset?.isTree) return this.#nextOfTree(this.#zset);
-    const member = this.#ordered[this.#index++];
-    if (member === undefined) return false;
-    this.element.set(member.buf, member.start, member.end);
-    this.hash = member.hash;
-    this.score = member.score;
+    const [ordered, at] = [this.#ordered, MEMBER_NUMBERS * this.#index++];
+    if (this.#zset === undefined || ordered === undefined || at >= ordered.length) return false;
+    this.hash = ordered[at] as number;
+    this.element.set(this.#zset.record.buf, ordered[at + 1] as number, ordered[at + 2] as number);
+    this.score = ordered[at + 3] as number;
     return true;
   }
 
@@ -133,12 +146,16 @@ export class MemberStream {
   }
 }
 
-function orderByHash(zset: Zset, hashKey: HashKey): OrderedMember[] {
+function orderByHash(zset: Zset, hashKey: HashKey): number[] {
+  const { buf } = zset.record;
   const members: OrderedMember[] = [];
   zset.seek(0);
   while (zset.next()) {
-    const { buf, start, end } = zset.element;
-    members.push({ hash: hash32(hashKey, buf, start, end), buf, start, end, score: zset.score });
+    const { start, end } = zset.element;
+    members.push({ hash: hash32(hashKey, buf, start, end), start, end, score: zset.score });
   }
-  return members.sort((a, b) => a.hash - b.hash || compareRanges(a.buf, a.start, a.end, b.buf, b.start, b.end));
+  members.sort((a, b) => a.hash - b.hash || compareRanges(buf, a.start, a.end, buf, b.start, b.end));
+  const numbers: number[] = [];
+  for (const { hash, start, end, score } of members) numbers.push(hash, start, end, score);
+  return numbers;
 }
