@@ -24,7 +24,7 @@ const SLOW = [
   "node/storage/{lost-files,space/real-files}",
   "operator/manager/{consensus/keeper,manager,moves/move-writes,moves/mover,moves/node-steps}",
   "packaging/tagged-version",
-  "releases/{archives,released-nodes}",
+  "releases/{archives,released-forms,released-nodes}",
   "sim/{large,ordered-keys,restored-metadata,stories}",
 ].map((pattern) => `test/${pattern}.test.ts`);
 

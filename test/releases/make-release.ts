@@ -9,7 +9,7 @@ import { copyFileSync, cpSync, existsSync, mkdirSync, readdirSync, readFileSync,
 import { join } from "node:path";
 import type { Redis } from "ioredis";
 import { hasEtcd, startEtcd } from "../support/managers/etcd.ts";
-import { putClusterRequest, putTableRequest } from "../support/managers/managers.ts";
+import { putTableRequest } from "../support/managers/managers.ts";
 import { ProcessCluster } from "../support/processes/process-cluster.ts";
 import { conditionLines } from "../support/reference/surface-conditions.ts";
 import { readFormatRows } from "./format-rows.ts";
@@ -17,6 +17,7 @@ import { ProgramCopy } from "./program-copy.ts";
 import { connectTable, NODES, packSet, type ReleaseContents, readAlone, readCluster, tablesAt } from "./release-set.ts";
 import { levelOf } from "./releases.ts";
 import { makeArchive } from "./sample-archive.ts";
+import { writeBufferedHash, writeStagedPages } from "./sample-level-five.ts";
 import { EDITED_KEY, writeLevelledEdits } from "./sample-level-four.ts";
 import { writeUsers } from "./sample-level-three.ts";
 import { writeFirstPart, writeSecondPart } from "./sample-parts.ts";
@@ -47,14 +48,22 @@ async function fillAlone(cluster: ProcessCluster, { program, level }: Release, e
     return await cluster.atAlone(use);
   };
   if (level >= 3) cluster.setPassword("only-for-tests");
-  await withRedis((redis) => writeFirstPart(redis, level));
+  await withRedis(async (redis) => {
+    await writeFirstPart(redis, level);
+    if (level >= 5) await writeBufferedHash(redis, "first");
+  });
   await cluster.end("SIGTERM");
   const contents = await withRedis(async (redis) => {
     await writeSecondPart(redis, level, true);
+    if (level >= 5) await writeBufferedHash(redis, "second");
     if (level >= 3) await writeUsers(redis, "default");
     const contents = await readAlone(redis, level);
     // The reading outlasts a flush. The same edits again give the same value, and are in the log alone.
     if (level >= 4) await writeLevelledEdits(redis, EDITED_KEY);
+    if (level >= 5) {
+      await writeStagedPages(redis);
+      await redis.hset("medium-hash", "field 8", "changed");
+    }
     return contents;
   });
   await cluster.end(end);
@@ -80,7 +89,7 @@ async function fillCluster(
     await Promise.all(writes);
   };
   await start();
-  await cluster.ask((client) => client.putCluster(putClusterRequest(NODES.length)));
+  await cluster.putCluster();
   // A table redirects only after the writes, because its leader may move between them.
   for (const [name, { clientRouting: _, ...spec }] of Object.entries(tables)) {
     await cluster.ask((client) => client.putTable(name, putTableRequest(spec)));
@@ -150,6 +159,7 @@ async function main(commit: string, wanted: readonly string[]): Promise<void> {
   mkdirSync(target, { recursive: true });
   const copy = new ProgramCopy(commit, ["examples", "crds", "charts", "docs"]);
   try {
+    await copy.bundle();
     const { program } = copy;
     cpSync(copy.path("examples"), join(target, "examples"), { recursive: true });
     // The definitions are links into the chart, and a release keeps their contents.

@@ -147,7 +147,9 @@ async function checkLevelledEdits(cluster: ProcessCluster, level: number, { isFi
   const keys = SLOT_KEYS.map((key) => `{${key}} edited`);
   await cluster.at("a", async (redis) => {
     const check = async () =>
-      expect(await redis.call("JSON.MGET", [...keys, "."])).toEqual(keys.map(() => EDITED_AT_LEVEL[level]));
+      expect(await redis.call("JSON.MGET", [...keys, "."])).toEqual(
+        keys.map(() => EDITED_AT_LEVEL[Math.min(level, 5)]),
+      );
     if (!isFirst) await check();
     await Promise.all(keys.map((key) => writeLevelledEdits(redis, key)));
     await check();

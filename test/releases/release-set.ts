@@ -156,7 +156,10 @@ export function packSet(directory: string, contents: ReleaseContents, file: stri
   const left = ["lock", "reserve", "LOCK", "LOG", "LOG.old"].map((name) => `--exclude=${name}`);
   const archive = execFileSync("tar", ["-c", "-C", directory, ...left, "--sort=name", "."], { maxBuffer: MAX_BYTES });
   // A window over the whole: nodes hold the same data.
-  const params = { [constants.BROTLI_PARAM_LGWIN]: constants.BROTLI_MAX_WINDOW_BITS };
+  const params = {
+    [constants.BROTLI_PARAM_QUALITY]: 9,
+    [constants.BROTLI_PARAM_LGWIN]: constants.BROTLI_MAX_WINDOW_BITS,
+  };
   writeFileSync(file, brotliCompressSync(archive, { params }));
 }
 

@@ -10,6 +10,7 @@ import { Redis } from "ioredis";
 import { LocalClusterProcess } from "../support/processes/local-cluster.ts";
 import type { CommandResult } from "../support/processes/program.ts";
 import { packSet, type ReleaseContents } from "./release-set.ts";
+import { writeBufferedHash } from "./sample-level-five.ts";
 import { writeFirstPart, writeSecondPart } from "./sample-parts.ts";
 import { linkSource, STANDBY_CLUSTER, STANDBY_MANIFEST } from "./sample-standby.ts";
 import { type KeyContents, readLibraries, readTable } from "./table-contents.ts";
@@ -66,6 +67,8 @@ async function fill(cluster: LocalClusterProcess, level: number, standbyFile: st
       const redis = new Redis({ port: cluster.clientPort(0), host: "127.0.0.1", username, password: "any" });
       try {
         await write(redis);
+        if (level >= 5 && username === "ledger")
+          await writeBufferedHash(redis, moment === "first" ? "first" : "second");
         tables[`${username} ${moment}`] = await readTable(redis, level);
         libraries[`${username} ${moment}`] = await readLibraries(redis, level);
       } finally {

@@ -2,6 +2,7 @@
 
 import type { Redis } from "ioredis";
 import { writeFirst, writeSecond } from "./sample-data.ts";
+import { writeFirstAtLevelFive, writeSecondAtLevelFive, writeStagedPages } from "./sample-level-five.ts";
 import { writeFirstAtLevelFour, writeSecondAtLevelFour } from "./sample-level-four.ts";
 import { writeFirstAtLevelThree, writeSecondAtLevelThree } from "./sample-level-three.ts";
 import { writeAcrossSlots, writeFirstAtLevelTwo, writeSecondAtLevelTwo } from "./sample-level-two.ts";
@@ -11,6 +12,7 @@ export async function writeFirstPart(redis: Redis, level: number): Promise<void>
   if (level >= 2) await writeFirstAtLevelTwo(redis);
   if (level >= 3) await writeFirstAtLevelThree(redis);
   if (level >= 4) await writeFirstAtLevelFour(redis);
+  if (level >= 5) await writeFirstAtLevelFive(redis);
 }
 
 export async function writeSecondPart(redis: Redis, level: number, hasOneLeader: boolean): Promise<void> {
@@ -18,5 +20,7 @@ export async function writeSecondPart(redis: Redis, level: number, hasOneLeader:
   if (level >= 2) await writeSecondAtLevelTwo(redis);
   if (level >= 2 && hasOneLeader) await writeAcrossSlots(redis);
   if (level >= 3) await writeSecondAtLevelThree(redis);
+  if (level >= 5) await writeSecondAtLevelFive(redis);
+  if (level >= 5 && hasOneLeader) await writeStagedPages(redis);
   if (level >= 4) await writeSecondAtLevelFour(redis);
 }

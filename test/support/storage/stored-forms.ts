@@ -1,0 +1,58 @@
+/** The forms in which a store has its records, for tests that must know which forms they reach. */
+
+import { isRecordKey, KIND_PAGE, recordKeyOffset } from "../../../node/engine/format/key-codec.ts";
+import { isRecordTree } from "../../../node/engine/format/record-format.ts";
+import { isHead, LONG_RECORD_BYTES } from "../../../node/engine/long-records/head.ts";
+import type { Store } from "../../../node/engine/store/store.ts";
+import { countBuffers } from "./stored-pages.ts";
+
+/** A long record is `split` into a head and a body from feature level 6 on, and `whole` before. */
+export type StoredForm = "short" | "whole" | "split" | "tree";
+
+export interface StoredForms {
+  /** By the key's name. Of two keys with one name, the one in the later generation and key space counts. */
+  readonly forms: Record<string, StoredForm>;
+  readonly bufferCount: number;
+}
+
+/** Generation 0 has the node's own keys. */
+const SLOT_DATA = { gte: Buffer.of(0, 0, 0, 0, 0, 0, 0, 1), lt: Buffer.of(0xff) };
+
+function formOf(value: Buffer): StoredForm {
+  if (isHead(value, 0)) return "split";
+  if (isRecordTree(value, 0)) return "tree";
+  return value.length < LONG_RECORD_BYTES ? "short" : "whole";
+}
+
+export async function readForms(store: Store): Promise<StoredForms> {
+  const iterator = store.iterate(SLOT_DATA);
+  const forms: Record<string, StoredForm> = {};
+  let bufferCount = 0;
+  for (let some = await iterator.next(1000); some.length > 0; some = await iterator.next(1000)) {
+    bufferCount += countBuffers(some.filter(({ key }) => key[8] === KIND_PAGE));
+    for (const { key, value } of some) {
+      if (isRecordKey(key)) forms[key.toString("latin1", recordKeyOffset(key))] = formOf(value);
+    }
+  }
+  await iterator.close();
+  return { forms, bufferCount };
+}
+
+/** Collects lines such as `hash: split to tree` from successive readings of a store. */
+export class FormChanges {
+  readonly #seen = new Set<string>();
+  #last: StoredForms["forms"] = {};
+
+  async read(store: Store): Promise<void> {
+    const { forms } = await readForms(store);
+    for (const [key, form] of Object.entries(forms)) this.#seen.add(`${key}: ${this.#last[key] ?? "short"} to ${form}`);
+    for (const [key, form] of Object.entries(this.#last)) if (!forms[key]) this.#seen.add(`${key}: ${form} to short`);
+    this.#last = forms;
+  }
+
+  /** The limits of a long record that these keys have not crossed. An absent key counts as short. */
+  findMissing(keys: readonly string[]): string[] {
+    const changes = ["short to split", "split to tree", "tree to split", "split to short"];
+    return keys.flatMap((key) => changes.map((change) => `${key}: ${change}`)).filter((line) => !this.#seen.has(line));
+  }
+}
