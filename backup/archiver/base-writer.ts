@@ -2,6 +2,7 @@
 
 import { ByteWriter } from "../../node/base/bytes/byte-writer.ts";
 import { OperatingError } from "../../node/base/errors.ts";
+import { levelOfEntry } from "../../node/shard/standby/copy-level.ts";
 import type { SnapshotBegin, SnapshotChunk, SnapshotEnd } from "../../node/wire/replication/snapshot.ts";
 import { baseFolder, basePartKey } from "../archive/names.ts";
 import { type BaseCopy, packPart } from "../archive/objects.ts";
@@ -21,6 +22,8 @@ export class BaseWriter {
   #part: ByteWriter;
   #partEntryCount = 0;
   #chunkCount = 0;
+  /** A snapshot can have data of a new feature level before the archiver has the topology with that level. */
+  #entryLevel = 0;
 
   constructor(
     context: TableContext,
@@ -53,7 +56,9 @@ export class BaseWriter {
     if (number !== this.#chunkCount++) throw new OperatingError("BadSnapshot", "a chunk of the snapshot is missing");
     const part = this.#part;
     let sizeBytes = 0;
-    for (const { key, value } of entries) {
+    for (const entry of entries) {
+      const { key, value } = entry;
+      this.#entryLevel = Math.max(this.#entryLevel, levelOfEntry(entry));
       part.bytes(key, 0, key.length);
       part.bytes(value, 0, value.length);
       sizeBytes += key.length + value.length;
@@ -109,7 +114,7 @@ export class BaseWriter {
     const upload: Promise<void> = partUploads
       .run(async () => {
         started.resolve();
-        const bytes = await packPart(header, part.written(), archiveLevel(this.#context));
+        const bytes = await packPart(header, part.written(), Math.max(archiveLevel(this.#context), this.#entryLevel));
         this.#recycle(part);
         await store.put(basePartKey(this.folder, header.part), bytes, { signal: this.#signal });
         copy.storedBytes += bytes.length;

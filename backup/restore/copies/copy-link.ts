@@ -8,8 +8,9 @@ import { ByteWriter } from "../../../node/base/bytes/byte-writer.ts";
 import { writeEntry } from "../../../node/base/bytes/entry-view.ts";
 import { codeOf, messageOf } from "../../../node/base/errors.ts";
 import { redisSlotRange } from "../../../node/meta/slot.ts";
-import type { CopyShape } from "../../../node/meta/tables/restore-copies.ts";
+import { type CopyShape, PAGE_TAG } from "../../../node/meta/tables/restore-copies.ts";
 import type { SnapshotEntry } from "../../../node/shard/replica/replica-log.ts";
+import { isLongCollection, KIND_LEVEL_MARK, LEVEL_MARK } from "../../../node/shard/standby/copy-level.ts";
 import type { ClusterNode } from "../../../operator/redis/link.ts";
 import type { Lane } from "../../../operator/redis/routed-server.ts";
 
@@ -40,6 +41,7 @@ export class CopyLink {
   #place: CopyPlace | undefined;
   #chunk = newChunk();
   #full: Buffer[] = [];
+  #isMarked = false;
   /** Oldest first. */
   #inFlight: Promise<unknown>[] = [];
 
@@ -56,6 +58,7 @@ export class CopyLink {
     const request = JSON.stringify({ ...this.#shape, slot, sizeBytes });
     this.#chunk = newChunk();
     this.#full = [];
+    this.#isMarked = false;
     this.#inFlight = [];
     await lane.attempt(async () => {}).catch(failCopy);
     const node = lane.target.leaderOfRedisSlot(redisSlotRange(slot, this.#shape.slots).first);
@@ -63,6 +66,10 @@ export class CopyLink {
   }
 
   add(tag: number, item: SnapshotEntry): void {
+    if (!this.#isMarked && tag !== PAGE_TAG && isLongCollection(item.value, 0, item.value.length)) {
+      this.#isMarked = true;
+      this.add(KIND_LEVEL_MARK, LEVEL_MARK);
+    }
     this.#chunk.u8(tag);
     writeEntry(this.#chunk, item);
     if (this.#chunk.length < CHUNK_BYTES) return;

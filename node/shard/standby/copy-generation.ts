@@ -8,17 +8,16 @@ import { EntryView, sizeOfEntry } from "../../base/bytes/entry-view.ts";
 import { hash32 } from "../../base/bytes/hash.ts";
 import { Pace } from "../../base/time/pace.ts";
 import { DatabaseMap } from "../../engine/format/database-map.ts";
-import { isDataKey, isIndexKind, KIND_PAGE, recordKey } from "../../engine/format/key-codec.ts";
+import { isDataKey, isIndexKind, recordKey } from "../../engine/format/key-codec.ts";
 import { RECORD_STRING } from "../../engine/format/record-format.ts";
 import type { SlotRecord } from "../../engine/format/slot-record.ts";
-import { BUFFER, WRITE_BUFFER_LEVEL } from "../../engine/trees/buffer-page.ts";
 import { INTERNAL_DATABASE } from "../../meta/tables/databases.ts";
 import { estimateCompressedShare } from "../copies/compressed-share.ts";
 import { IncomingCopy, WRITE_BYTES } from "../copies/incoming-copy.ts";
 import { type SlotCopiesDeps, spaceOf } from "../copies/slot-switch.ts";
 import type { SnapshotEntry, SnapshotState } from "../replica/replica-log.ts";
 import type { SlotShard } from "../slot-shard.ts";
-import { UPGRADE } from "./part-check.ts";
+import { KIND_LEVEL_MARK, levelOfEntry } from "./copy-level.ts";
 import { refusal } from "./refusal.ts";
 
 /** The database commits nothing during a sync, so fewer and larger batches keep it busier. */
@@ -52,11 +51,11 @@ export class CopyGeneration {
       const isView = entry instanceof EntryView;
       const keyBytes = isView ? entry.keyEnd - entry.keyStart : entry.key.length;
       const kind = (isView ? entry.buf[entry.keyStart] : entry.key[0]) ?? 0;
-      if (kind === KIND_PAGE) this.#checkLevel(entry);
+      this.#checkLevel(levelOfEntry(entry));
       if (isDataKey(kind, keyBytes)) {
         this.#gathered.push(entry);
         this.#uncheckedBytes += sizeBytes;
-      } else if (!isIndexKind(kind)) {
+      } else if (!isIndexKind(kind) && kind !== KIND_LEVEL_MARK) {
         const problem = `the copy of slot ${this.#shard.slot} has a key of kind ${kind} with ${keyBytes} bytes`;
         throw refusal("BadEntries", `${problem}; upgrade this cluster, or check the archive with pika backup verify`);
       }
@@ -134,12 +133,15 @@ export class CopyGeneration {
     });
   }
 
-  /** A cluster at a lower level may still have, or go back to, nodes that cannot read write buffers. */
-  #checkLevel(page: SnapshotEntry): void {
+  /** A cluster at a lower level may still have, or go back to, nodes that cannot read the entry. */
+  #checkLevel(neededLevel: number): void {
     const level = this.#deps.node.deps.level();
-    if (level >= WRITE_BUFFER_LEVEL || page.value[0] !== BUFFER) return;
-    const problem = `the copy of slot ${this.#shard.slot} needs feature level ${WRITE_BUFFER_LEVEL}`;
-    throw refusal("EntryTooNew", `${problem}, and this cluster has ${level}: ${UPGRADE}`);
+    if (level >= neededLevel) return;
+    const problem = `the copy of slot ${this.#shard.slot} needs feature level ${neededLevel}`;
+    throw refusal(
+      "EntryTooNew",
+      `${problem}, and this cluster has ${level}: upgrade it to the source's release, and raise its feature level`,
+    );
   }
 
   #checkRoom(sizeBytes: number): void {

@@ -21,7 +21,7 @@ import type { ShardNodeDeps } from "../shard-node.ts";
 import { refusal } from "./refusal.ts";
 import { EntryStream, type SourceEntry } from "./source-entries.ts";
 
-export const UPGRADE = "upgrade the standby's cluster to the source's release, and raise its feature level";
+const UPGRADE = "upgrade the standby's cluster to the source's release, and raise its feature level";
 /** An error shows this much of a command's name. */
 const SHOWN_NAME_LENGTH = 64;
 

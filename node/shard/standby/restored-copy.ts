@@ -21,6 +21,7 @@ import { DATABASE_COUNT } from "../../meta/tables/databases.ts";
 import { type CopyShape, PAGE_TAG } from "../../meta/tables/restore-copies.ts";
 import type { SnapshotEntry } from "../replica/replica-log.ts";
 import type { CopyAtLeader } from "./copy-at-leader.ts";
+import { KIND_LEVEL_MARK, LEVEL_MARK } from "./copy-level.ts";
 import { refusal } from "./refusal.ts";
 
 const GENERATION_BYTES = 8;
@@ -61,13 +62,14 @@ export class RestoredCopy {
     this.#layout = hashLayout(place.slots);
   }
 
-  /** It keeps the chunk for a while. @throws OperatingError BadEntries, NoRoom or NotLeading. Only `abort` may follow. */
+  /** It keeps the chunk for a while. @throws OperatingError BadEntries, EntryTooNew, NoRoom or NotLeading. Only `abort` may follow. */
   async write(chunk: Buffer): Promise<void> {
     const input = new ByteReader((problem) => this.#refuse(problem), chunk);
     const entries: SnapshotEntry[] = [];
     while (input.remaining > 0) {
       const tag = input.u8();
       if (tag === PAGE_TAG) this.#addPage(readEntry(input), entries);
+      else if (tag === KIND_LEVEL_MARK) entries.push({ key: LEVEL_MARK.key, value: readEntry(input).value });
       else this.#addRecord(tag, readEntry(input), entries);
     }
     await this.#copy.write(entries);

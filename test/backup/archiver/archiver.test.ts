@@ -65,6 +65,18 @@ test("objects have the cluster's feature level, so that the release before can r
   expect(new Set(levels)).toEqual(new Set([world.topology.featureLevel]));
 });
 
+test("a part with a long inline collection has level 6, although the archiver's topology lags", async () => {
+  const world = await ArchiverWorld.create();
+  world.featureLevel = 5;
+  world.entryLevel = 6;
+  await world.finish(world.machine(world.leader).run(0, "RPUSH", "feed", "x".repeat(3000)));
+  await world.write();
+  world.startArchiver();
+  await world.archived();
+  const parts = [...world.store.objects].filter(([key]) => key.endsWith("/000000"));
+  expect(parts.map(([, bytes]) => bytes.readUInt16BE(6)).filter((level) => level !== 5)).toEqual([6]);
+});
+
 test("archives a table that was never written", async () => {
   const world = await ArchiverWorld.create();
   world.startArchiver();

@@ -78,6 +78,8 @@ export class ArchiverWorld {
   leader = 0;
   epoch = 1;
   featureLevel = 3;
+  /** The level of the nodes' entries. */
+  entryLevel = 1;
   readonly #prng: Prng;
   readonly #ends = NODES.map(() => new ArchiveEnds({ clock: this.clock, logger: silentLogger }));
   readonly #sources = this.machines.map(
@@ -98,7 +100,11 @@ export class ArchiverWorld {
     const hasOrderedKeys = () => table.orderedKeys === true;
     world.table = table;
     for (const [node, machine] of world.machines.entries()) {
-      await machine.start({ isArchived: () => world.table?.isArchived === true, hasOrderedKeys });
+      await machine.start({
+        isArchived: () => world.table?.isArchived === true,
+        hasOrderedKeys,
+        level: () => world.entryLevel,
+      });
       await machine.host.create(world.slots.map((slot) => ({ table: TABLE, slot, replica: replicaOf(node, slot) })));
     }
     await world.#takeRoles();

@@ -4,6 +4,7 @@ import { nextTurn } from "../../../../node/base/clock.ts";
 import { incomingGenerationRange, pageKey } from "../../../../node/engine/format/key-codec.ts";
 import { makeBuffer } from "../../../../node/engine/trees/buffer-page.ts";
 import { INTERNAL_DATABASE } from "../../../../node/meta/tables/databases.ts";
+import { LEVEL_MARK } from "../../../../node/shard/standby/copy-level.ts";
 import { fillCopy, makeSource, STRINGS } from "../../../support/replication/source-copy.ts";
 import { TestDataPlane, TestDisk } from "../../../support/storage/test-data-plane.ts";
 import { TABLE } from "../../../support/storage/test-log.ts";
@@ -183,14 +184,21 @@ describe("a copy at a leader", () => {
     expect(await countIncoming(node)).toBe(0);
   });
 
-  test("takes write buffers only from feature level 5 on", async () => {
-    const value = makeBuffer({ firstPage: 2, limitBytes: 1, hasFilter: false });
+  const buffer = makeBuffer({ firstPage: 2, limitBytes: 1, hasFilter: false });
+  test.each([
+    ["a write buffer", 5, { key: pageKey(1, 1, 1).subarray(8), value: buffer }],
+    ["a long inline hash without a mark", 6, { key: Buffer.of(1, 0, 0, 0, 0), value: Buffer.alloc(2050, 3) }],
+    ["the mark", 6, LEVEL_MARK],
+  ])("takes %s only from feature level %i on", async (_, needed, entry) => {
     const write = async (level: number) => {
       const [node, { state }] = [await startLeader({ level: () => level }), await makeSource()];
-      await (await node.replica(0).openCopy(state)).write([{ key: pageKey(1, 1, 1).subarray(8), value }]);
+      await (await node.replica(0).openCopy(state)).write([entry]);
     };
-    await expect(write(4)).rejects.toMatchObject({ code: "EntryTooNew", message: expect.stringContaining("level 5") });
-    await write(5);
+    await expect(write(needed - 1)).rejects.toMatchObject({
+      code: "EntryTooNew",
+      message: expect.stringContaining(`level ${needed}`),
+    });
+    await write(needed);
   });
 
   test.each([[[]], [[9, 0, 0, 0, 0, 0]], [[2, 0]]])("refuses the key %j", async (key) => {
