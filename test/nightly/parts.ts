@@ -62,6 +62,7 @@ export const PARTS: Readonly<Record<string, Part>> = {
   "apps-consistent": long("apps", "ARGS=--consistent"),
   // No registry has the specs of node-redis, so those are run by hand.
   "apps-modules": long("module-suites", "ARGS=redis-py redis-om"),
+  shapes: long("shapes"),
   programs: long("programs"),
   image: long("image"),
   release: long("release"),
