@@ -12,6 +12,7 @@ import { LinkedNodes } from "../support/nodes/linked-nodes.ts";
 import type { RedisVersion } from "../support/random-commands/family.ts";
 import { findRedisServer } from "../support/redis/redis-releases.ts";
 import { RedisServer } from "../support/redis/redis-server.ts";
+import type { FormChanges } from "../support/storage/stored-forms.ts";
 import { countBuffers, readPages } from "../support/storage/stored-pages.ts";
 import { BEGINNING, CONNECTION_COUNT, DATABASES, Round, type Step, type Words } from "./round.ts";
 import { elementsOf, findDifference, movesKeys } from "./same-reply.ts";
@@ -129,8 +130,11 @@ export class Comparison {
     this.#clock.close();
   }
 
-  /** Runs the round of a seed on empty databases. @throws Difference at the first one. */
-  async run(seed: number): Promise<void> {
+  /**
+   * Runs the round of a seed on empty databases. @throws Difference at the first one.
+   * @param changes reads the leader's store before each batch.
+   */
+  async run(seed: number, changes?: FormChanges): Promise<void> {
     const round = new Round(seed, this.#version);
     this.#round.hasMovedKeys = false;
     const nodes = [...Array.from({ length: CONNECTION_COUNT }, (_, node) => node), 0, 1];
@@ -144,7 +148,8 @@ export class Comparison {
       await atFollower.ours.exchange([["readonly"]]);
       let batchCount = 0;
       for (const { connection, steps, laterMs, isFlushed, isSliced } of round.batches()) {
-        if (isFlushed) await this.#nodes.node(0).plane.engine.flusher.flushAll();
+        if (isFlushed || changes) await this.#nodes.node(0).plane.engine.flusher.flushAll();
+        await changes?.read(this.#nodes.node(0).store);
         this.#isSliced = isSliced;
         this.#clock.advance(laterMs);
         // A node reads the clock once in a turn.

@@ -16,6 +16,7 @@ import { keyFamily } from "../support/random-commands/keys.ts";
 import { LargeCollections } from "../support/random-commands/large-collections.ts";
 import { lcsFamily } from "../support/random-commands/lcs.ts";
 import { listFamily } from "../support/random-commands/lists.ts";
+import { MediumValues } from "../support/random-commands/medium-values.ts";
 import { setFamily } from "../support/random-commands/sets.ts";
 import { sortFamily } from "../support/random-commands/sort.ts";
 import { sortedSetFamily } from "../support/random-commands/sorted-sets.ts";
@@ -49,8 +50,12 @@ export const CONNECTION_COUNT = 3;
 export const DATABASES = ["0", "1", "15"];
 /** The round of each multiple of this seed has a large hash, set and sorted set in place of families. */
 export const LARGE_SEED = 101;
+/** The rounds of the other multiples of this seed have values of some kB. */
+export const MEDIUM_SEED = 13;
 const ROUND_BATCHES = 20;
 const BATCH_PIECES = 30;
+/** The families' collections have a few kB. In half of the rounds their longest element gets this size, so that they become trees. */
+const STRETCHED_BYTES = 16_000;
 /**
  * The clock goes on by multiples of this, and no time to live is one. A key expires here in its last millisecond, and in
  * Redis after it.
@@ -137,20 +142,25 @@ export class Round {
   readonly #random: RandomSource;
   readonly #families: readonly CommandFamily[];
   readonly #large: LargeCollections | undefined;
+  readonly #medium: MediumValues | undefined;
+  readonly #longBytes: number;
 
   constructor(seed: number, version: RedisVersion) {
     this.protocol = seed % 2 === 0 ? 3 : 2;
+    this.#longBytes = seed % 4 < 2 ? STRETCHED_BYTES : 0;
     this.#random = new RandomSource(seed, version);
     const families = this.#random.picks(version === "8" ? REDIS_8_FAMILIES : FAMILIES, 1, 3);
     const apart = families.flatMap((family) => KEPT_APART.get(family) ?? []);
     this.#families = families.filter((family) => !apart.includes(family));
     this.#large = seed % LARGE_SEED === 0 ? new LargeCollections(this.#random) : undefined;
+    this.#medium = seed % MEDIUM_SEED === 0 && !this.#large ? new MediumValues(this.#random) : undefined;
   }
 
   *batches(): Iterable<Batch> {
     const random = this.#random;
     for (let i = 0; i < ROUND_BATCHES; i++) {
-      const steps = Array.from({ length: BATCH_PIECES }, () => this.#piece()).flat();
+      const steps: Step[] = this.#medium?.resize(i).map((command) => ({ command })) ?? [];
+      steps.push(...Array.from({ length: BATCH_PIECES }, () => this.#piece()).flat());
       if (i === 0 && this.#large) steps.unshift(...this.#large.fill().map((command) => ({ command })));
       // Other connections and the clock have their turn before the next EXEC of this one.
       if (random.chance(0.3)) steps.push(this.#watch());
@@ -163,8 +173,8 @@ export class Round {
   #piece(): Step[] {
     const random = this.#random;
     const kind = random.integer(0, 99);
-    const large = this.#large?.draw().map((command) => ({ command }));
-    if (large) return kind < 20 ? this.#transaction(large) : large;
+    const sized = (this.#large ?? this.#medium)?.draw().map((command) => ({ command }));
+    if (sized) return kind < 20 ? this.#transaction(sized) : sized;
     if (kind < 8) return this.#transaction(this.#some(true));
     if (kind < 14) return [this.#script()];
     if (kind < 15) return [this.#watch()];
@@ -189,7 +199,8 @@ export class Round {
   }
 
   #watch(): Step {
-    const hasOtherWatch = this.#families.some((family) => WATCHED_OTHERWISE.includes(family));
+    const hasOtherWatch =
+      this.#medium !== undefined || this.#families.some((family) => WATCHED_OTHERWISE.includes(family));
     const keys = this.#random.picks(hasOtherWatch ? OWN_KEYS : [...KEYS, ...OWN_KEYS], 1, 2);
     return { command: this.#random.chance(0.1) ? ["unwatch"] : ["watch", ...keys] };
   }
@@ -285,7 +296,9 @@ export class Round {
     if (random.chance(0.07)) return { command: this.#beyondFamilies() };
     // Without their hash tags the keys of geo and SORT lie in any slots.
     const generated = random.pick(this.#families).generate(random);
-    const words = generated.map((word) => (word[0] === "{" ? word.replace(/^\{(\w)\}/, "$1:") : word));
+    const words = generated
+      .map((word) => (word[0] === "{" ? word.replace(/^\{(\w)\}/, "$1:") : word))
+      .map((word) => (word.startsWith("longlong") ? word.padEnd(this.#longBytes, "long") : word));
     return { command: random.chance(0.1) ? this.#repeatKeys(words) : words };
   }
 

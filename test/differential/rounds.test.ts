@@ -4,10 +4,12 @@ import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { hasMicromamba, MICROMAMBA_ADVICE } from "../support/conda.ts";
 import { canRun } from "../support/not-run.ts";
 import { seeds } from "../support/random-budget.ts";
+import { MEDIUM_KEYS } from "../support/random-commands/medium-values.ts";
 import { hasRedis } from "../support/redis/side-by-side.ts";
+import { FormChanges } from "../support/storage/stored-forms.ts";
 import { Comparison } from "./comparison.ts";
 import { findUnsent } from "./option-coverage.ts";
-import { LARGE_SEED } from "./round.ts";
+import { LARGE_SEED, MEDIUM_SEED } from "./round.ts";
 import { findDifference } from "./same-reply.ts";
 import { FAKETIME_LIBRARY } from "./shared-clock.ts";
 
@@ -57,6 +59,12 @@ describe.runIf(hasReleases && hasClock).each(["7.4", "8"] as const)("a table of 
 
   // Redis 8 has further commands and options, which are not supported.
   if (version === "8") return;
+
+  it("they are the same for values that cross the limits of a long record in both directions", async () => {
+    const changes = new FormChanges();
+    for (const multiple of [1, 2]) await comparison.run(multiple * MEDIUM_SEED, changes);
+    expect(changes.findMissing(MEDIUM_KEYS)).toEqual([]);
+  });
 
   it("they are the same for collections with write buffers", async () => {
     await comparison.run(LARGE_SEED);

@@ -11,7 +11,8 @@ import { listLevelTables } from "../../node/base/level-files/level-tables.ts";
 import { ProcessCluster } from "../support/processes/process-cluster.ts";
 import { waitFor } from "../support/wait-for.ts";
 
-const VALUE = "x".repeat(900);
+/** A hundredth of the values are stored as a head and a body. */
+const textOf = (key: string) => key.padEnd(key.endsWith("00") ? 8000 : 900, "x");
 /** More than a memtable holds: some of it is in tables soon. */
 const KEYS = Array.from({ length: 24_000 }, (_, i) => `key-${i}`);
 
@@ -35,7 +36,7 @@ test("a node that a failing disk ended says so, and is replaced from the others"
   await cluster.create({ slots: 2, replicas: 2 });
   await waitFor(async () => (await cluster.leadsOf("a")) > 0, { timeoutMs: 60_000 });
   const writer = cluster.client("b");
-  await forAll(writer, (redis, key) => redis.set(key, VALUE));
+  await forAll(writer, (redis, key) => redis.set(key, textOf(key)));
   expect(await writer.wait(1, 60_000)).toBe(1);
   const database = join(cluster.directory, "a", "database");
   await waitFor(() => listLevelTables(database).length > 0, {
@@ -57,6 +58,8 @@ test("a node that a failing disk ended says so, and is replaced from the others"
     .poll(async () => (await cluster.ask((client) => client.status())).notes)
     .toContainEqual(expect.stringMatching(/^a has damaged data \(.*\.ldb.*resyncing/));
   expect(
-    (await forAll(cluster.client("a"), (redis, key) => redis.get(key))).filter((value) => value !== VALUE),
+    (await forAll(cluster.client("a"), (redis, key) => redis.get(key))).filter(
+      (value, i) => value !== textOf(KEYS[i] as string),
+    ),
   ).toEqual([]);
 });

@@ -109,7 +109,7 @@ async function describeTable(name: string): Promise<object> {
 /** Values of all forms in one slot. Those named `brief` expire at `briefMs`. */
 async function fill(redis: Redis, tag: string, briefMs: number): Promise<void> {
   const writes = redis.pipeline().set(`${tag}long`, "x".repeat(100_000)).set(`${tag}late`, "v", "PXAT", FAR_MS);
-  for (const count of [3, 600]) {
+  for (const count of [3, 120, 600]) {
     const elements = numbers(count);
     const pairs = elements.flatMap((i) => [i, i.padEnd(20, ".")]);
     writes.rpush(`${tag}list${count}`, ...pairs).sadd(`${tag}set${count}`, ...pairs);

@@ -3,6 +3,7 @@
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import {
+  bodyRange,
   expiryRange,
   recordKeyOffset,
   recordRange,
@@ -98,6 +99,41 @@ test("commands over a large collection with a damaged page get the error", async
   expect(await findUnrefused(node, commands)).toEqual([]);
   expect(await node.ask("SREM", "large", ...numberedKeys("member:", 30_000))).toEqual({ error: `ERR ${DAMAGE_TEXT}` });
   expect(await node.ask("SCARD", "large")).toBe(30_000);
+});
+
+const ELEMENTS = numberedKeys("an element of a long record:", 200);
+
+test.each([
+  ["SET", [ELEMENTS.join()], ["GET long", "APPEND long x"]],
+  ["HSET", ELEMENTS, ["HGETALL long", "HSET long f v"]],
+  ["SADD", ELEMENTS, ["SSCAN long 0", "SPOP long"]],
+  ["ZADD", ELEMENTS.flatMap((member) => ["1", member]), ["ZRANGE long 0 1", "ZADD long 1 m"]],
+  ["RPUSH", ELEMENTS, ["LINDEX long 0", "LPUSH long x"]],
+])("commands on the damaged body of a long %s get the error, and SCAN lists its key", async (name, words, lines) => {
+  const node = await startWith(
+    [
+      [name, "long", ...words],
+      ["SET", "short", "v"],
+    ],
+    { slots: 1 },
+  );
+  await node.damage(0, (generation) => bodyRange(records(generation)));
+  const commands = [...lines, "DUMP long", "RENAME long other"].map((line) => line.split(" "));
+  expect(await findUnrefused(node, commands)).toEqual([]);
+  expect(await node.ask("SCAN", "0")).toEqual(["0", expect.arrayContaining(["long", "short"])]);
+  expect(await node.ask("GET", "short")).toBe("v");
+});
+
+test("the expirer and an export pass damaged bodies", async () => {
+  const node = await startWith(
+    KEYS.slice(0, 100).map((key) => ["SET", key, ELEMENTS.join(), "EX", "3600"]),
+    { slots: 1 },
+  );
+  await node.damage(0, (generation) => bodyRange(records(generation)), { from: 40, count: 3 });
+  const { text } = await exportFile(node.url, join(makeFolder(), "dump.rdb"));
+  expect(text).toMatch(/wrote 97 keys .*; 3 could not be written/);
+  node.spaceOf(0).advanceTime(Date.now() + 7_200_000);
+  await waitFor(() => node.spaceOf(0).keyCount <= 3, { what: "all intact records to expire" });
 });
 
 test("ordered scans of a damaged index get the error, and those of other slots their keys", async () => {

@@ -9,6 +9,7 @@ import { isDeepStrictEqual } from "node:util";
 import { Redis } from "ioredis";
 import { delay, SystemClock } from "../../../node/base/clock.ts";
 import { waitFor } from "../wait-for.ts";
+import { findWrongSwings, swingCommand } from "./swinging-values.ts";
 
 const clock = new SystemClock();
 /** Appends in one pipeline, each to the next list. */
@@ -44,7 +45,7 @@ export interface ListWriterOptions extends ListPlace {
   readonly isSerial?: boolean;
   /** A connection that gives no answer for so long is replaced. */
   readonly timeoutMs?: number;
-  /** Each append is a transaction that also changes a counter, a string, a hash and a second list. Not with `tags`. */
+  /** Each append is a transaction that also changes a counter, a string, a hash, a second list and swinging values. Not with `tags`. */
   readonly hasShadows?: boolean;
 }
 
@@ -218,6 +219,7 @@ const emptiesRecent = (value: string) => numberOf(value) % 7 === 0;
 async function appendWithShadows(redis: Redis, key: string, value: string): Promise<void> {
   const multi = redis.multi().rpush(key, value).incr(`{${key}}count`).set(`{${key}}last`, textOf(value));
   multi.hset(`{${key}}fields`, fieldOf(value), value);
+  multi.call(...swingCommand(key, `{${key}}`));
   if (emptiesRecent(value)) multi.del(`{${key}}recent`);
   else multi.rpush(`{${key}}recent`, value);
   for (const [error] of (await multi.exec()) ?? [[new Error("EXEC returned nil")]]) if (error) throw error;
@@ -236,7 +238,9 @@ async function compareShadows(redis: Redis, key: string, values: readonly string
     redis.hgetall(`{${key}}fields`),
     redis.lrange(`{${key}}recent`, 0, -1),
   ]);
-  return isDeepStrictEqual(found, wanted) ? [] : [`${key}: its shadows do not match it: ${JSON.stringify(found)}`];
+  if (!isDeepStrictEqual(found, wanted)) return [`${key}: its shadows do not match it: ${JSON.stringify(found)}`];
+  const wrong = await findWrongSwings((name, ...words) => redis.call(name, words), `{${key}}`, values.length);
+  return wrong.map((shadow) => `${key}: its shadow ${shadow} does not match it`);
 }
 
 /**

@@ -1,6 +1,7 @@
-/** The workloads that keep their sequence in a list, and add each number to a hash or a set in the same transaction. */
+/** The workloads that keep their sequence in a list, and change other collections in the same transaction. */
 
 import type { RespClient, Words } from "../../support/clients/resp-client.ts";
+import { findWrongSwings, swingCommand } from "../../support/clients/swinging-values.ts";
 import { demand, list, numbers, type Place, scan, transact, type Workload } from "./workload.ts";
 
 /** No wrong clock of a step reaches it. */
@@ -41,7 +42,7 @@ function besideList({ count, add, check }: Collection): Workload {
 }
 
 /** Long enough for the hash to outgrow its record. */
-const fieldValueOf = (value: number) => `${value}`.repeat(20);
+const fieldValueOf = (value: number) => `${value}`.repeat(150);
 const pairsOf = (flat: readonly string[]) =>
   flat.flatMap((field, at) => (at % 2 === 0 ? `${field}=${flat[at + 1]}` : []));
 
@@ -99,8 +100,24 @@ function isRightExpiry(foundMs: number, writtenMs: number, { expiries }: { reado
   return foundMs === (expiries === "Drop" ? -1 : writtenMs);
 }
 
+/** Values of all types change their stored forms with every few writes. */
+const swinging: Workload = {
+  ...list,
+  async append(connection, { key }, value) {
+    const [length] = await transact(connection, ["RPUSH", key, value], swingCommand(key, `${key}:`));
+    return Number(length);
+  },
+  async readAll(connection, place) {
+    const all = await list.readAll(connection, place);
+    const wrong = await findWrongSwings((...words) => connection.ask(...words), `${place.key}:`, all.length);
+    demand(wrong.length === 0, `${wrong.join(", ")} do not match a list of ${all.length}`);
+    return all;
+  },
+};
+
 export const COLLECTION_WORKLOADS = {
   hash,
+  swinging,
   set: { ...set, isLight: true },
   "expiring-fields": expiringFields,
 } as const;

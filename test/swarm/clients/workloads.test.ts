@@ -101,7 +101,7 @@ const readAll = async (name: WorkloadName, ...replies: Reply[]) =>
   WORKLOADS[name].readAll(await connectTo(...replies.map(resp)), PLACE);
 
 test("hash and set fail if the collection differs from its list", async () => {
-  const pair = ["7", "7".repeat(20)];
+  const pair = ["7", "7".repeat(150)];
   expect(await readAll("hash", ["7"], pair, ["0", pair])).toEqual([7]);
   await expect(readAll("hash", ["7"], ["7", "x"])).rejects.toThrow("HGETALL differs");
   await expect(readAll("hash", ["7"], pair, ["0", []])).rejects.toThrow("HSCAN differs");

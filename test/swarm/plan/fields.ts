@@ -101,6 +101,7 @@ export const CLUSTER_FIELDS: readonly Field[] = [
   { path: "nodes.config.fsync", share: 0.6, edits: 2, draw: oneOf("always", "everysec", "no") },
   { path: "nodes.config.cacheBytes", share: 0.5, edits: 0, draw: oneOf("4Mi", "32Mi") },
   { path: "nodes.config.ioThreads", share: 0.5, edits: 0, since: "0.4.0", draw: oneOf(0, 1, 2) },
+  { path: "nodes.config.compression", share: 0.5, edits: 0, since: "0.6.0", draw: oneOf("lz4", "zstd") },
   { path: "nodes.config.memoryBytes", share: 0.3, edits: 0, draw: oneOf(200 * MIB, 256 * MIB) },
   // These fit the small disks, and let the background check find damage within a step.
   { path: "nodes.config.segmentBytes", share: 1, draw: oneOf("1Mi", "4Mi") },
