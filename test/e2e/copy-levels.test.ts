@@ -70,7 +70,8 @@ describe.runIf(hasCommit(RELEASE, "copies of feature level 6"))("copies of featu
     await expect.poll(() => read(target, "restored"), PATIENCE).toEqual(expected);
     expect(target.log("restore-restored")).toMatch(/needs feature level 6.*key by key/);
     await target.down();
-    expect(JSON.parse(readFileSync(join(target.dataOf("node-0"), "identity.json"), "utf8")).version).toBe(2);
+    const identity = readFileSync(join(target.dataOf("node-0"), "identity.json"), "utf8");
+    expect(JSON.parse(identity)).toMatchObject({ formatVersion: 2 });
   });
 
   test("0.5.0 refuses the archive, and its nodes refuse the copies that today's program sends", async () => {
