@@ -2,7 +2,7 @@
 
 import { ByteWriter } from "../../node/base/bytes/byte-writer.ts";
 import { OperatingError } from "../../node/base/errors.ts";
-import { levelOfEntry } from "../../node/shard/standby/copy-level.ts";
+import { levelOfChunk } from "../../node/replication/snapshots/chunk-level.ts";
 import type { SnapshotBegin, SnapshotChunk, SnapshotEnd } from "../../node/wire/replication/snapshot.ts";
 import { baseFolder, basePartKey } from "../archive/names.ts";
 import { type BaseCopy, packPart } from "../archive/objects.ts";
@@ -56,13 +56,12 @@ export class BaseWriter {
     if (number !== this.#chunkCount++) throw new OperatingError("BadSnapshot", "a chunk of the snapshot is missing");
     const part = this.#part;
     let sizeBytes = 0;
-    for (const entry of entries) {
-      const { key, value } = entry;
-      this.#entryLevel = Math.max(this.#entryLevel, levelOfEntry(entry));
+    for (const { key, value } of entries) {
       part.bytes(key, 0, key.length);
       part.bytes(value, 0, value.length);
       sizeBytes += key.length + value.length;
     }
+    this.#entryLevel = Math.max(this.#entryLevel, levelOfChunk({ entries }));
     this.#partEntryCount += entries.length;
     this.#copy.entryCount += entries.length;
     this.#copy.sizeBytes += sizeBytes;

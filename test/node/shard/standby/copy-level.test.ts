@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import { EntryView } from "../../../../node/base/bytes/entry-view.ts";
+import { levelOfChunk } from "../../../../node/replication/snapshots/chunk-level.ts";
 import { levelOfEntry } from "../../../../node/shard/standby/copy-level.ts";
 
 test.each([
@@ -17,4 +18,5 @@ test.each([
   const [key, value] = [Buffer.of(kind), Buffer.alloc(sizeBytes, first)];
   const view = new EntryView(Buffer.concat([Buffer.of(0), key, value, Buffer.of(0)]), 1, 2, 2, 2 + sizeBytes);
   expect([levelOfEntry({ key, value }), levelOfEntry(view)]).toEqual([level, level]);
+  expect(levelOfChunk({ entries: [view, { key, value: Buffer.alloc(0) }] })).toBe(level);
 });
