@@ -7,10 +7,11 @@ import { present } from "../../../node/base/assert.ts";
 import { ByteWriter } from "../../../node/base/bytes/byte-writer.ts";
 import { writeEntry } from "../../../node/base/bytes/entry-view.ts";
 import { codeOf, messageOf } from "../../../node/base/errors.ts";
+import { isLongCollection } from "../../../node/engine/format/record-format.ts";
 import { redisSlotRange } from "../../../node/meta/slot.ts";
 import { type CopyShape, PAGE_TAG } from "../../../node/meta/tables/restore-copies.ts";
 import type { SnapshotEntry } from "../../../node/shard/replica/replica-log.ts";
-import { isLongCollection, KIND_LEVEL_MARK, LEVEL_MARK } from "../../../node/shard/standby/copy-level.ts";
+import { KIND_LEVEL_MARK, LEVEL_MARK } from "../../../node/shard/standby/copy-level.ts";
 import type { ClusterNode } from "../../../operator/redis/link.ts";
 import type { Lane } from "../../../operator/redis/routed-server.ts";
 

@@ -2,13 +2,11 @@
 
 import { isPauseDue, type Steps } from "../../base/steps.ts";
 import type { MemberStream } from "../../datatypes/zset/member-stream.ts";
-import { roomCheckOf, UNMEASURED_BYTES } from "../steps/work-memory.ts";
+import { GROWTH_BYTES, roomCheckOf } from "../steps/work-memory.ts";
 import type { DataContext } from "../table/command.ts";
 
 /** A merge puts its sources in order within one step, and only those that it walks. More sources than this are ordered here. */
 const SOURCES_IN_ONE_STEP = 8;
-/** The free memory is checked whenever the open sources have grown by so much. */
-const GROWTH_BYTES = 2 * UNMEASURED_BYTES;
 
 /** Opens the keys of the arguments [from, to). Undefined if one of them has the wrong type. */
 export function* openMergeSources(

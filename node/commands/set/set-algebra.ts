@@ -21,7 +21,7 @@ import { openMergeSources } from "../elements/merge-sources.ts";
 import { openToReplace } from "../elements/open-collection.ts";
 import { missesSources, storeEvents } from "../events/event-rules.ts";
 import { inSteps, noTools } from "../steps/in-steps.ts";
-import { roomCheckOf, UNMEASURED_BYTES } from "../steps/work-memory.ts";
+import { GROWTH_BYTES, roomCheckOf } from "../steps/work-memory.ts";
 import type { DataCommand, DataContext } from "../table/command.ts";
 import { defineCommands } from "../table/command-rows.ts";
 import { OVERWRITE, READ, UPDATE } from "../table/key-access.ts";
@@ -30,8 +30,6 @@ import { allKeys, joinKeys, numberedKeys, oneKey } from "../table/keys.ts";
 type Operation = "intersection" | "union" | "difference";
 
 const LIMIT = optionWord("limit");
-/** A stored result is held in memory until its commit. It asks for room each time that it has grown by so much. */
-const GROWTH_BYTES = 2 * UNMEASURED_BYTES;
 /** What a page takes for a member, beside its bytes. */
 const MEMBER_BYTES = 12;
 

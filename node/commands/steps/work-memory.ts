@@ -15,6 +15,8 @@ import { findKeyPositions, type KeySpec } from "../table/keys.ts";
 
 /** Every node has room for so much, and measuring memory costs more than a small command. */
 export const UNMEASURED_BYTES = 4 * 1024 * 1024;
+/** A command whose memory grows bit by bit asks for room each time that it has grown by so much. */
+export const GROWTH_BYTES = 2 * UNMEASURED_BYTES;
 
 /**
  * What a command takes of V8's heap for each key, as measured with 300,000 keys. MSET and DEL only write each key.

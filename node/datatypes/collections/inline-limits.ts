@@ -3,11 +3,10 @@
  * Every replica must choose the same form, so these numbers are constants of their feature levels.
  */
 
+import { SHORT_INLINE_BYTES } from "../../engine/format/record-format.ts";
 import { LONG_RECORDS_LEVEL } from "../../meta/protocol-version.ts";
 
-/** At every level, a payload of this size is inline, with any number of elements. */
-export const SHORT_INLINE_BYTES = 2048;
-/** From LONG_RECORDS_LEVEL, a payload is also inline within both of these limits. */
+/** From LONG_RECORDS_LEVEL, a payload above SHORT_INLINE_BYTES is inline within both of these limits. */
 export const LONG_INLINE_BYTES = 16_384;
 const LONG_INLINE_COUNT = 256;
 /** No inline collection has more elements, because each takes at least a byte. */

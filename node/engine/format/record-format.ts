@@ -130,6 +130,14 @@ export function recordPayloadStart(buf: Uint8Array, start: number): number {
   return hasFieldExpiries(buf, start) ? at + 2 * FIELD_EXPIRY_BYTES : at;
 }
 
+/** At every feature level, a collection's payload of this size is inline, with any number of elements. */
+export const SHORT_INLINE_BYTES = 2048;
+
+/** Whether the record `buf[start, end)` is an inline collection that needs feature level 6. */
+export function isLongCollection(buf: Buffer, start: number, end: number): boolean {
+  return !storesBytes(recordType(buf, start)) && end - recordPayloadStart(buf, start) > SHORT_INLINE_BYTES;
+}
+
 export const SCANNED_VALUE_BYTES = 9;
 export const MAX_HEADER_BYTES = 1 + EXPIRY_BYTES + 2 * FIELD_EXPIRY_BYTES;
 

@@ -9,12 +9,9 @@
 
 import { LONG_RECORDS_LEVEL } from "../../meta/protocol-version.ts";
 import { bodyKey } from "../format/key-codec.ts";
-import { recordPayloadStart, recordType, storesBytes } from "../format/record-format.ts";
+import { isLongCollection } from "../format/record-format.ts";
 import type { StoreBatch } from "../store/store.ts";
 import { encodeHead, LONG_RECORD_BYTES } from "./head.ts";
-
-/** The longest payload of an inline collection below level 6. */
-const EARLIER_COLLECTION_BYTES = 2048;
 
 export type BatchOutput = Pick<StoreBatch, "put" | "delete">;
 
@@ -54,8 +51,6 @@ export class RecordWriter {
 
   /** A follower can get data of level 6 before it gets the topology with that level. A long collection proves the level. */
   #maySplit(record: Buffer): boolean {
-    if (this.#deps.level() >= LONG_RECORDS_LEVEL) return true;
-    const payloadBytes = record.length - recordPayloadStart(record, 0);
-    return !storesBytes(recordType(record, 0)) && payloadBytes > EARLIER_COLLECTION_BYTES;
+    return this.#deps.level() >= LONG_RECORDS_LEVEL || isLongCollection(record, 0, record.length);
   }
 }

@@ -7,9 +7,8 @@
  */
 
 import { type Entry, EntryView } from "../../base/bytes/entry-view.ts";
-import { SHORT_INLINE_BYTES } from "../../datatypes/collections/inline-limits.ts";
 import { isIndexKind, KIND_PAGE } from "../../engine/format/key-codec.ts";
-import { recordPayloadStart, recordType, storesBytes } from "../../engine/format/record-format.ts";
+import { isLongCollection } from "../../engine/format/record-format.ts";
 import { BUFFER, WRITE_BUFFER_LEVEL } from "../../engine/trees/buffer-page.ts";
 import { LONG_RECORDS_LEVEL } from "../../meta/protocol-version.ts";
 
@@ -30,11 +29,6 @@ export function levelOfEntry(entry: Entry): number {
   if (kind === KIND_PAGE) return buf[start] === BUFFER ? WRITE_BUFFER_LEVEL : 0;
   // Of the remaining kinds, only records and the blocks of an index have long values.
   return !isIndexKind(kind) && isLongCollection(buf, start, end) ? LONG_RECORDS_LEVEL : 0;
-}
-
-/** Whether the record `buf[start, end)` is an inline collection that only feature level 6 allows. */
-export function isLongCollection(buf: Buffer, start: number, end: number): boolean {
-  return !storesBytes(recordType(buf, start)) && end - recordPayloadStart(buf, start) > SHORT_INLINE_BYTES;
 }
 
 export function needsLevelMark(entry: Entry): boolean {

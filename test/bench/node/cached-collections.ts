@@ -41,7 +41,8 @@ const many = <T>(count: number, make: (i: number) => readonly T[]): T[] =>
 const hash = (key: string): Command => ["HSET", key, ...many(COUNT, (i) => [`field:${i}`, text(i, 52)])];
 const set = (key: string): Command => ["SADD", key, ...many(COUNT, (i) => [text(i, 62)])];
 const zset = (key: string): Command => ["ZADD", key, ...many(COUNT, (i) => [i, text(i, 54)])];
-const list = (key: string, count = COUNT): Command => ["RPUSH", key, ...many(count, (i) => [text(i, 62)])];
+/** Elements of different lengths are the slowest to walk. */
+const list = (key: string, count = COUNT): Command => ["RPUSH", key, ...many(count, (i) => [text(i, 62 - (i % 3))])];
 let serial = COUNT;
 
 /** A queue that grows to one element beyond the limit, and shrinks by `swing`. */

@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
 import { InlineHash } from "../../../../node/datatypes/collections/hash-inline.ts";
-import { SHORT_INLINE_BYTES } from "../../../../node/datatypes/collections/inline-limits.ts";
+import { SHORT_INLINE_BYTES } from "../../../../node/engine/format/record-format.ts";
 
 function append(hash: InlineHash, field: string, value: string): boolean {
   const f = Buffer.from(field);
