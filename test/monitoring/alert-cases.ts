@@ -208,6 +208,11 @@ export const CLUSTER_CASES: Readonly<Record<string, AlertCase>> = {
       delays({ fast: 5, slow: 2, minutes: 2 }),
     ],
   },
+  PikaNodeMemoryHigh: withInputs(
+    gauge("pika_node_memory_used_bytes", 15, [90, 97]),
+    { pika_node_memory_limit_bytes: steady(100) },
+    { pika_node_memory_used_bytes: steady(97), pika_node_memory_limit_bytes: steady(0) },
+  ),
   PikaIndexMemoryLow: withInputs(
     gauge("pika_node_index_bytes", 15, [69, 71]),
     { pika_node_index_limit_bytes: steady(100), pika_node_index_recommended_memory_bytes: steady(2 ** 30) },
@@ -217,11 +222,6 @@ export const CLUSTER_CASES: Readonly<Record<string, AlertCase>> = {
       pika_node_index_limit_bytes: "_",
       pika_node_index_recommended_memory_bytes: "_",
     },
-  ),
-  PikaNodeMemoryHigh: withInputs(
-    gauge("pika_node_memory_used_bytes", 15, [90, 97]),
-    { pika_node_memory_limit_bytes: steady(100) },
-    { pika_node_memory_used_bytes: steady(97), pika_node_memory_limit_bytes: steady(0) },
   ),
 };
 
