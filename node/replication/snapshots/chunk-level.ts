@@ -4,5 +4,7 @@ import { levelOfEntry } from "../../shard/standby/copy-level.ts";
 import type { SnapshotChunk } from "../../wire/replication/snapshot.ts";
 
 export function levelOfChunk({ entries }: Pick<SnapshotChunk, "entries">): number {
-  return entries.reduce((level, entry) => Math.max(level, levelOfEntry(entry)), 0);
+  let level = 0;
+  for (const entry of entries) level = Math.max(level, levelOfEntry(entry));
+  return level;
 }
