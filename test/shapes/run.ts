@@ -122,7 +122,7 @@ async function writeDuring(steps: readonly (() => Promise<void>)[]): Promise<voi
   const failures = mirrors.flatMap((mirror) => mirror.failures.map((text) => text.replace(/\d+/g, "N")));
   for (const [text, all] of Map.groupBy(failures, String)) report(`${all.length} batches were repeated after: ${text}`);
   assert.deepEqual(
-    failures.filter((text) => /internal error|damaged|lacks its head/.test(text)),
+    failures.filter((text) => /internal error|damaged|body of a long record/.test(text)),
     [],
   );
 }
