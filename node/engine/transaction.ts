@@ -121,8 +121,9 @@ export interface Transaction {
    * Visits records of the database in the order of (hash, key), from hash `fromHash` on, the overlay included,
    * until `visit` returns false. All records of one hash are visited before it may stop. Returns the hash
    * to go on from, or -1 at the end. Of a value only the header and the first SCANNED_VALUE_BYTES are sure to be there.
+   * @param expectedCount about how many records `visit` will take. It only sizes the first read of the database.
    */
-  scanRecords(fromHash: number, visit: (key: View, value: View) => boolean): number;
+  scanRecords(fromHash: number, visit: (key: View, value: View) => boolean, expectedCount?: number): number;
   /** Whether the slot's ordered index is complete. Replicas differ in this, so no write's effect may depend on it. */
   hasKeyIndex(): boolean;
   /**

@@ -150,8 +150,8 @@ export class KeyJournal implements Transaction {
     this.#tx.discardTree(tree);
   }
 
-  scanRecords(fromHash: number, visit: (key: View, value: View) => boolean): number {
-    return this.#tx.scanRecords(fromHash, visit);
+  scanRecords(fromHash: number, visit: (key: View, value: View) => boolean, expectedCount?: number): number {
+    return this.#tx.scanRecords(fromHash, visit, expectedCount);
   }
 
   hasKeyIndex(): boolean {

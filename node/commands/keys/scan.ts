@@ -57,13 +57,14 @@ function executeScan({ argv, reply, tx }: DataContext): void {
   const mark = reply.mark();
   let seenCount = 0;
   let count = 0;
-  const next = tx.scanRecords(hashCursorOf(cursor) % TWO_32, (key, value) => {
+  const visit = (key: View, value: View): boolean => {
     if (isWanted(tx, { key, value, pattern, type })) {
       reply.bulk(key.buf, key.start, key.end);
       count++;
     }
     return ++seenCount < options.count;
-  });
+  };
+  const next = tx.scanRecords(hashCursorOf(cursor) % TWO_32, visit, options.count);
   const from = reply.mark();
   reply.array(2);
   reply.bulkText(String(Math.max(0, next)));
@@ -82,10 +83,11 @@ export function scanSlot(
 ): { next: number; keys: Buffer[]; seenCount: number } {
   const keys: Buffer[] = [];
   let seen = 0;
-  const next = tx.scanRecords(fromHash, (key, value) => {
+  const visit = (key: View, value: View): boolean => {
     if (isWanted(tx, { key, value, pattern: options.pattern, type: options.type })) keys.push(copyOf(key));
     return ++seen < options.count;
-  });
+  };
+  const next = tx.scanRecords(fromHash, visit, options.count);
   return { next, keys, seenCount: seen };
 }
 

@@ -105,14 +105,14 @@ export class Misses {
   }
 
   /** The database's records that a scan begins with, or undefined where the database has none. */
-  rangeFrom(start: ScanStart): LoadedRange | undefined {
+  rangeFrom(start: ScanStart, expectedCount = 0): LoadedRange | undefined {
     const { space } = start;
     if (space.isComplete && space.settleCount === 0) return undefined;
     const { ranges } = this.#reads;
     const found = ranges.find(start);
     if (found !== undefined) return found;
     // This much of a range that a flush has made stale is requested again. A long scan would never end if it started over.
-    return this.#missRecords(start, ranges.lastFrom(start)?.limit ?? this.#firstRangeEntries());
+    return this.#missRecords(start, ranges.lastFrom(start)?.limit ?? this.#firstRangeEntries(expectedCount));
   }
 
   /** Ends the attempt of a scan that needs more records than were read. Throws the damage if those cannot be read. */
@@ -142,8 +142,8 @@ export class Misses {
     throw MISS;
   }
 
-  #firstRangeEntries(): number {
-    if (!this.#isLasting) return FIRST_RANGE_ENTRIES;
+  #firstRangeEntries(expectedCount = 0): number {
+    if (!this.#isLasting) return expectedCount < FIRST_RANGE_ENTRIES ? FIRST_RANGE_ENTRIES : KEPT_RANGE_ENTRIES;
     return this.#hasMissed ? LASTING_RANGE_ENTRIES.later : LASTING_RANGE_ENTRIES.first;
   }
 

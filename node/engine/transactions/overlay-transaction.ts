@@ -354,13 +354,13 @@ export class OverlayTransaction implements Transaction {
     this.#hasWrites = true;
   }
 
-  scanRecords(fromHash: number, visit: (key: View, value: View) => boolean): number {
+  scanRecords(fromHash: number, visit: (key: View, value: View) => boolean, expectedCount = 0): number {
     const space = this.activeSpace();
     const { keyspace, isEmptied } = this.#databases;
     const isBlank = isEmptied || (space.databases === undefined && keyspace !== 0);
     this.#scanOrder ??= new ScanOrder(this.#overlay, this.#cache);
     const sources = { cache: this.#cache, misses: this.#misses, order: this.#scanOrder };
-    return scanKeyspace({ ...sources, space, keyspace, isBlank }, fromHash, visit);
+    return scanKeyspace({ ...sources, space, keyspace, isBlank, expectedCount }, fromHash, visit);
   }
 
   hasKeyIndex(): boolean {

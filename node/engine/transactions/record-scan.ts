@@ -32,6 +32,7 @@ export interface ScanTarget {
   readonly order: ScanOrder;
   /** The key space has no records but the overlay's. */
   readonly isBlank: boolean;
+  readonly expectedCount: number;
 }
 
 interface ScanSources extends ScanTarget {
@@ -43,7 +44,7 @@ interface ScanSources extends ScanTarget {
 export function scanKeyspace(target: ScanTarget, fromHash: number, visit: (key: View, value: View) => boolean): number {
   const { misses, space, keyspace } = target;
   const start = { space, keyspace, fromHash };
-  const range = target.isBlank ? undefined : misses.rangeFrom(start);
+  const range = target.isBlank ? undefined : misses.rangeFrom(start, target.expectedCount);
   let isStopped = false;
   const next = scanMerged({ ...target, stored: rangePiece(range, fromHash) }, fromHash, (key, value) => {
     if (visit(key, value)) return true;

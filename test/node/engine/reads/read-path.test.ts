@@ -66,3 +66,14 @@ test.each([
   for (let i = 0; i < 20; i++) if (reads.shouldMiss(false)) counts.together++;
   expect(counts).toEqual(expected);
 });
+
+test("a scan that expects many records reads them at its first miss", async () => {
+  const first = await EngineHarness.open();
+  await first.run((tx) => {
+    for (let i = 0; i < 1000; i++) writeText(tx, `key ${i}`, "x");
+  });
+  await first.engine.flusher.flushAll();
+  const harness = await first.crash();
+  expect(await harness.run((tx) => tx.scanRecords(0, () => true, 1000))).toBe(-1);
+  expect(harness.missCount).toBe(1);
+});
