@@ -11,6 +11,8 @@ import { RespClient } from "../clients/resp-client.ts";
 
 const START_ATTEMPTS = 200;
 const RETRY_MS = 25;
+/** Redis's handler of SIGTERM reads the clock, which can deadlock under libfaketime. The server has nothing to save. */
+const STOP_SIGNAL = "SIGKILL";
 
 export class RedisServer {
   readonly #folder: string;
@@ -31,12 +33,12 @@ export class RedisServer {
     const path = join(folder, "redis.sock");
     const options = ["--port", "0", "--unixsocket", path, "--save", "", "--appendonly", "no", "--dir", folder];
     const child = spawn(program, options, { stdio: "ignore", env: { ...process.env, ...environment } });
-    process.once("exit", () => child.kill());
+    process.once("exit", () => child.kill(STOP_SIGNAL));
     for (let attempt = 0; attempt < START_ATTEMPTS; attempt++) {
       const client = await RespClient.connect(path).catch(() => wait(RETRY_MS));
       if (client) return new RedisServer(folder, child, client);
     }
-    child.kill();
+    child.kill(STOP_SIGNAL);
     throw new Error("redis-server does not answer on its socket");
   }
 
@@ -56,8 +58,8 @@ export class RedisServer {
 
   async stop(): Promise<void> {
     this.#client.close();
-    const isGone = this.#child.exitCode !== null || once(this.#child, "exit");
-    this.#child.kill();
+    const isGone = (this.#child.exitCode ?? this.#child.signalCode) !== null || once(this.#child, "exit");
+    this.#child.kill(STOP_SIGNAL);
     await isGone;
     await rm(this.#folder, { recursive: true, force: true });
   }
