@@ -18,6 +18,7 @@ import { fitsInline } from "./inline-limits.ts";
 
 /** Tagging all names costs about as much as so many walks. */
 const SEARCHES_WITHOUT_TAGS = 8;
+const CACHE_LINE_BYTES = 64;
 
 /** All collections share one table, because a union may open thousands. A collection that has lost it walks again. */
 const table = new EntryTable();
@@ -212,6 +213,15 @@ export abstract class InlineEntries extends InlineBytes {
         offsets[i] = at - start;
       }
     }
+    // The walk overwrites this offset. Storing the result only keeps the compiler from removing the loads.
+    if (index - i > this.count >> 1) offsets[index] = prefetch(buf, at, this.end);
+    // The entries of lists and sets have only a length and a name.
+    if (!hasValues && prefixBytes === 0) {
+      for (; i <= index; i++) {
+        at = skipSized(buf, at) | 0;
+        offsets[i] = (at - start) | 0;
+      }
+    }
     for (; i <= index; i++) {
       at = skipSized(buf, at + prefixBytes);
       if (hasValues) at = skipSized(buf, at);
@@ -254,6 +264,13 @@ export abstract class InlineEntries extends InlineBytes {
     table.beginTags();
     for (this.rewind(); this.next(); ) table.setTag(this.index, this.tagOf(this.buf, this.nameStart, this.nameEnd));
   }
+}
+
+/** Loads a range into the processor's cache. These loads overlap, whereas each load of a walk waits for the previous length. */
+function prefetch(buf: Buffer, start: number, end: number): number {
+  let bits = 0;
+  for (let at = start; at < end; at += CACHE_LINE_BYTES) bits |= buf[at] as number;
+  return bits;
 }
 
 /** The offset behind the length at `buf[at]`. Within the inline limits, a length has one byte or two. */
