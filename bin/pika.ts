@@ -156,6 +156,9 @@ function createDeps(output: Output, signal: AbortSignal, environment: NodeJS.Pro
         throw error;
       });
     },
+    previewRestore: async (query) =>
+      (await import("../backup/restore/preview-restore.ts")).previewRestore(query, verbDeps),
+    readArchivedEnd: async (query) => (await import("../backup/cli/archived-end.ts")).readArchivedEnd(query, verbDeps),
     setVariables: (variables) => changeVariables(environment, variables),
     processes: listProcesses(version, environment),
   };

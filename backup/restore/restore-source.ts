@@ -3,7 +3,7 @@
 import { OperatingError } from "../../node/base/errors.ts";
 import { formatTime } from "../../node/base/text/format-time.ts";
 import { parseTime, resolveTime, type TypedTime } from "../../node/base/text/typed-time.ts";
-import type { RestoreRequest } from "../../operator/cli/backup/restore-verb.ts";
+import type { RestoreChoice } from "../../operator/cli/backup/restore-verb.ts";
 import { formatCount } from "../../operator/cli/output.ts";
 import type { ImportDeps } from "../../operator/redis/patience.ts";
 import type { RoutedServer } from "../../operator/redis/routed-server.ts";
@@ -22,12 +22,12 @@ export class RestoreSource {
   /** That of `--time`. */
   readonly time: TypedTime | undefined;
   readonly #timeMs: number | undefined;
-  readonly #request: RestoreRequest;
+  readonly #request: RestoreChoice;
   readonly #deps: ImportDeps;
   #archive: ArchiveReader | undefined;
 
   /** A relative time counts from now. @throws OperatingError `InvalidOption` */
-  constructor(request: RestoreRequest, deps: ImportDeps) {
+  constructor(request: RestoreChoice, deps: ImportDeps) {
     this.time = readTime(request.time);
     this.#timeMs = this.time && resolveTime(this.time, deps.clock.wallMs());
     this.#request = request;

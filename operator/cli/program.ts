@@ -10,6 +10,7 @@ import { codeOf } from "../../node/base/errors.ts";
 import { environmentName, flagName, type OptionLayer, type OptionTable } from "../../node/base/options.ts";
 import type { ManagerClient } from "../manager/api/client.ts";
 import { isEtcdEndpoint } from "../manager/store/etcd-credentials.ts";
+import type { ArchiveQueries } from "./backup/archive-queries.ts";
 import { addBackup, type BackupFunctions } from "./backup/backup-verbs.ts";
 import { addChanges, type ChangesVerbDeps } from "./backup/changes-verb.ts";
 import { addRestore, type RestoreFunctions } from "./backup/restore-verb.ts";
@@ -48,6 +49,7 @@ export interface ProgramDeps
     BackupFunctions,
     ChangesVerbDeps,
     RestoreFunctions,
+    ArchiveQueries,
     InspectionDeps {
   readonly version: string;
   readonly output: Output;

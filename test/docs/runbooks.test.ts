@@ -46,3 +46,9 @@ test("a restore in place that is repeated names another backup", () => {
     named.flatMap(({ text }) => paste(text, { second }).filter((call) => call.includes("backup create")));
   expect(new Set([...listCreations(1), ...listCreations(2)]).size).toBe(4);
 });
+
+test("a backup before an irreversible step names its table, so that it fails if the table is not archived", () => {
+  const creations = blocks.flatMap(({ text }) => paste(text)).filter((call) => call.includes("backup create"));
+  expect(creations.length).toBeGreaterThanOrEqual(3);
+  expect(creations.filter((call) => !call.includes("--table orders"))).toEqual([]);
+});

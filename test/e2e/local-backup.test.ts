@@ -111,6 +111,32 @@ test("a table is restored in place only to a moment that the archive has, and ag
   expect(await connect("carts").get("k")).toBe("damaged");
 });
 
+test("a restore in place keeps a table whose writes are in no archive, or whose quota is too small", async () => {
+  const apply = (archived: string, fields: string, ...flags: string[]) => {
+    const head = clusterText(`backup: {url: "${cluster.archiveUrl}", tables: [${archived}]}, tls: {mode: Required}`);
+    const tables = [tableText("orders", PASSWORD), tableText("notes", `${PASSWORD}, ${fields}`)];
+    return cluster.apply(cluster.writeManifest([head, secretText("s", { k: "sesame" }), ...tables].join("")), flags);
+  };
+  const restore = "restore: {backup: notes}";
+  const recreate = ["--recreate", "notes", "--wait"];
+  await succeed(apply("orders, notes", ""));
+  const notes = connect("notes");
+  await notes.set("large", "v".repeat(2_000_000));
+  await succeed(cluster.pika("backup", "create", "notes", "--table", "notes", "--wait"));
+  await notes.del("large");
+  const full = await apply("orders, notes", `${restore}, quota: {maxBytes: 1Mi}`, ...recreate);
+  expect(full).toMatchObject({ code: 1, stderr: expect.stringMatching(/left as it is.*quota.maxBytes/) });
+
+  await succeed(apply("orders", ""));
+  await succeed(apply("orders", restore, ...recreate, "--dry-run"));
+  await Promise.all(Array.from({ length: 500 }, (_, i) => notes.set(`late:${i}`, i)));
+  const refused = await apply("orders", restore, ...recreate);
+  expect(refused).toMatchObject({ code: 1, stderr: expect.stringMatching(/lacks \d+ log entries.*backup.tables/) });
+  expect(await notes.dbsize()).toBe(500);
+  await succeed(apply("orders", restore, ...recreate, "--overwrite", "notes"));
+  expect(await connect("notes").keys("*")).toEqual(["large"]);
+});
+
 test("a standby is filled, follows and is promoted, and a manifest that lacks the promotion does not undo it", async () => {
   const orders = connect("orders");
   const withDelay = (seconds: number) => {

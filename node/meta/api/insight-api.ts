@@ -125,6 +125,12 @@ export const slotsReplySchema = z.object({
 });
 export type SlotsReply = z.infer<typeof slotsReplySchema>;
 
+export const logEndsReplySchema = z.object({
+  /** The last log entry of each slot. null where no serving leader answered, and below feature level 4. */
+  ends: z.array(z.object({ term: countSchema, index: countSchema }).nullable()),
+});
+export type LogEndsReply = z.infer<typeof logEndsReplySchema>;
+
 const shownKeyShape = {
   /** Its first MAX_KEY_BYTES bytes, escaped. */
   key: z.string(),

@@ -38,6 +38,10 @@ export interface StepPlan {
   readonly source: PlanSource;
   /** The evidence that this request was already carried out. */
   readonly spent?: string | undefined;
+  /** Why the step would fail after it has destroyed the victim, with the remedy. */
+  readonly blocker?: string | undefined;
+  /** The archive should have all of the victim's writes, and that could not be shown. */
+  readonly unarchived?: Pick<Mistake, "evidence" | "remedy"> | undefined;
   /** Standing problems. They are shown, and refuse nothing. */
   readonly problems?: readonly string[] | undefined;
 }
@@ -51,7 +55,8 @@ export interface Mistake {
 }
 
 /** Returns the evident mistake in the plan, if it has one. */
-export function judgePlan({ step, victim, source, spent }: StepPlan): Mistake | undefined {
+export function judgePlan({ step, victim, source, spent, blocker, unarchived }: StepPlan): Mistake | undefined {
+  if (blocker !== undefined) return { evidence: blocker, remedy: "", canOverride: false };
   if (victim.identity !== undefined && victim.identity === source.identity) {
     return { evidence: "the source and the target are the same", remedy: "", canOverride: false };
   }
@@ -72,7 +77,7 @@ export function judgePlan({ step, victim, source, spent }: StepPlan): Mistake | 
     const remedy = "Choose a backup or time of this cluster, or name the other one with spec.restore.clusterID";
     return { evidence, remedy, canOverride: true };
   }
-  return undefined;
+  return unarchived && { ...unarchived, canOverride: true };
 }
 
 /**

@@ -10,6 +10,7 @@ import { NO_ZONE_FAULT, parseTime, TIME_PATTERNS } from "../../../node/base/text
 import { needsExpansion, parseSchedule, UNSUPPORTED_SCHEDULES } from "../../../node/base/time/cron-schedule.ts";
 import { backupNameSchema } from "../../../node/meta/api/backup-api.ts";
 import { MAX_TABLES } from "../../../node/meta/schemas.ts";
+import type { ExpiryMode } from "../../../node/meta/tables/expiry-modes.ts";
 import {
   type ArchiveLocation,
   accessFields,
@@ -259,14 +260,22 @@ export function timeMsOfRestore({ time }: Pick<RestoreSpec, "time">): number | u
  * The values of `--time`, `--clock` and `--expiries`. Version 0.3.0 takes only RFC 3339, so other forms are converted. A time in that
  * form stays as it is, because other arguments would replace a running Job.
  */
-export function flagsOfRestore(restore: RestoreSpec): Record<"time" | "clock" | "expiries", string | undefined> {
+export function flagsOfRestore(restore: RestoreSpec): {
+  time: string | undefined;
+  clock: "table" | "store" | undefined;
+  expiries: ExpiryMode | undefined;
+} {
   const timeMs = timeMsOfRestore(restore);
   const isKept = timeMs === undefined || z.iso.datetime({ offset: true }).safeParse(restore.time).success;
   return {
     time: isKept ? restore.time : new Date(timeMs).toISOString(),
-    clock: restore.clock?.toLowerCase(),
-    expiries: restore.expiries === "Keep" ? undefined : restore.expiries?.toLowerCase(),
+    clock: toLowerCase(restore.clock),
+    expiries: restore.expiries === "Keep" ? undefined : toLowerCase(restore.expiries),
   };
+}
+
+function toLowerCase<Word extends string>(word: Word | undefined): Lowercase<Word> | undefined {
+  return word?.toLowerCase() as Lowercase<Word> | undefined;
 }
 
 export const NO_ARCHIVE_FAULT = "is missing, and the cluster has no spec.backup: name the archive to restore from";

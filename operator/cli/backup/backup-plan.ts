@@ -7,6 +7,7 @@ import { createHash } from "node:crypto";
 import { z } from "zod";
 import { isProxyVariable } from "../../../node/base/network/proxy-choice.ts";
 import { BACKUP_LEVEL, type BackupRequest, MAX_NAMED_BACKUPS } from "../../../node/meta/api/backup-api.ts";
+import type { ExpiryMode } from "../../../node/meta/tables/expiry-modes.ts";
 import { STANDBY_LEVEL } from "../../../node/meta/tables/standby.ts";
 import type { ArchiveLocation, StoreSettings } from "../../api/v1alpha1/archive-location.ts";
 import {
@@ -54,8 +55,8 @@ export interface LocalRestore {
   /** Its name in the archive. */
   readonly table: string;
   readonly time: string | undefined;
-  readonly clock: string | undefined;
-  readonly expiries: string | undefined;
+  readonly clock: "table" | "store" | undefined;
+  readonly expiries: ExpiryMode | undefined;
   readonly backup: string | undefined;
   readonly clusterId: string | undefined;
   /** The manifest names an archive, instead of taking the cluster's. */

@@ -1,57 +1,81 @@
 /**
  * `pika apply --recreate TABLE`: deletes a local table, so that its `spec.restore` or `spec.replicaOf` fills a new one of the same name.
- * It deletes nothing unless a dry run of a restore finds the moment in the archive, and the plan is no evident mistake.
+ * It deletes nothing unless the archive has the moment, and the plan (recreation-plan.ts) is no mistake.
  */
 
-import { readFileSync, rmSync } from "node:fs";
-import { codeOf, OperatingError } from "../../../node/base/errors.ts";
+import { codeOf, messageOf, OperatingError } from "../../../node/base/errors.ts";
 import { makeDirectory } from "../../../node/base/files/directories.ts";
+import { readProxies } from "../../../node/base/network/proxy-choice.ts";
+import { BACKUP_POSITIONS_LEVEL } from "../../../node/meta/api/backup-moment.ts";
+import type { LogEndsReply } from "../../../node/meta/api/insight-api.ts";
 import { describePlan, refuseMistake } from "../../../node/meta/safety/step-plan.ts";
 import type { ManagerClient } from "../../manager/api/client.ts";
 import type { ManagerAccess } from "../cluster-flags.ts";
 import type { LocalPlan } from "../local/plan.ts";
 import { managerUrls } from "../local/processes.ts";
 import type { StateDirectory } from "../local/state-directory.ts";
-import type { Launch } from "../local/supervisor.ts";
-import { formatCount, type Output } from "../output.ts";
-import type { LocalRestore, LocalStandby } from "./backup-plan.ts";
-import { caFileOf, specifyRestore } from "./backup-processes.ts";
-import { type ObservedRecreation, planRecreation } from "./recreation-plan.ts";
+import { specOfTable } from "../local/tables.ts";
+import { formatCount } from "../output.ts";
+import { declareLocalStandby } from "../standby/standby-declaration.ts";
+import type { StepDeps } from "../steps/at-epoch.ts";
+import type { ArchiveDeps, ArchiveLocation } from "./archive-flags.ts";
+import { findArchiveGap } from "./archive-gap.ts";
+import type { ArchiveQueries, RestorePreview } from "./archive-queries.ts";
+import type { LocalRestore, LocalStandby, LocalStore } from "./backup-plan.ts";
+import { caFileOf, restoreProcessOf } from "./backup-processes.ts";
+import { findLocalArchive } from "./local-archive.ts";
+import { type ObservedRecreation, planRecreation, promisesArchive, type VictimArchive } from "./recreation-plan.ts";
+import { DEFAULT_PATIENCE_SECONDS } from "./restore-verb.ts";
 
-export interface RecreateDeps {
-  readonly output: Output;
-  readonly signal: AbortSignal;
-  readonly launch: (logFile: string) => Launch;
+export interface RecreateDeps extends StepDeps, ArchiveDeps, ArchiveQueries {
   readonly connectManagers: (access: ManagerAccess) => ManagerClient;
+  readonly hashPassword: (password: string) => string;
 }
 
 interface Recreation {
   readonly name: string;
   readonly plan: LocalPlan;
+  readonly dataDir: string;
   readonly state: StateDirectory;
   readonly isDryRun: boolean;
   /** The value of `--overwrite`. */
   readonly overwritten: string | undefined;
 }
 
+type StoreAccess = LocalStore & { readonly caFile: string };
+
+interface Source extends Pick<ObservedRecreation, "restore" | "wanted" | "preview"> {
+  readonly store: StoreAccess;
+}
+
+/** Covers a restart of the archiver, and the interval between an idle table's log objects. */
+const ARCHIVING_WAIT_MS = 60_000;
+/** The archiver still stores the last entries of a table that has just left the backup. */
+const LEAVING_WAIT_MS = 3000;
+
 /** @throws OperatingError `InvalidOption`, `NotRestorable` or `Unfit`, with the table unchanged; or an error of the managers. */
 export async function deleteForRestore(recreation: Recreation, deps: RecreateDeps): Promise<void> {
   const { name, plan, state } = recreation;
-  const source = await checkMoment(recreation, deps);
+  const source = await checkSource(recreation, deps);
   const manager = deps.connectManagers({ urls: managerUrls(plan), secretFile: state.secretFile });
   try {
-    const [table, { clusterId }] = await Promise.all([manager.table(name), manager.status()]);
-    const step = planRecreation({ ...source, table, clusterId });
+    const [tables, { clusterId, featureLevel }] = await Promise.all([manager.tables(), manager.status()]);
+    const table = tables.find((one) => one.name === name);
+    // An earlier run was interrupted after the deletion.
+    if (table === undefined) return;
+    const observed = { ...source, table, clusterId, featureLevel };
+    const step = planRecreation(observed, await observeArchive(recreation, observed, { ...deps, manager }));
     for (const line of describePlan(step)) deps.output.line(line);
     refuseMistake(step, recreation.overwritten);
     if (recreation.isDryRun) return;
-    await manager.deleteTable(name, { owner: table.owner, generation: table.generation });
+    deps.signal.throwIfAborted();
+    await manager.deleteTable(name, { owner: table.owner, generation: table.generation }).catch((error: unknown) => {
+      // The client repeats a request whose reply was lost.
+      if (codeOf(error) !== "NotFound") throw error;
+    });
     deps.output.line(
       `deleted table ${name} with ${formatCount(table.keys, "key")}; it is created again and filled from the archive`,
     );
-  } catch (error) {
-    // An earlier run was interrupted after this step.
-    if (codeOf(error) !== "NotFound") throw error;
   } finally {
     manager.close();
   }
@@ -63,10 +87,7 @@ function asRestore(name: string, { store, table = name, clusterID }: LocalStandb
   return { store, table, clusterId: clusterID, hasOwnUrl: true, ...moment };
 }
 
-async function checkMoment(
-  { name, plan, state }: Recreation,
-  { launch, output, signal }: RecreateDeps,
-): Promise<Omit<ObservedRecreation, "table" | "clusterId">> {
+async function checkSource({ name, plan, state }: Recreation, deps: RecreateDeps): Promise<Source> {
   const table = plan.tables.find((one) => one.name === name);
   const refuse = (problem: string): OperatingError =>
     new OperatingError("InvalidOption", `--recreate ${name}: ${problem}`);
@@ -76,23 +97,73 @@ async function checkMoment(
     throw refuse(
       "give its PikaTable spec.restore with a time or a backup, since the latest moment includes the damage",
     );
-  const spec = specifyRestore(plan, { ...table, restore }, state);
-  makeDirectory(state.dataOf(spec.name));
-  if (spec.ca !== "") state.replace(caFileOf(spec.name, state), `${spec.ca}\n`);
-  const logFile = state.logFile(`${spec.name}-check`);
-  rmSync(logFile, { force: true });
-  // The last argument is the target, which is not empty yet.
-  const child = launch(logFile)({ ...spec, args: [...spec.args.slice(0, -1), "--dry-run"] });
-  const stop = (): void => child.kill("SIGTERM");
-  signal.addEventListener("abort", stop);
-  const { code } = await child.exited.finally(() => signal.removeEventListener("abort", stop));
-  signal.throwIfAborted();
-  const said = readFileSync(logFile, "utf8").trim();
-  if (code !== 0)
-    throw new OperatingError(
-      "NotRestorable",
-      `table ${name} was left as it is, because it could not be filled from the archive:\n${said}`,
-    );
-  for (const line of said.split("\n")) output.line(line);
-  return { restore, replicaOf: table.standby?.plan.replicaOf, dryRun: said };
+  const wanted = declareLocalStandby(specOfTable(table, deps.hashPassword), table, undefined);
+  const owner = restoreProcessOf(name);
+  const scratchDir = state.dataOf(owner);
+  const store = { ...restore.store, caFile: restore.store.ca && caFileOf(owner, state) };
+  makeDirectory(scratchDir);
+  if (store.ca !== "") state.replace(store.caFile, `${store.ca}\n`);
+  const { clusterId = "", time = "", backup = "", clock, expiries } = restore;
+  const choice = { table: restore.table, clusterId, time, backup, clock, expiries, patience: DEFAULT_PATIENCE_SECONDS };
+  const ask = (location: ArchiveLocation): Promise<RestorePreview> =>
+    deps.previewRestore({ ...location, ...choice, scratchDir, measuresSize: wanted.quota?.maxBytes !== undefined });
+  try {
+    return { restore, wanted, store, preview: await withStore(store, deps, ask) };
+  } catch (error) {
+    deps.signal.throwIfAborted();
+    const problem = `table ${name} was left as it is, because it could not be filled from the archive`;
+    throw new OperatingError("NotRestorable", `${problem}:\n${messageOf(error)}`, { cause: error });
+  }
+}
+
+async function observeArchive(
+  { name, plan, dataDir, overwritten }: Recreation,
+  observed: ObservedRecreation & Source,
+  deps: RecreateDeps & { readonly manager: ManagerClient },
+): Promise<VictimArchive> {
+  const { manager } = deps;
+  const { clusterId, featureLevel } = observed;
+  const table = (await manager.topology()).tables.get(observed.table.id);
+  // A standby that waits for its source is not in the topology, and has no data.
+  if (table === undefined) return { isArchived: false, wasArchived: false, gap: undefined };
+  const isArchived = table.isArchived === true;
+  const readLogEnds = async (): Promise<LogEndsReply["ends"] | undefined> => {
+    try {
+      return featureLevel < BACKUP_POSITIONS_LEVEL ? undefined : (await manager.logEnds(name)).ends;
+    } catch (error) {
+      if (codeOf(error) === "ManagerTooOld") return undefined;
+      throw error;
+    }
+  };
+  try {
+    // The new manifests may name another archive than the one that the archiver writes to.
+    const store = isArchived ? findLocalArchive(dataDir, plan.cluster) : observed.store;
+    return await withStore(store, deps, async (location) => {
+      const readArchivedEnd = () => deps.readArchivedEnd({ ...location, clusterId, table });
+      const wasArchived = isArchived || (await readArchivedEnd()) !== undefined;
+      const waits = overwritten === undefined && promisesArchive(observed, wasArchived);
+      const waitMs = isArchived ? ARCHIVING_WAIT_MS : LEAVING_WAIT_MS;
+      const gap = await findArchiveGap({ readLogEnds, readArchivedEnd }, waits ? waitMs : 0, deps);
+      return { isArchived, wasArchived, gap };
+    });
+  } catch (error) {
+    deps.signal.throwIfAborted();
+    if (!(error instanceof OperatingError)) throw error;
+    return { isArchived, wasArchived: true, gap: `the check failed: ${error.message}` };
+  }
+}
+
+/** The S3 client takes its credentials from the environment. They are removed afterwards, so that no other store gets them. */
+async function withStore<Result>(
+  { variables, url, endpoint, region, caFile, addressingStyle }: StoreAccess,
+  { environment, setVariables }: ArchiveDeps,
+  work: (location: ArchiveLocation) => Promise<Result>,
+): Promise<Result> {
+  const before = Object.fromEntries(Object.keys(variables).map((name) => [name, environment[name]]));
+  setVariables(variables);
+  try {
+    return await work({ url, endpoint, region, caFile, addressingStyle, proxies: readProxies(environment) });
+  } finally {
+    setVariables(before);
+  }
 }

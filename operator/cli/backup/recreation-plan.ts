@@ -1,36 +1,89 @@
 /** The plan of `pika apply --recreate`. Pure. */
 
+import { present } from "../../../node/base/assert.ts";
+import { formatBytes } from "../../../node/base/text/format-bytes.ts";
 import { formatTime } from "../../../node/base/text/format-time.ts";
-import type { TableReply } from "../../../node/meta/api/manager-api.ts";
+import type { TableReply, TableSpec } from "../../../node/meta/api/manager-api.ts";
 import type { StandbySpec } from "../../../node/meta/api/standby-api.ts";
 import type { StepPlan } from "../../../node/meta/safety/step-plan.ts";
+import { describeLevelRefusal, findFieldAbove } from "../../manager/core/field-levels.ts";
+import type { RestorePreview } from "./archive-queries.ts";
 import type { LocalRestore } from "./backup-plan.ts";
 
 export interface ObservedRecreation {
-  readonly table: Pick<TableReply, "name" | "keys" | "spec" | "standby">;
+  /** The table that would be deleted. */
+  readonly table: Pick<TableReply, "id" | "name" | "keys" | "spec" | "standby" | "restore" | "slots">;
   readonly clusterId: string;
+  readonly featureLevel: number;
+  /** The spec of the new table. */
+  readonly wanted: TableSpec;
   readonly restore: Pick<LocalRestore, "table" | "clusterId" | "hasOwnUrl">;
-  /** As the manifest has it. */
-  readonly replicaOf: StandbySpec | undefined;
-  /** What the dry run of the restore has printed. */
-  readonly dryRun: string;
+  readonly preview: RestorePreview;
 }
 
-export function planRecreation({ table, clusterId, restore, replicaOf, dryRun }: ObservedRecreation): StepPlan {
-  const moment = /^moment: (\S+)$/m.exec(dryRun)?.[1];
-  const isOpen = table.spec.readOnly !== true && (table.standby?.state ?? "Promoted") === "Promoted";
+/** How far the table that would be deleted is archived. */
+export interface VictimArchive {
+  readonly isArchived: boolean;
+  /** The table is archived, or has left the backup. */
+  readonly wasArchived: boolean;
+  /** Undefined only if the archive has all of the table's writes. */
+  readonly gap: string | undefined;
+}
+
+const MIB = 1024 * 1024;
+
+export function planRecreation(observed: ObservedRecreation, archive: VictimArchive): StepPlan {
+  const { table, clusterId, restore, preview } = observed;
+  const { replicaOf } = observed.wanted;
+  const isOpen = table.spec.readOnly !== true && !isStandby(table);
+  const evidence = archive.gap && `table ${table.name} may have writes that are in no archive (${archive.gap})`;
+  const remedy = archive.isArchived
+    ? "Fix what `pika status` reports, or wait until the archiver has caught up, and try again"
+    : `Add the table to spec.backup.tables, apply that without spec.restore, and run \`pika backup create NAME --table ${table.name} --wait\``;
+  const isPromised = promisesArchive(observed, archive.wasArchived);
   return {
     step: "recreate",
     effect: `delete table ${table.name}${isOpen ? ", which is open for writes," : ""} and fill it from the archive`,
     victim: { name: table.name, clusterId, keyCount: table.keys },
     source: {
       name: `table ${restore.table}`,
-      clusterId: /^source: table \S+ of cluster (\w+)/m.exec(dryRun)?.[1],
+      clusterId: preview.clusterId,
       isClusterChosen: restore.hasOwnUrl || restore.clusterId !== undefined,
-      moment: replicaOf === undefined ? moment && `as of ${moment}` : "as its standby",
+      moment: replicaOf === undefined ? `as of ${formatTime(preview.timeMs)}` : "as its standby",
     },
     spent: replicaOf && findSpentPromotion(table, replicaOf),
+    blocker: findBlocker(observed),
+    unarchived: evidence && isPromised ? { evidence, remedy } : undefined,
+    problems: evidence ? [evidence] : [],
   };
+}
+
+/**
+ * Whether the user can expect to undo the step from the archive. That does not hold for a table that cannot be archived, for one that
+ * is given up for another cluster's data, or for a copy of another table that never was in the backup.
+ */
+export function promisesArchive(observed: ObservedRecreation, wasArchived: boolean): boolean {
+  const { table, clusterId, wanted, restore, preview } = observed;
+  if (table.slots.lost > 0 || table.restore?.state === "restoring" || isStandby(table)) return false;
+  if (wanted.replicaOf !== undefined || preview.clusterId !== clusterId) return false;
+  return wasArchived || restore.table === table.name;
+}
+
+function isStandby({ standby }: ObservedRecreation["table"]): boolean {
+  return standby !== undefined && standby.state !== "Promoted";
+}
+
+/** Why the new table could not be created, or would never open. */
+function findBlocker({ table, featureLevel, wanted, preview }: ObservedRecreation): StepPlan["blocker"] {
+  const field = findFieldAbove(featureLevel, wanted);
+  if (field !== undefined)
+    return `table ${table.name} was left as it is, because ${describeLevelRefusal(field).message}`;
+  const maxBytes = wanted.quota?.maxBytes;
+  if (maxBytes === undefined) return undefined;
+  const neededBytes = present(preview.neededBytes, "the size of a restore into a table with a quota");
+  if (neededBytes <= maxBytes) return undefined;
+  const sizes = `the restored data need about ${formatBytes(neededBytes)}, and its quota.maxBytes is ${formatBytes(maxBytes)}`;
+  return `table ${table.name} was left as it is, because ${sizes}: raise that to at least ${Math.ceil(neededBytes / MIB)}Mi`;
 }
 
 /** A former primary may follow its old source again, but only after a manifest without `replicaOf` has been applied. */

@@ -60,6 +60,10 @@ export interface RestoreRequest extends ArchiveLocation {
   readonly targetKeyFile?: string | undefined;
 }
 
+/** The part of a request that chooses the archive and the moment. */
+export type RestoreChoice = ArchiveLocation &
+  Pick<RestoreRequest, "table" | "clusterId" | "ownClusterId" | "time" | "backup" | "clock" | "patience">;
+
 export interface RestoreFunctions extends ArchiveDeps {
   readonly runRestore: (request: RestoreRequest) => Promise<void>;
 }
@@ -74,7 +78,7 @@ type RestoreFlags = ArchiveFlags &
     "table" | "dryRun" | "once" | "patience"
   >;
 
-const DEFAULT_PATIENCE_SECONDS = 120;
+export const DEFAULT_PATIENCE_SECONDS = 120;
 
 const RESTORE_HELP = `
 Without --match and --database, the target table must have no keys, and is closed to clients meanwhile.

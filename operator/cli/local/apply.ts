@@ -65,7 +65,7 @@ export async function runApply(
   for (const notice of describeChange(draft, record)) deps.output.line(notice);
   const plan = planManifest(manifest, { portBase: record.portBase, host: record.host, hasEtcd: true, nodeOptions });
   const { recreate, isDryRun = false } = options;
-  if (recreate) await deleteForRestore({ ...recreate, plan, state, isDryRun }, recreate.deps);
+  if (recreate) await deleteForRestore({ ...recreate, plan, dataDir: options.dataDir, state, isDryRun }, recreate.deps);
   if (isDryRun) {
     deps.output.line(DRY_RUN_END);
     return true;

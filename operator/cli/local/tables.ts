@@ -73,7 +73,7 @@ export class LocalTables {
     const changed = tables
       .map((table) => {
         const { name, restoreSource } = table;
-        const held = applyHold(this.#specOf(table), holds.get(name));
+        const held = applyHold(specOfTable(table, this.#deps.hashPassword), holds.get(name));
         const spec = declareLocalStandby(held.spec, table, before.get(name));
         return { name, ...held, spec, ...(restoreSource && { restoreSource }) };
       })
@@ -130,22 +130,23 @@ export class LocalTables {
     });
     return { known, holds: new Map(holds) };
   }
+}
 
-  #specOf(table: LocalTable): TableSpec {
-    const { replicas, consistency = "Asynchronous", clientRouting, password } = table;
-    const passwordHashes = hashPasswords([password, table.previousPassword], this.#deps.hashPassword);
-    return {
-      ...keyLayoutOf(table),
-      replicas,
-      consistency,
-      clientRouting,
-      passwordHashes,
-      ...minInSyncOf(table),
-      ...tablePlacementOf(table),
-      ...table.features,
-      ...(table.restore && { restore: true }),
-    };
-  }
+/** The spec that the table has unless it is a standby. */
+export function specOfTable(table: LocalTable, hashPassword: (password: string) => string): TableSpec {
+  const { replicas, consistency = "Asynchronous", clientRouting, password } = table;
+  const passwordHashes = hashPasswords([password, table.previousPassword], hashPassword);
+  return {
+    ...keyLayoutOf(table),
+    replicas,
+    consistency,
+    clientRouting,
+    passwordHashes,
+    ...minInSyncOf(table),
+    ...tablePlacementOf(table),
+    ...table.features,
+    ...(table.restore && { restore: true }),
+  };
 }
 
 export function hasEvictionPolicy({ features }: LocalTable): boolean {

@@ -34,7 +34,9 @@ import {
   type KeysReply,
   keysReplySchema,
   type LiveReply,
+  type LogEndsReply,
   liveReplySchema,
+  logEndsReplySchema,
   type SlotsReply,
   type SlowCommandsReply,
   slotsReplySchema,
@@ -350,6 +352,11 @@ export class ManagerClient {
 
   tableSlots(name: string): Promise<SlotsReply> {
     return this.#watch(`${tablePath(name)}/slots`, slotsReplySchema, { what: "a table's slots" });
+  }
+
+  /** The positions cover every write that was acknowledged before the call. */
+  logEnds(name: string): Promise<LogEndsReply> {
+    return this.#watch(`${tablePath(name)}/log-ends`, logEndsReplySchema, { what: "log positions", since: "0.6.0" });
   }
 
   /** The hottest and the largest keys. Each call draws new samples, at most one every two seconds. */

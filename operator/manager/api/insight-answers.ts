@@ -1,10 +1,12 @@
 /** The calls that ask the nodes, and the time line (node/meta/api/insight-api.ts). */
 
+import { BACKUP_POSITIONS_LEVEL } from "../../../node/meta/api/backup-moment.ts";
 import {
   type EventsReply,
   type KeysReply,
   type LiveNode,
   type LiveReply,
+  type LogEndsReply,
   MAX_SLOW_COMMANDS,
   type MissingNode,
   type SlotsReply,
@@ -17,6 +19,7 @@ import {
   type NodeQuestion,
 } from "../../../node/meta/api/insight-relay.ts";
 import type { NodeId, TableId } from "../../../node/meta/ids.ts";
+import { joinLogEnds } from "../backup/core/backup-moments.ts";
 import { type ClusterState, findTable, memberIds } from "../core/cluster-state.ts";
 import { joinKeyLists } from "../insight/core/key-lists.ts";
 import { mapSlots } from "../insight/core/slot-map.ts";
@@ -105,6 +108,22 @@ export async function answerSlots(call: WaitingCall, name: string): Promise<ApiR
     moves: listRunningMoves({ session, state }, placed),
     missing,
   } satisfies SlotsReply);
+}
+
+export async function answerLogEnds(call: WaitingCall, name: string): Promise<ApiReply> {
+  const { state, session } = call;
+  const table = findTable(state, name)?.table;
+  if (table === undefined) return noTable(name);
+  const nodes = state.settings.featureLevel < BACKUP_POSITIONS_LEVEL ? [] : listHolders(state, table.id);
+  const round = session.insight.relay.drawId();
+  const survey = await askNodes(call, { kind: "positions", tables: [table.id], round }, nodes);
+  if (survey === undefined) return BUSY;
+  const known = joinLogEnds(survey.answers.values()).get(table.id);
+  const ends = Array.from({ length: table.slots }, (_, slot) => {
+    const end = known?.get(slot);
+    return end === undefined ? null : { term: end.term, index: end.index };
+  });
+  return answer({ ends } satisfies LogEndsReply);
 }
 
 export async function answerKeys(call: WaitingCall, name: string): Promise<ApiReply> {

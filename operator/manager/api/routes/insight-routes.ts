@@ -7,6 +7,7 @@ import {
   handOverPreviewSchema,
   keysReplySchema,
   liveReplySchema,
+  logEndsReplySchema,
   slotsReplySchema,
   slowCommandsReplySchema,
 } from "../../../../node/meta/api/insight-api.ts";
@@ -25,6 +26,7 @@ import {
   answerInsightPoll,
   answerKeys,
   answerLive,
+  answerLogEnds,
   answerSlots,
   answerSlowCommands,
 } from "../insight-answers.ts";
@@ -51,6 +53,14 @@ export const INSIGHT_ROUTES: readonly Route[] = [
     reply: slotsReplySchema,
     readOnly: "allowed",
     run: (call) => answerSlots(call, call.params.name ?? ""),
+  }),
+  route({
+    method: "GET",
+    path: "/v1/tables/{name}/log-ends",
+    summary: "The last log entry of each slot of a table, as its leader reports it now.",
+    reply: logEndsReplySchema,
+    readOnly: "allowed",
+    run: (call) => answerLogEnds(call, call.params.name ?? ""),
   }),
   route({
     method: "GET",

@@ -1,25 +1,41 @@
 import { expect, test } from "vitest";
-import { judgePlan } from "../../../../node/meta/safety/step-plan.ts";
-import { type ObservedRecreation, planRecreation } from "../../../../operator/cli/backup/recreation-plan.ts";
+import type { TableSpec } from "../../../../node/meta/api/manager-api.ts";
+import { tableId } from "../../../../node/meta/ids.ts";
+import { judgePlan, refuseMistake, type StepPlan } from "../../../../node/meta/safety/step-plan.ts";
+import {
+  type ObservedRecreation,
+  planRecreation,
+  type VictimArchive,
+} from "../../../../operator/cli/backup/recreation-plan.ts";
 import { tableSpec } from "../../../support/managers/cluster-states.ts";
 
 const REPLICA_OF = { url: "s3://east", table: "orders", delaySeconds: 0 };
-const TABLE = { name: "orders", keys: 600, spec: tableSpec() };
+const SLOTS = { total: 4, withLeader: 4, underReplicated: 0, lost: 0 };
+const TABLE = { id: tableId(1), name: "orders", keys: 600, spec: tableSpec(), slots: SLOTS };
 const RESTORE = { table: "orders", clusterId: undefined, hasOwnUrl: false };
 const PROMOTED = { ...TABLE, standby: { state: "Promoted" as const } };
-const STAGING = "source: table orders of cluster bb, 4 slots\nmoment: 2026-01-01T00:00:00.000Z";
+const OWN = { clusterId: "aa", timeMs: 0, neededBytes: 8_000_000 };
+const STAGING = { ...OWN, clusterId: "bb" };
+const ARCHIVED: VictimArchive = { isArchived: true, wasArchived: true, gap: undefined };
+const LEFT: VictimArchive = { isArchived: false, wasArchived: true, gap: "500 entries" };
+const NEVER: VictimArchive = { ...LEFT, wasArchived: false };
 
-function judge(changes: Partial<ObservedRecreation>): string | undefined {
-  const dryRun = STAGING.replace("bb", "aa");
-  const usual = { table: TABLE, clusterId: "aa", restore: RESTORE, replicaOf: undefined, dryRun };
-  return judgePlan(planRecreation({ ...usual, ...changes }))?.evidence;
+type Changes = Partial<ObservedRecreation> & Pick<TableSpec, "replicaOf">;
+
+function plan({ replicaOf, ...changes }: Changes, archive = ARCHIVED): StepPlan {
+  const usual = { table: TABLE, clusterId: "aa", featureLevel: 6, restore: RESTORE, preview: OWN };
+  return planRecreation({ ...usual, wanted: { ...tableSpec(), replicaOf }, ...changes }, archive);
+}
+
+function judge(changes: Changes): string | undefined {
+  return judgePlan(plan(changes))?.evidence;
 }
 
 test("another cluster's table is restored in place only if the manifest chooses that cluster", () => {
   expect(judge({})).toBeUndefined();
-  expect(judge({ dryRun: STAGING })).toBe("table orders belongs to cluster bb, and this is cluster aa");
-  expect(judge({ dryRun: STAGING, restore: { ...RESTORE, clusterId: "bb" } })).toBeUndefined();
-  expect(judge({ dryRun: STAGING, restore: { ...RESTORE, hasOwnUrl: true } })).toBeUndefined();
+  expect(judge({ preview: STAGING })).toBe("table orders belongs to cluster bb, and this is cluster aa");
+  expect(judge({ preview: STAGING, restore: { ...RESTORE, clusterId: "bb" } })).toBeUndefined();
+  expect(judge({ preview: STAGING, restore: { ...RESTORE, hasOwnUrl: true } })).toBeUndefined();
 });
 
 test("a promoted table is not filled from its old source by a manifest that was never updated", () => {
@@ -28,4 +44,35 @@ test("a promoted table is not filled from its old source by a manifest that was 
   expect(judge({ table: stale, replicaOf: REPLICA_OF })).toMatch(/was promoted/);
   // The way back after a second switch.
   expect(judge({ table: PROMOTED, replicaOf: REPLICA_OF })).toBeUndefined();
+});
+
+test.each<[string, Changes, VictimArchive, RegExp]>([
+  ["has left the backup", {}, LEFT, /spec.backup.tables/],
+  ["was created again outside the backup", {}, NEVER, /spec.backup.tables/],
+  ["is filled from another table", { restore: { ...RESTORE, table: "carts" } }, LEFT, /500 entries/],
+  ["has a stalled archiver", {}, { ...LEFT, isArchived: true }, /pika status/],
+])("unarchived writes of a table that %s need --overwrite", (_, changes, archive, text) => {
+  expect(() => refuseMistake(plan(changes, archive))).toThrow(text);
+  expect(() => refuseMistake(plan(changes, archive), "orders")).not.toThrow();
+  expect(judgePlan(plan(changes, { ...archive, gap: undefined }))).toBeUndefined();
+});
+
+test.each<[string, Changes, VictimArchive]>([
+  ["a new standby", { replicaOf: REPLICA_OF }, LEFT],
+  ["an old standby", { table: { ...TABLE, standby: { state: "Following" } } }, NEVER],
+  ["another cluster's moment", { preview: STAGING, restore: { ...RESTORE, clusterId: "bb" } }, LEFT],
+  ["lost slots", { table: { ...TABLE, slots: { ...SLOTS, lost: 1 } } }, LEFT],
+  ["an unfinished restore", { table: { ...TABLE, restore: { state: "restoring" } } }, NEVER],
+  ["a copy that was never archived", { restore: { ...RESTORE, table: "carts" } }, NEVER],
+])("unarchived writes only cause a warning with %s", (_, changes, archive) => {
+  expect(judgePlan(plan(changes, archive))).toBeUndefined();
+  expect(plan(changes, archive).problems).toEqual([expect.stringContaining("500 entries")]);
+});
+
+test("not even --overwrite deletes a table whose successor could not open", () => {
+  const withQuota = (maxBytes: number) => plan({ wanted: { ...tableSpec(), quota: { maxBytes } } }, LEFT);
+  expect(() => refuseMistake(withQuota(7_999_999), "orders")).toThrow(/quota.maxBytes.*at least 8Mi/);
+  expect(() => refuseMistake(withQuota(8_000_000), "orders")).not.toThrow();
+  const early = plan({ featureLevel: 3, replicaOf: REPLICA_OF });
+  expect(() => refuseMistake(early, "orders")).toThrow("replicaOf needs feature level 4");
 });

@@ -1,0 +1,67 @@
+/**
+ * Finds out whether the archive has all writes of a table, by comparing its leaders' log positions with the archived ones.
+ * Each slot's position is read once, so clients that keep writing do not prolong the wait. An unknown position counts as a gap.
+ */
+
+import { delay } from "../../../node/base/clock.ts";
+import { formatTime } from "../../../node/base/text/format-time.ts";
+import { comparePositions } from "../../../node/meta/api/backup-moment.ts";
+import type { LogEndsReply } from "../../../node/meta/api/insight-api.ts";
+import type { StepDeps } from "../steps/at-epoch.ts";
+import type { ArchivedEnd } from "./archive-queries.ts";
+
+type LogEnds = LogEndsReply["ends"];
+
+export interface GapSources {
+  /** Undefined if the cluster is too old to report positions. */
+  readonly readLogEnds: () => Promise<LogEnds | undefined>;
+  readonly readArchivedEnd: () => Promise<ArchivedEnd | undefined>;
+}
+
+const POLL_MS = 500;
+
+/** Returns the evidence of a gap that is left after `waitMs`, or undefined once the archive has all earlier writes. */
+export async function findArchiveGap(
+  sources: GapSources,
+  waitMs: number,
+  { clock, output, signal }: StepDeps,
+): Promise<string | undefined> {
+  const deadlineMs = clock.monotonicMs() + waitMs;
+  let ends = await sources.readLogEnds();
+  let archived = await sources.readArchivedEnd();
+  // Without positions, the window must grow past the present. After a wrong clock, it may already end in the future.
+  const startMs = Math.max(clock.wallMs(), archived?.untilMs ?? 0);
+  for (let isFirst = true; ; isFirst = false) {
+    const gap = ends === undefined ? compareTimes(startMs, archived) : compareEnds(ends, archived);
+    if (gap === undefined || clock.monotonicMs() >= deadlineMs) return gap;
+    if (isFirst) output.line(`waiting up to ${waitMs / 1000} s for the archive: ${gap}`);
+    await delay(clock, POLL_MS, signal);
+    if (ends?.includes(null)) {
+      const later = await sources.readLogEnds();
+      ends = ends.map((end, slot) => end ?? later?.[slot] ?? null);
+    }
+    archived = await sources.readArchivedEnd();
+  }
+}
+
+function compareEnds(ends: LogEnds, archived: ArchivedEnd | undefined): string | undefined {
+  let entryCount = 0;
+  for (const [slot, end] of ends.entries()) {
+    if (end === null) return `no leader of slot ${slot} reports its log position`;
+    const stored = archived?.positions[slot] ?? { term: 0, index: 0 };
+    // After a failover, a newer entry can have a lower index than the archived one.
+    if (end.index > 0 && comparePositions(stored, end) < 0) entryCount += Math.max(1, end.index - stored.index);
+  }
+  if (entryCount === 0) return undefined;
+  const entries = `${entryCount.toLocaleString("en-US")} log ${entryCount === 1 ? "entry" : "entries"}`;
+  return `${describeEnd(archived)}, and lacks ${entries}`;
+}
+
+function compareTimes(startMs: number, archived: ArchivedEnd | undefined): string | undefined {
+  if (archived !== undefined && archived.untilMs > startMs) return undefined;
+  return `${describeEnd(archived)}, and the cluster is too old to report later writes`;
+}
+
+function describeEnd(archived: ArchivedEnd | undefined): string {
+  return `the table's archive ${archived ? `ends at ${formatTime(archived.untilMs)}` : "has no restorable moment"}`;
+}

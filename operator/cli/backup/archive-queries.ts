@@ -1,0 +1,38 @@
+/** What `pika apply --recreate` asks of an archive. The answers come from backup/, above this layer, so the program passes them in. */
+
+import type { SlotPosition } from "../../../node/meta/api/backup-moment.ts";
+import type { TopologyTable } from "../../../node/meta/topology/topology.ts";
+import type { ArchiveLocation } from "./archive-flags.ts";
+import type { RestoreChoice, RestoreRequest } from "./restore-verb.ts";
+
+export interface PreviewQuery extends RestoreChoice, Pick<RestoreRequest, "expiries" | "scratchDir"> {
+  /** Measuring reads all data of the moment. */
+  readonly measuresSize: boolean;
+}
+
+export interface RestorePreview {
+  /** The cluster whose table has the moment. */
+  readonly clusterId: string;
+  readonly timeMs: number;
+  /** The `quota.maxBytes` that the restored table needs. Undefined without `measuresSize`. */
+  readonly neededBytes: number | undefined;
+}
+
+export interface ArchivedEndQuery extends ArchiveLocation {
+  readonly clusterId: string;
+  readonly table: Pick<TopologyTable, "id" | "hashSeed">;
+}
+
+export interface ArchivedEnd {
+  /** The table's newest restorable moment. */
+  readonly untilMs: number;
+  /** The last archived entry of each slot, or undefined if no base copy leads to it. */
+  readonly positions: readonly (SlotPosition | undefined)[];
+}
+
+export interface ArchiveQueries {
+  /** Prints the source and the moment. @throws OperatingError with which the restore would fail. */
+  readonly previewRestore: (query: PreviewQuery) => Promise<RestorePreview>;
+  /** Undefined if the archive has no restorable moment of the table. @throws OperatingError of the store. */
+  readonly readArchivedEnd: (query: ArchivedEndQuery) => Promise<ArchivedEnd | undefined>;
+}

@@ -1,0 +1,57 @@
+import { expect, test } from "vitest";
+import { type Clock, SystemClock } from "../../../../node/base/clock.ts";
+import type { LogEndsReply } from "../../../../node/meta/api/insight-api.ts";
+import { findArchiveGap } from "../../../../operator/cli/backup/archive-gap.ts";
+import type { ArchivedEnd } from "../../../../operator/cli/backup/archive-queries.ts";
+import { Output } from "../../../../operator/cli/output.ts";
+
+const NOW_MS = 1_000_000;
+const at = (index: number, term = 1) => ({ term, index });
+const stored = (...positions: ArchivedEnd["positions"]): ArchivedEnd => ({ untilMs: NOW_MS - 1, positions });
+const until = (untilMs: number): ArchivedEnd => ({ untilMs, positions: [] });
+
+/** Each source gives its answers in turn, and then repeats the last one. */
+function findGap(ends: LogEndsReply["ends"][], archived: ArchivedEnd[]): Promise<string | undefined> {
+  let elapsedMs = 0;
+  const clock: Clock = {
+    wallMs: () => NOW_MS + elapsedMs,
+    monotonicMs: () => elapsedMs,
+    after: (delayMs, run) => {
+      elapsedMs += delayMs;
+      return new SystemClock().after(0, run);
+    },
+  };
+  const next = async <T>(answers: T[]) => (answers.length > 1 ? answers.shift() : answers[0]);
+  const output = new Output({ isTty: false, columns: 80, write: () => {} });
+  const sources = { readLogEnds: () => next(ends), readArchivedEnd: () => next(archived) };
+  return findArchiveGap(sources, 3000, { clock, output, signal: new AbortController().signal });
+}
+
+test("the wait ends at each slot's first known position, although clients keep writing", async () => {
+  const ends = [
+    [at(5), null],
+    [at(90), at(7)],
+    [at(99), at(99)],
+  ];
+  expect(await findGap(ends, [stored(at(1), at(1)), stored(at(5), at(6)), stored(at(5), at(7))])).toBeUndefined();
+});
+
+test("a table without log entries needs no archive", async () => {
+  expect(await findGap([[at(0, 0)]], [])).toBeUndefined();
+});
+
+test.each<[string, LogEndsReply["ends"], ArchivedEnd[], string]>([
+  ["later entries", [at(300), at(210)], [stored(at(5), at(5))], "lacks 500 log entries"],
+  ["an entry of a later term with a lower index", [at(4, 2)], [stored(at(9))], "lacks 1 log entry"],
+  ["a slot without a base copy", [at(4)], [stored(undefined)], "lacks 4 log entries"],
+  ["an empty archive", [at(4)], [], "has no restorable moment"],
+  ["a silent leader", [at(1), null], [stored(at(1), at(1))], "no leader of slot 1"],
+])("a gap is reported for %s", async (_, ends, archived, text) => {
+  expect(await findGap([ends], archived)).toContain(text);
+});
+
+test("in a cluster that reports no positions, the window must grow past the start", async () => {
+  expect(await findGap([], [until(NOW_MS - 9), until(NOW_MS + 1)])).toBeUndefined();
+  expect(await findGap([], [until(NOW_MS - 9), until(NOW_MS - 1)])).toContain("too old");
+  expect(await findGap([], [until(2 * NOW_MS)])).toContain("too old");
+});
