@@ -224,6 +224,7 @@ export const LIMIT_SOURCES: Record<string, readonly (string | number | typeof ME
     "regex-syntax: MAX_PATTERN_BYTES",
   ],
   "matches and work": ["meter: MAX_MATCHES", "BASE_WORK", "WORK_PER_BYTE", "MAX_WORK"],
+  "work of [all paths]": ["meter: MAX_WORK", "WORK_PER_DOCUMENT_BYTE"],
   "JSON text that": ["MAX_REPLY_TEXT_BYTES"],
   "arguments of JSON.GET": ["json-get: MAX_PATHS", "meter: MAX_MATCHES", "MAX_LAYOUT_BYTES"],
   "scans in its matches": ["json/limits: MAX_SCANNED_BYTES"],

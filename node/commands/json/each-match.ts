@@ -62,7 +62,7 @@ export function* findTarget({ context, record, path }: Target): Steps<Found | un
   if (!record.exists) return refuse(context, JSON_ERRORS.noKey);
   requireDocumentMemory(reply, record);
   const text = yield* readDocument(tx, record);
-  const matches = yield* findMatches(text, path, record.isTree);
+  const matches = yield* findMatches(text, path, { mayRemember: record.isTree });
   return matches instanceof PathFault ? refuse(context, faultText(matches)) : { text, matches };
 }
 

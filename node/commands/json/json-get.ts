@@ -19,6 +19,7 @@ import type { DataContext } from "../table/command.ts";
 import { faultText, JSON_ERRORS, MAX_REPLY_TEXT_BYTES, missingPathText } from "./json-errors.ts";
 import { loadDocument } from "./load-document.ts";
 import { openDocument, parsePathArgument, readPathArgument } from "./open-document.ts";
+import { PathBudget } from "./path-budget.ts";
 import {
   formatAt,
   isFormatOption,
@@ -82,6 +83,7 @@ export function* executeJsonGet(context: DataContext, record: LiveRecord): Steps
 export function* executeJsonMget(context: DataContext, record: LiveRecord): Steps {
   const { argv, reply, tx } = context;
   const path = parsePathArgument(context, argv.count - 1);
+  const budget = new PathBudget(reply);
   reply.array(argv.count - 2);
   for (let index = 1; index < argv.count - 1; index++) {
     // As in Redis, an invalid path matches nothing.
@@ -89,7 +91,8 @@ export function* executeJsonMget(context: DataContext, record: LiveRecord): Step
     else if (path.isRoot) yield* replyRoot(context, record, path.isLegacy);
     else {
       const isOne = selectsOne(path);
-      const found = yield* findValues(yield* loadDocument(context, record), path);
+      budget.noteDocument(argv.text(index), stringSize(record));
+      const found = yield* findValues(yield* loadDocument(context, record), path, budget);
       if (found instanceof PathFault) reply.error(faultText(found));
       else if (isOne && found.matches.length === 0) reply.nil();
       else yield* replyAnswer(reply, { selections: [{ ...found, isOne }], names: undefined, layout: undefined });
@@ -162,12 +165,13 @@ function* replySeveral(context: DataContext, record: LiveRecord, request: GetReq
   const text = yield* loadDocument(context, record);
   const selections: Selection[] = [];
   const names: Buffer[] = [];
+  const budget = new PathBudget(reply);
   let valueCount = 0;
   let computedBytes = 0;
   for (const index of distinct) {
     // Parsing again is cheaper than keeping thousands of long paths.
     const path = readPathArgument(context, index) as JsonPath;
-    const found = yield* findValues(text, path);
+    const found = yield* findValues(text, path, budget);
     if (found instanceof PathFault) return reply.error(faultText(found));
     const isOne = isLegacy && selectsOne(path);
     if (isOne && found.matches.length === 0) return reply.error(missingPathText(argv.text(index)));

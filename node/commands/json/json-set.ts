@@ -25,6 +25,7 @@ import { levelOf } from "../table/levels.ts";
 import { requireDocumentMemory, requireEditMemory, spliceToStore } from "./edit-memory.ts";
 import { faultText, JSON_ERRORS, missingPathText } from "./json-errors.ts";
 import { openDocument, readJsonArgument, readPathArgument } from "./open-document.ts";
+import { PathBudget } from "./path-budget.ts";
 
 const NX = optionWord("nx");
 const XX = optionWord("xx");
@@ -45,6 +46,7 @@ interface Assignment {
   readonly path: JsonPath;
   readonly value: CompactJson;
   readonly condition: Condition;
+  readonly budget?: PathBudget;
 }
 
 interface Assigned {
@@ -102,9 +104,10 @@ function readOptions(argv: Argv): SetOptions | string {
 }
 
 /** The outcome of an assignment, or an error reply. */
-function* assign(context: DataContext, text: Buffer, { path, value, condition }: Assignment): Steps<Assigned | string> {
+function* assign(context: DataContext, text: Buffer, assignment: Assignment): Steps<Assigned | string> {
+  const { path, value, condition, budget } = assignment;
   const { reply } = context;
-  const matches = yield* findMatches(text, path);
+  const matches = yield* findMatches(text, path, { shared: budget });
   if (matches instanceof PathFault) return faultText(matches);
   if (condition === (matches.length > 0 ? "nx" : "xx")) return NOT_ASSIGNED;
   requireEditMemory(reply, matches.length);
@@ -119,7 +122,7 @@ function* assign(context: DataContext, text: Buffer, { path, value, condition }:
   if (matches.length === 0) {
     if (!path.isDefinite) return NOT_STATIC;
     if (endsWithIndex(path)) return OUT_OF_BOUNDS;
-    const insertions = yield* findInsertions(text, path);
+    const insertions = yield* findInsertions(text, path, budget);
     if (insertions instanceof PathFault) return faultText(insertions);
     const [insertion] = insertions;
     if (insertion === undefined) return NOT_ASSIGNED;
@@ -147,6 +150,7 @@ export function* executeJsonMset(context: DataContext, record: LiveRecord): Step
   if (argv.count % 3 !== 1) return reply.error(wrongArityText("json.mset"));
   const writes = new Map<string, PendingWrite>();
   const maySkip = hasCorrections(levelOf(context));
+  const budget = new PathBudget(reply);
   let isComplete = true;
   let unmeasuredBytes = 0;
   for (let index = 1; index < argv.count; index += 3) {
@@ -164,7 +168,8 @@ export function* executeJsonMset(context: DataContext, record: LiveRecord): Step
     if (earlier === undefined && !record.exists) return reply.error(JSON_ERRORS.notAtRoot);
     if (earlier === undefined) requireDocumentMemory(reply, record);
     const before = earlier?.text ?? (yield* readDocument(tx, record));
-    let assigned = yield* assign(context, before, { path, value, condition: undefined });
+    budget.noteDocument(key, before.length);
+    let assigned = yield* assign(context, before, { path, value, condition: undefined, budget });
     // An earlier triple may have removed the element.
     if (assigned === OUT_OF_BOUNDS && earlier !== undefined && maySkip) assigned = NOT_ASSIGNED;
     if (typeof assigned === "string") return reply.error(assigned);

@@ -13,7 +13,7 @@ import type { Steps } from "../../../base/steps.ts";
 import { calculate, makeNumber, readOperand } from "./arithmetic.ts";
 import { isRelated } from "./compare-values.ts";
 import { callFunction } from "./functions.ts";
-import { Meter, OPERATION_COST, workLimitOf } from "./meter.ts";
+import { Meter, OPERATION_COST, type SharedWork, workLimitOf } from "./meter.ts";
 import {
   type Call,
   type Expression,
@@ -81,9 +81,9 @@ export class Evaluator {
   readonly #measure: typeof measureValue;
 
   /** @param measure finds the end of a match. */
-  constructor(text: Buffer, measure = measureValue) {
+  constructor(text: Buffer, measure = measureValue, shared?: SharedWork) {
     this.#measure = measure;
-    this.meter = new Meter(workLimitOf(text.length));
+    this.meter = new Meter(workLimitOf(text.length), shared);
     this.root = { text, start: 0, end: text.length, childCount: undefined, depth: 0, memberStart: 0 };
   }
 

@@ -1,9 +1,9 @@
 /** Finds what a path selects in a whole compact document. A PathFault is returned for a path that exceeds a limit. */
 
-import { isPauseDue, PAUSE_BYTES, type Steps } from "../../../base/steps.ts";
+import { isPauseDue, type Steps } from "../../../base/steps.ts";
 import { INLINE_STRING_MAX_BYTES } from "../../string/long-string.ts";
 import { Evaluator, type Located } from "./evaluator.ts";
-import { OPERATION_COST } from "./meter.ts";
+import { OPERATION_COST, type SharedWork } from "./meter.ts";
 import { type JsonPath, PathFault, type Segment } from "./path.ts";
 import { measureWithMemo } from "./scan-memo.ts";
 import { Children, DONE, kindAt, measureValue, PAUSE } from "./scanner.ts";
@@ -42,19 +42,22 @@ function asFault(error: unknown): PathFault {
 
 /** Passes on the work since the last pause, so that a command with many short paths pauses too. */
 function isPauseDueAfter({ meter }: Evaluator): boolean {
-  return isPauseDue(PAUSE_BYTES - meter.credit);
+  return isPauseDue(meter.finish());
 }
 
-/**
- * The matches in Redis's order, which is not that of their offsets. They may nest and repeat.
- * @param mayRemember the text is large and never changes: see scan-memo.ts.
- */
-export function* findMatches(text: Buffer, path: JsonPath, mayRemember = false): Steps<Match[] | PathFault> {
+interface MatchOptions {
+  /** The text is large and never changes: see scan-memo.ts. */
+  readonly mayRemember?: boolean;
+  readonly shared?: SharedWork | undefined;
+}
+
+/** The matches in Redis's order, which is not that of their offsets. They may nest and repeat. */
+export function* findMatches(text: Buffer, path: JsonPath, options?: MatchOptions): Steps<Match[] | PathFault> {
   const { expression } = path;
   if (expression.kind !== "query") return NO_PROJECTION;
   // Replicas remember different scans. The memo bypasses the meter, so it serves only paths that cannot reach the limit.
-  const isRemembered = mayRemember && path.isDefinite && !hasNegativeIndex(expression.first);
-  const evaluator = new Evaluator(text, isRemembered ? measureWithMemo : measureValue);
+  const isRemembered = options?.mayRemember && path.isDefinite && !hasNegativeIndex(expression.first);
+  const evaluator = new Evaluator(text, isRemembered ? measureWithMemo : measureValue, options?.shared);
   if (expression.first === undefined) return [evaluator.root];
   const found: Located[] = [];
   try {
@@ -75,12 +78,12 @@ function hasNegativeIndex(segment: Segment | undefined): boolean {
 }
 
 /** Like `findMatches`, but also computes a projection such as `$.a + 1`. */
-export function* findValues(text: Buffer, path: JsonPath): Steps<FoundValues | PathFault> {
+export function* findValues(text: Buffer, path: JsonPath, shared?: SharedWork): Steps<FoundValues | PathFault> {
   if (path.expression.kind === "query") {
-    const matches = yield* findMatches(text, path);
+    const matches = yield* findMatches(text, path, { shared });
     return matches instanceof PathFault ? matches : { text, matches };
   }
-  const evaluator = new Evaluator(text);
+  const evaluator = new Evaluator(text, measureValue, shared);
   try {
     const values = yield* evaluator.evaluate(path.expression, evaluator.root);
     const array = yield* makeArray(values, evaluator.meter);
@@ -100,7 +103,7 @@ export function* findValues(text: Buffer, path: JsonPath): Steps<FoundValues | P
 }
 
 /** The objects that lack the member which the path's last step names, each once. None if that step is not one name, or follows `..`. */
-export function* findInsertions(text: Buffer, { expression }: JsonPath): Steps<Insertion[] | PathFault> {
+export function* findInsertions(text: Buffer, { expression }: JsonPath, shared?: SharedWork): Steps<Insertion[] | PathFault> {
   if (expression.kind !== "query") return NO_PROJECTION;
   let previous: Segment | undefined;
   let last = expression.first;
@@ -108,7 +111,7 @@ export function* findInsertions(text: Buffer, { expression }: JsonPath): Steps<I
   if (last?.kind !== "child" || typeof last.key !== "string" || previous?.kind === "descendants") return [];
   const { key } = last;
   const name = Buffer.from(key, "latin1");
-  const evaluator = new Evaluator(text);
+  const evaluator = new Evaluator(text, measureValue, shared);
   const parents: Located[] = [];
   const insertions: Insertion[] = [];
   try {

@@ -15,10 +15,15 @@ export const OPERATION_COST = 48;
 
 const BASE_WORK = 2 ** 25;
 const WORK_PER_BYTE = 1024;
-const MAX_WORK = 2 ** 29;
+export const MAX_WORK = 2 ** 29;
 
 export function workLimitOf(documentBytes: number): number {
   return Math.min(MAX_WORK, BASE_WORK + WORK_PER_BYTE * documentBytes);
+}
+
+/** Counts the work of several evaluations together. It may throw to end them. */
+export interface SharedWork {
+  spend(work: number): void;
 }
 
 export class Meter {
@@ -28,8 +33,10 @@ export class Meter {
   heldCount = 0;
   #keptCount = 0;
   #workLeft: number;
+  readonly #shared: SharedWork | undefined;
 
-  constructor(workLimit = Number.POSITIVE_INFINITY) {
+  constructor(workLimit = Number.POSITIVE_INFINITY, shared?: SharedWork) {
+    this.#shared = shared;
     this.#workLeft = workLimit;
   }
 
@@ -37,10 +44,20 @@ export class Meter {
   isDue(work: number): boolean {
     this.credit -= work;
     if (this.credit > 0) return false;
-    this.#workLeft -= PAUSE_BYTES - this.credit;
+    const doneWork = PAUSE_BYTES - this.credit;
+    this.#workLeft -= doneWork;
     this.credit = PAUSE_BYTES;
-    if (this.#workLeft >= 0) return true;
+    if (this.#workLeft < 0)
     throw new PathFault("the JSON path needs too much work on this document; use fewer '..', wildcards or filters");
+    this.#shared?.spend(doneWork);
+    return true;
+  }
+
+  /** Ends the evaluation, and returns its work since the last pause. */
+  finish(): number {
+    const doneWork = PAUSE_BYTES - this.credit;
+    this.#shared?.spend(doneWork);
+    return doneWork;
   }
 
   /** @throws PathFault beyond MAX_MATCHES. */

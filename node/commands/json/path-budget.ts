@@ -1,0 +1,41 @@
+/**
+ * The work that all paths of one JSON.GET, JSON.MGET or JSON.MSET may do together.
+ *
+ * Earlier releases have logged commands that exceed this budget, so a replay ignores it. For the same reason, a refusal
+ * ends the whole transaction or script: a logged transaction must not contain a command that only the leader refused.
+ */
+
+import { MAX_WORK, type SharedWork } from "../../datatypes/json/paths/meter.ts";
+import type { ReplyWriter } from "../../resp/reply.ts";
+import { refuseWork } from "../steps/work-memory.ts";
+
+const TOO_MUCH_WORK =
+  "ERR the JSON paths of this command need too much work together; send fewer paths or keys at once";
+/** Copying a document is much cheaper than scanning it. */
+const COPIED_BYTES_PER_UNIT = 32;
+/** Each distinct document adds this much for each of its bytes, so that simple paths work on any number of documents. */
+const WORK_PER_DOCUMENT_BYTE = 8;
+
+export class PathBudget implements SharedWork {
+  readonly #reply: ReplyWriter;
+  #keys: Set<string> | undefined;
+  #workLeft = MAX_WORK;
+
+  constructor(reply: ReplyWriter) {
+    this.#reply = reply;
+  }
+
+  /** @throws as `refuseWork` does, when the budget is used up. */
+  spend(work: number): void {
+    this.#workLeft -= work;
+    if (this.#workLeft < 0) refuseWork(this.#reply, TOO_MUCH_WORK);
+  }
+
+  /** A command over several keys is about to copy a document and apply a path to it. @throws as `spend` does. */
+  noteDocument(key: string, sizeBytes: number): void {
+    this.#keys ??= new Set();
+    if (this.#keys.has(key)) this.spend(sizeBytes / COPIED_BYTES_PER_UNIT);
+    else this.#workLeft += WORK_PER_DOCUMENT_BYTE * sizeBytes;
+    this.#keys.add(key);
+  }
+}
