@@ -5,7 +5,7 @@
 
 import { countKeyObjectBytes, MAX_KEY_OBJECT_BYTES } from "../commands/steps/work-memory.ts";
 import { replyLimit } from "../resp/limits.ts";
-import { lackOfMemory } from "../resp/memory-shortage.ts";
+import { lackOfMemory, type RefusalReply, toRefusalReply } from "../resp/memory-shortage.ts";
 import type { SlotCall } from "./slot-call.ts";
 
 /** A call of at most this weight needs no more than every node has. */
@@ -17,7 +17,7 @@ const COPIES = 2;
  * Returns the refusal if there is no room, which may be a shortage.
  * @param isPrepared the call has run in slices, and only its commit is left.
  */
-export function requireCallMemory(call: SlotCall, isPrepared: boolean): string | undefined {
+export function requireCallMemory(call: SlotCall, isPrepared: boolean): RefusalReply | undefined {
   if (call.kind !== "command" && call.kind !== "batch") return undefined;
   let argumentBytes = 0;
   let objectBytes = 0;
@@ -27,8 +27,9 @@ export function requireCallMemory(call: SlotCall, isPrepared: boolean): string |
   }
   const subject = call.kind === "batch" ? "the transaction" : `'${call.command.name}'`;
   if (objectBytes > MAX_KEY_OBJECT_BYTES) {
-    return `OOM ${subject} needs ${objectBytes} bytes for its keys, but this node has at most ${MAX_KEY_OBJECT_BYTES}: send fewer keys at once, or raise its memory limit`;
+    const error = `OOM ${subject} needs ${objectBytes} bytes for its keys, but this node has at most ${MAX_KEY_OBJECT_BYTES}: send fewer keys at once, or raise its memory limit`;
+    return { error };
   }
   const sizeBytes = COPIES * argumentBytes + objectBytes;
-  return replyLimit.hasRoom(sizeBytes) ? undefined : lackOfMemory(subject, sizeBytes).message;
+  return replyLimit.hasRoom(sizeBytes) ? undefined : toRefusalReply(lackOfMemory(subject, sizeBytes));
 }

@@ -1,5 +1,6 @@
 /** What keeps a call from being executed on a slot that this node serves. A feature that holds calls back adds a row to `passGates`. */
 
+import type { RefusalReply } from "../resp/memory-shortage.ts";
 import type { Executors } from "../shard/executor.ts";
 import type { KeyLock } from "../shard/long-runs/key-locks.ts";
 import { requireCallMemory, UNMEASURED_CALL_BYTES } from "./call-memory.ts";
@@ -18,7 +19,7 @@ const LIGHT_BYTES = 16 * 1024;
 
 /** Why a call must be tried again later. `passGates` explains each reason. */
 export type GateWait = "held" | "locked" | "fewFollowers" | "turnFull" | "delayed" | "overQuota" | "overShare";
-type Stop = GateWait | { readonly error: string };
+type Stop = GateWait | RefusalReply;
 
 export interface GatePace {
   /** False for the parts of a call, which has waited for its turn as a whole. */
@@ -64,7 +65,7 @@ export function passGates(call: SlotCall, pace: GatePace, deps: GateDeps): Stop 
     // The table has had its share of the thread.
     (pace.mayForward === false && isLight(call) && deps.backlog.mustWait(table.id) && "overShare") ||
     // The node lacks the memory for a large call.
-    (call.weightBytes > UNMEASURED_CALL_BYTES && stopOf(requireCallMemory(call, holds.find(table.id) !== undefined))) ||
+    (call.weightBytes > UNMEASURED_CALL_BYTES && requireCallMemory(call, holds.find(table.id) !== undefined)) ||
     undefined
   );
 }

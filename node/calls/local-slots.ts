@@ -7,7 +7,7 @@ import { present } from "../base/assert.ts";
 import type { Clock } from "../base/clock.ts";
 import type { Logger } from "../base/log.ts";
 import type { NodeId } from "../meta/ids.ts";
-import { isShortage } from "../resp/memory-shortage.ts";
+import type { RefusalReply } from "../resp/memory-shortage.ts";
 import { OUTPUT_LIMIT_TEXT, type ReplyWriter } from "../resp/reply.ts";
 import type { ScriptNeed } from "../scripts/attendance.ts";
 import type { ScriptRunner } from "../scripts/script-runner.ts";
@@ -77,7 +77,7 @@ export class LocalSlots {
     if (call.kind === "task" ? call.node !== deps.self : !executor?.isServing) return "elsewhere";
     if (call.table.isConsistent && executor?.isConsistent === false) return "elsewhere";
     const stop = passGates(call, pace, this.#gateDeps);
-    if (stop !== undefined) return typeof stop === "string" ? stop : refuseOrWait(call, stop.error, reply);
+    if (stop !== undefined) return typeof stop === "string" ? stop : refuseOrWait(call, stop, reply);
     const isUntimed = isLight(call) || !pace.takesTurns;
     const outerLimitBytes = this.outputLimitBytes;
     this.origin = pace.origin;
@@ -140,7 +140,7 @@ export class LocalSlots {
       return { need: this.#deps.scripts.takeNeed() };
     if (outcome !== "refused") return outcome;
     const { refusal } = executor;
-    return refusal?.reason === "limit" ? refuseOrWait(call, refusal.error, reply) : "elsewhere";
+    return refusal?.reason === "limit" ? refuseOrWait(call, refusal, reply) : "elsewhere";
   }
 
   #runTransactional(
@@ -176,8 +176,8 @@ export class LocalSlots {
   }
 }
 
-function refuseOrWait(call: SlotCall, text: string, reply: ReplyWriter): Attempt {
-  return isShortage(text) ? { shortage: text } : refuse(call, text, reply);
+function refuseOrWait(call: SlotCall, { error, isShortage }: RefusalReply, reply: ReplyWriter): Attempt {
+  return isShortage ? { shortage: error } : refuse(call, error, reply);
 }
 
 function refuse(call: SlotCall, text: string, reply: ReplyWriter): "done" | "overflow" {

@@ -21,7 +21,6 @@ import type { Clock } from "../base/clock.ts";
 import type { Logger } from "../base/log.ts";
 import type { NodeId } from "../meta/ids.ts";
 import { replyLimit } from "../resp/limits.ts";
-import { isShortage } from "../resp/memory-shortage.ts";
 import { OUTPUT_LIMIT_TEXT } from "../resp/reply.ts";
 import { sizeOfPieces } from "../wire/pieces.ts";
 import { type AbandonedCalls, REPEATED } from "./abandoned-calls.ts";
@@ -242,8 +241,8 @@ export class OpenCall implements AskedCall {
   }
 
   /** It was not executed. After a memory shortage it is attempted again for a while. */
-  fail(text: string): void {
-    if (!isShortage(text) || !this.#awaitMemory()) this.#answer([errorReply(text)]);
+  fail(text: string, isShortage = false): void {
+    if (!isShortage || !this.#awaitMemory()) this.#answer([errorReply(text)]);
   }
 
   /** It was executed here in this turn. Its reply also waits for `announced`. */
@@ -381,7 +380,7 @@ export class OpenCall implements AskedCall {
     else if (attempt === "delayed") {
       world.clock.after(lane.throttle?.beginDelay(world.writeDelayMs()) ?? 0, lane.suspend());
     } else if (attempt !== "done" && "shortage" in attempt) {
-      this.fail(this.call.kind === "batch" ? execAbortText(attempt.shortage) : attempt.shortage);
+      this.fail(this.call.kind === "batch" ? execAbortText(attempt.shortage) : attempt.shortage, true);
     } else if (attempt !== "done" && "need" in attempt) {
       this.#become("working");
       this.recall = world.scripting.attend(this.call, this, attempt.need);

@@ -6,21 +6,30 @@
 import { OperatingError } from "../base/errors.ts";
 import { replyLimit } from "./limits.ts";
 
-/** Refusals travel as their texts, so the text marks a shortage. */
-const SHORTAGE_WORDS = "this node does not have now";
+export class MemoryShortage extends OperatingError {
+  /** @param text the error reply, in case the shortage lasts. */
+  constructor(text: string) {
+    super("CommandRefused", text);
+  }
+}
+
+/** A refusal as a value. */
+export interface RefusalReply {
+  /** The text of the error reply. */
+  readonly error: string;
+  readonly isShortage?: true;
+}
 
 /** The refusal for `subject`, after `replyLimit.hasRoom(sizeBytes)` has returned false. */
 export function lackOfMemory(subject: string, sizeBytes: number): OperatingError {
-  const reason =
-    sizeBytes > replyLimit.workBytes
-      ? `but this node has at most ${replyLimit.workBytes}: do less at once, or raise its memory limit`
-      : `which ${SHORTAGE_WORDS}`;
-  return new OperatingError("CommandRefused", `OOM ${subject} needs ${sizeBytes} more bytes of memory, ${reason}`);
+  const need = `OOM ${subject} needs ${sizeBytes} more bytes of memory`;
+  if (sizeBytes <= replyLimit.workBytes) return new MemoryShortage(`${need}, which this node does not have now`);
+  const text = `${need}, but this node has at most ${replyLimit.workBytes}: do less at once, or raise its memory limit`;
+  return new OperatingError("CommandRefused", text);
 }
 
-/** Whether a refusal's text, also inside an EXECABORT, is that of a shortage. */
-export function isShortage(text: string): boolean {
-  return text.includes(SHORTAGE_WORDS);
+export function toRefusalReply(refusal: OperatingError): RefusalReply {
+  return refusal instanceof MemoryShortage ? { error: refusal.message, isShortage: true } : { error: refusal.message };
 }
 
 /** Makes as much room as it can for work that must not be refused, such as a replay. */

@@ -6,6 +6,7 @@
  * the turn's buffer → (end of turn) the log writes the turn with one call → replies go out.
  */
 
+import type { RefusalReply } from "../resp/memory-shortage.ts";
 import type { Activity } from "../base/activity.ts";
 import type { Argv } from "../base/argv.ts";
 import type { TimeAccount } from "../base/time/time-account.ts";
@@ -65,7 +66,7 @@ export type Refusal =
   | { readonly reason: "fenced" }
   | { readonly reason: "recovering" }
   /** A limit, or a fault of the command itself: the text of the error reply, `OOM …` or `ERR …`. */
-  | { readonly reason: "limit"; readonly error: string };
+  | ({ readonly reason: "limit" } & RefusalReply);
 
 /** One slot's replica, as those who run commands see it. */
 export interface SlotExecutor {

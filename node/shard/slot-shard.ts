@@ -8,6 +8,7 @@
  * Refuses commands unless it leads, unfenced, within its lease, with all of its log applied.
  */
 
+import { MemoryShortage, toRefusalReply } from "../resp/memory-shortage.ts";
 import { EXEC_CODE } from "../base/activity.ts";
 import type { Argv } from "../base/argv.ts";
 import { assert } from "../base/assert.ts";
@@ -177,6 +178,10 @@ export class SlotShard extends ShardState implements SlotExecutor, RunHost {
 
   /** A fault of a command ends the command, whoever waits for it, and not the node: all it did was an overlay. */
   refuseFault(thrown: unknown): "refused" {
+    if (thrown instanceof MemoryShortage) {
+      this.refusal = { reason: "limit", ...toRefusalReply(thrown) };
+      return "refused";
+    }
     if (codeOf(thrown) === "CommandRefused") return this.#refuseWith(messageOf(thrown));
     if (isStoreDamage(thrown)) return this.#refuseWith(`ERR ${messageOf(thrown)}`);
     this.node.deps.onCommandFailed(thrown);

@@ -30,7 +30,8 @@ export interface LocalOwner {
   onExecuted(reply: Reply): void;
   /** The slot is not served here any more. */
   onMoved(): void;
-  fail(text: string): void;
+  /** @param isShortage the node lacks memory only for now, so the call may be attempted again. */
+  fail(text: string, isShortage?: boolean): void;
 }
 
 export interface BlockedOwner extends LocalOwner {
@@ -305,7 +306,7 @@ export function awaitedKeys({ command, argv }: Pick<CommandCall, "command" | "ar
 
 /** The executor has just refused the owner's command. */
 export function reportRefusal({ refusal }: SlotExecutor, owner: LocalOwner): void {
-  if (refusal?.reason === "limit") owner.fail(refusal.error);
+  if (refusal?.reason === "limit") owner.fail(refusal.error, refusal.isShortage);
   else owner.onMoved();
 }
 

@@ -11,7 +11,6 @@
 import type { Clock, Timer } from "../../base/clock.ts";
 import type { Rests, RunPauses } from "../../base/rests.ts";
 import { replyLimit } from "../../resp/limits.ts";
-import { isShortage } from "../../resp/memory-shortage.ts";
 import { OUTPUT_LIMIT_TEXT, replyTooLong } from "../../resp/reply.ts";
 import type { LongRun, SlotExecutor } from "../../shard/executor.ts";
 import { type BlockedCalls, type LocalOwner, reportRefusal } from "../blocking/blocked.ts";
@@ -204,7 +203,7 @@ export class LongRuns {
 }
 
 function hasMetShortage({ refusal }: SlotExecutor): boolean {
-  return refusal?.reason === "limit" && isShortage(refusal.error);
+  return refusal?.reason === "limit" && refusal.isShortage === true;
 }
 
 function hasMemoryFor(progress: Progress): boolean {

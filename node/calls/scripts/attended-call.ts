@@ -10,6 +10,7 @@
 import type { Clock } from "../../base/clock.ts";
 import type { Logger } from "../../base/log.ts";
 import { MISS } from "../../engine/transaction.ts";
+import { MemoryShortage } from "../../resp/memory-shortage.ts";
 import { OUTPUT_LIMIT_TEXT, type ReplyWriter } from "../../resp/reply.ts";
 import { Attendance, type PreparedScript, type ScriptNeed } from "../../scripts/attendance.ts";
 import { refusal } from "../../scripts/limits.ts";
@@ -44,7 +45,8 @@ export interface ScriptOwner {
   onExecuted(reply: Reply, announced?: Promise<unknown>): void;
   /** It was not executed, and is to be routed again. */
   onMoved(): void;
-  fail(text: string): void;
+  /** @param isShortage the node lacks memory only for now, so the call may be attempted again. */
+  fail(text: string, isShortage?: boolean): void;
 }
 
 export interface AttendedCallDeps {
@@ -86,8 +88,9 @@ export class AttendedCall {
       await Promise.all(this.#attendance.announcements);
       if (this.#isOver) return;
       const text = thrown === NOT_SERVED ? undefined : failureText(thrown, this.#deps.log);
+      const isAborted = this.#call.kind === "batch" && text !== OUTPUT_LIMIT_TEXT;
       if (text === undefined) this.#owner.onMoved();
-      else this.#owner.fail(this.#call.kind === "batch" && text !== OUTPUT_LIMIT_TEXT ? execAbortText(text) : text);
+      else this.#owner.fail(isAborted ? execAbortText(text) : text, thrown instanceof MemoryShortage);
     }
   }
 
@@ -209,7 +212,7 @@ export class AttendedCall {
       }
     });
     if (typeof outcome === "object" && "need" in outcome) return outcome.need;
-    if (typeof outcome === "object" && "shortage" in outcome) throw refusal(outcome.shortage);
+    if (typeof outcome === "object" && "shortage" in outcome) throw new MemoryShortage(outcome.shortage);
     if (outcome === "miss") return { ready: executors.find(call.table.id, call.slot)?.loaded() ?? Promise.resolve() };
     if (outcome === "held") return { ready: new Promise<void>((resolve) => holds.wait(call.table.id, resolve)) };
     if (outcome !== "done") throw NOT_SERVED;

@@ -30,6 +30,7 @@ test("work that the node has no memory for is refused with its whole transaction
     expect(shards.executeAll(0, ["SET", "other", 1], parts).outcome).toBe("refused");
     expect(shards.shard(0).refusal).toEqual({
       reason: "limit",
+      isShortage: true,
       error: expect.stringMatching(`^OOM '${parts[0]}' needs`),
     });
   }
