@@ -3,8 +3,8 @@
  * The process is measured, so memory that nobody asked for counts too. A buffer counts from the moment it is allocated.
  *
  * Invariants
- * 1. A request is refused only if it does not fit after garbage was collected and the cache has given way.
- * 2. The cache does not shrink for garbage, or for a request that can never fit.
+ * 1. A request is refused only if it does not fit after garbage was collected, even with the memory that the cache can give up.
+ * 2. The cache does not shrink for garbage, or for a request that would still not fit afterwards.
  * 3. The cache grows back, but for a few seconds not into memory that was requested.
  * 4. Collections that cannot help are at least `COLLECT_EVERY_MS` apart, so that other clients are served in between.
  */
@@ -15,11 +15,11 @@ import type { ElasticCache } from "../engine/cache/elastic-cache.ts";
 export interface MemoryAccountDeps {
   /** Bytes of all buffers, with the cache and with garbage. */
   readonly bufferBytes: () => number;
-  /** Bytes of the whole process that the kernel cannot take back. */
+  /** Bytes of the whole process that the kernel cannot take back, with the socket buffers that count against its limit. */
   readonly processBytes: () => number;
   /** Frees all garbage before it returns. */
   readonly collect: () => void;
-  readonly cache: Pick<ElasticCache, "sizeBytes" | "evictableBytes" | "allow" | "shrinkTo">;
+  readonly cache: Pick<ElasticCache, "sizeBytes" | "evictableBytes" | "keptBytes" | "allow" | "shrinkTo">;
   readonly clock: Clock;
 }
 
@@ -37,6 +37,8 @@ const SLACK = { shareOfBuffers: 1 / 12, mostBytes: 64 * 1024 * 1024 };
 const WORTHWHILE_SHARE = 1 / 4;
 /** The time after which the cache may use half of the memory that was requested. */
 const HALF_LIFE_MS = 2000;
+/** Freeing a part of the cache also frees the allocator's overhead for it. */
+const FREED_FACTOR = 1 + 1 / 32;
 
 export class MemoryAccount {
   readonly #limits: AccountLimits;
@@ -45,6 +47,8 @@ export class MemoryAccount {
   #collectedMs = Number.NEGATIVE_INFINITY;
   /** The most that was free since the last collection. What was allocated since may be garbage by now. */
   #mostFreeBytes = Number.POSITIVE_INFINITY;
+  /** The most that the rest of the process has ever left for the cache and for requests. */
+  #mostLeftBytes = 0;
   /** The largest recent request. */
   #requested = { sizeBytes: 0, atMs: 0 };
 
@@ -52,28 +56,42 @@ export class MemoryAccount {
     this.#limits = limits;
     this.#deps = deps;
     this.#slackBytes = Math.min(SLACK.mostBytes, SLACK.shareOfBuffers * limits.bufferBytes);
+    this.#measureFree();
   }
 
-  /** No larger request is granted. */
+  /** A larger request can never fit: it would fail even with the smallest cache, at the lowest memory use since the start. */
   get capacityBytes(): number {
-    return this.#limits.bufferBytes;
+    return Math.max(0, Math.floor(this.#mostLeftBytes - this.#deps.cache.keptBytes));
   }
 
   /** Whether `sizeBytes` more may be allocated now. It makes the room if it can, also in the middle of a command. */
   hasRoom(sizeBytes: number): boolean {
-    if (sizeBytes > this.capacityBytes) return false;
+    if (sizeBytes > this.#limits.bufferBytes) return false;
     let freeBytes = this.#measureFree();
-    const isDue = this.#deps.clock.monotonicMs() - this.#collectedMs >= COLLECT_EVERY_MS;
-    if (sizeBytes > freeBytes && (isDue || this.#mayFree(sizeBytes))) freeBytes = this.#makeRoom(sizeBytes);
+    const mayHelp = this.#mayFree(sizeBytes) && this.#couldFit(sizeBytes, this.#mostFreeBytes);
+    const isCollected = sizeBytes > freeBytes && (mayHelp || this.#isCollectionDue);
+    if (isCollected) freeBytes = this.#collect();
+    if (sizeBytes > this.capacityBytes) return false;
+    if (isCollected) freeBytes = this.#shrinkCache(this.#couldFit(sizeBytes, freeBytes) ? sizeBytes : 0, freeBytes);
     this.#noteRequest(sizeBytes);
     this.#allowCache(freeBytes);
     return sizeBytes <= freeBytes;
   }
 
+  /** Makes as much room as it can for `sizeBytes` that will be allocated in any case. */
+  makeRoom(sizeBytes: number): void {
+    const wantedBytes = Math.min(sizeBytes, this.#limits.bufferBytes);
+    let freeBytes = this.#measureFree();
+    if (wantedBytes > freeBytes && (this.#mayFree(wantedBytes) || this.#isCollectionDue))
+      freeBytes = this.#shrinkCache(wantedBytes, this.#collect());
+    this.#noteRequest(wantedBytes);
+    this.#allowCache(freeBytes);
+  }
+
   /** Makes room for what was allocated without a request, or lets the cache grow. To be called several times a second. */
   balance(): void {
     const freeBytes = this.#measureFree();
-    this.#allowCache(freeBytes < 0 && this.#mayFree(0) ? this.#makeRoom(0) : freeBytes);
+    this.#allowCache(freeBytes < 0 && this.#mayFree(0) ? this.#shrinkCache(0, this.#collect()) : freeBytes);
   }
 
   #measureFree(): number {
@@ -82,7 +100,19 @@ export class MemoryAccount {
       this.#limits.processBytes - this.#deps.processBytes(),
     );
     this.#mostFreeBytes = Math.max(this.#mostFreeBytes, freeBytes);
+    this.#mostLeftBytes = Math.max(this.#mostLeftBytes, freeBytes + this.#deps.cache.sizeBytes);
     return freeBytes;
+  }
+
+  get #isCollectionDue(): boolean {
+    return this.#deps.clock.monotonicMs() - this.#collectedMs >= COLLECT_EVERY_MS;
+  }
+
+  /** Whether a request would fit if the cache gave up all that it can, including its dirty and pinned entries. */
+  #couldFit(sizeBytes: number, freeBytes: number): boolean {
+    const { cache } = this.#deps;
+    const reachableBytes = freeBytes + FREED_FACTOR * (cache.sizeBytes - cache.keptBytes);
+    return sizeBytes <= Math.min(reachableBytes, this.capacityBytes);
   }
 
   #mayFree(sizeBytes: number): boolean {
@@ -91,10 +121,9 @@ export class MemoryAccount {
     return evictableBytes >= worthwhileBytes || this.#mostFreeBytes >= Math.max(sizeBytes, worthwhileBytes);
   }
 
-  /** Returns the bytes that are free afterwards. */
-  #makeRoom(sizeBytes: number): number {
+  /** `freeBytes` was measured after a collection. Returns the bytes that are free afterwards. */
+  #shrinkCache(sizeBytes: number, freeBytes: number): number {
     const { cache, clock } = this.#deps;
-    const freeBytes = this.#collect();
     const missingBytes = sizeBytes + this.#slackBytes - freeBytes;
     if (missingBytes <= this.#slackBytes / 2) return freeBytes;
     this.#noteRequest(sizeBytes + this.#slackBytes);

@@ -60,7 +60,12 @@ export class MemoryGuard implements Service {
     commandLimit.bytes = this.#budget.commandBytes;
     replyLimit.bytes = this.#budget.replyBytes;
     replyLimit.workBytes = this.#account.capacityBytes;
-    replyLimit.hasRoom = (sizeBytes) => this.#account.hasRoom(sizeBytes);
+    replyLimit.hasRoom = (sizeBytes) => {
+      const hasRoom = this.#account.hasRoom(sizeBytes);
+      replyLimit.workBytes = this.#account.capacityBytes;
+      return hasRoom;
+    };
+    replyLimit.makeRoom = (sizeBytes) => this.#account.makeRoom(sizeBytes);
     const balance = () => this.#account.balance();
     this.#timer = every(this.#deps.clock, BALANCE_EVERY_MS, balance);
     this.#deps.sweeper.onLargeReads = balance;

@@ -6,13 +6,15 @@
 export interface ReplyLimit {
   /** The most bytes of one command's reply. */
   bytes: number;
-  /** `hasRoom` is never true for more than this. */
+  /** A larger request can never fit. Each call of `hasRoom` updates it. */
   workBytes: number;
   /**
    * Whether so many more bytes may be allocated now. The cache gives way first (limits/memory-account.ts), also during a command.
    * A call measures the process, which takes some tens of microseconds.
    */
   hasRoom: (sizeBytes: number) => boolean;
+  /** For an allocation that cannot be refused. Unlike `hasRoom`, it shrinks the cache even if that does not suffice. */
+  makeRoom: (sizeBytes: number) => void;
 }
 
 /** One for the process, as its memory is; the node sets it by its limit of memory before it serves. */
@@ -20,6 +22,7 @@ export const replyLimit: ReplyLimit = {
   bytes: 1024 * 1024 * 1024,
   workBytes: Number.POSITIVE_INFINITY,
   hasRoom: () => true,
+  makeRoom: () => {},
 };
 
 /**

@@ -34,5 +34,5 @@ export function toRefusalReply(refusal: OperatingError): RefusalReply {
 
 /** Makes as much room as it can for work that must not be refused, such as a replay. */
 export function makeRoom(sizeBytes: number): void {
-  replyLimit.hasRoom(Math.min(sizeBytes, replyLimit.workBytes));
+  replyLimit.makeRoom(sizeBytes);
 }

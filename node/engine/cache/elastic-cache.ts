@@ -45,6 +45,12 @@ export class ElasticCache {
     return Math.max(0, this.sizeBytes - this.#leastBytes);
   }
 
+  /** What `shrinkTo` keeps even after a flush: the index and the floor, of which it may free one chunk. */
+  get keptBytes(): number {
+    const { sizeBytes, slab } = this.#deps.cache;
+    return sizeBytes - Math.max(0, slab.usedBytes - this.#floorBytes + slab.chunkBytes);
+  }
+
   /** Sets the largest size. Below half of the usual size, that lowers the dirty limit too. The cache shrinks over the next rounds. */
   setCeiling(sizeBytes: number): void {
     this.#ceilingBytes = sizeBytes;

@@ -26,6 +26,7 @@ function setUp() {
         get evictableBytes() {
           return state.cacheBytes - FLOOR_BYTES;
         },
+        keptBytes: FLOOR_BYTES,
         allow: (spareBytes) => {
           state.spareBytes = spareBytes;
         },
@@ -66,6 +67,35 @@ test("memory outside the buffers counts too", () => {
 test("a request that can never fit leaves the cache alone", () => {
   const { state, account } = setUp();
   expect([account.hasRoom(12_001), state.cacheBytes, state.collections]).toEqual([false, 8000, 0]);
+});
+
+test("the floor of the cache and the memory that is always in use are not part of the capacity", () => {
+  const { state, account } = setUp();
+  expect([account.hasRoom(9501), account.hasRoom(9501), account.capacityBytes]).toEqual([false, false, 9500]);
+  account.balance();
+  expect(state).toMatchObject({ cacheBytes: 8000, spareBytes: 2000, collections: 1 });
+});
+
+test("garbage from the start does not lower the capacity", () => {
+  const { state, account } = setUp();
+  Object.assign(state, { usedBytes: 1000, garbageBytes: 1000 });
+  expect(account.hasRoom(10_500)).toBe(true);
+});
+
+test("while others hold the memory that a request needs, the cache stays, and the request may still fit later", () => {
+  const { clock, state, account } = setUp();
+  state.usedBytes = 3000;
+  expect([account.hasRoom(9500), account.hasRoom(9500), account.capacityBytes]).toEqual([false, false, 9500]);
+  expect(state).toMatchObject({ cacheBytes: 8000, collections: 1 });
+  Object.assign(state, { usedBytes: 2000, garbageBytes: 1000 });
+  clock.advance(250);
+  expect(account.hasRoom(9500)).toBe(true);
+});
+
+test("a replay gets the memory of the cache, even if that is not enough", () => {
+  const { state, account } = setUp();
+  account.makeRoom(50_000);
+  expect(state.cacheBytes).toBe(FLOOR_BYTES);
 });
 
 test("requests that must wait for others do not collect each time", () => {
