@@ -30,6 +30,7 @@ import { BufferSweeper } from "./limits/buffer-sweeper.ts";
 import { CollectionLog } from "./limits/collection-log.ts";
 import { collectInSteps } from "./limits/garbage-watch.ts";
 import { MemoryGuard } from "./limits/memory-guard.ts";
+import { SocketMemory } from "./limits/socket-memory.ts";
 import { findLimits, type NodeLimits } from "./limits/node-limits.ts";
 import { awaitsRole, hashKeyOf, holdsOnlyReplica } from "./member/known-topology.ts";
 import { Member } from "./member/member.ts";
@@ -329,8 +330,9 @@ class PikaNode implements RunningNode {
         fatal: this.#fatal,
       },
     );
+    const sockets = new SocketMemory(this.#limits.memoryLimit, this.#clock);
     // A recovery replays large entries too, so the cache must give way from the start.
-    await this.#run(new MemoryGuard(this.#limits.memory, { clock: this.#clock, plane, sweeper }));
+    await this.#run(new MemoryGuard(this.#limits.memory, { clock: this.#clock, plane, sockets, sweeper }));
     await this.#wait.until("its data to be recovered", this.#run(plane));
     directory.noteData();
     this.#plane = plane;

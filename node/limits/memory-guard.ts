@@ -14,6 +14,7 @@ import type { BufferSweeper } from "./buffer-sweeper.ts";
 import { collectInSteps, GarbageWatch } from "./garbage-watch.ts";
 import type { MemoryBudget } from "./memory.ts";
 import { MemoryAccount } from "./memory-account.ts";
+import type { SocketMemory } from "./socket-memory.ts";
 
 /** What a command in steps allocates in this time fits between the limit of the process and that of the node. */
 const BALANCE_EVERY_MS = 100;
@@ -21,6 +22,7 @@ const BALANCE_EVERY_MS = 100;
 export interface MemoryGuardDeps {
   readonly clock: Clock;
   readonly plane: DataPlane;
+  readonly sockets: SocketMemory;
   readonly sweeper: Pick<BufferSweeper, "onLargeReads">;
 }
 
@@ -33,9 +35,10 @@ export class MemoryGuard implements Service {
   #timer: Timer | undefined;
 
   constructor(budget: MemoryBudget, deps: MemoryGuardDeps) {
-    const { clock, plane } = deps;
+    const { clock, plane, sockets } = deps;
     const cache = plane.engine.elasticCache;
     const bufferBytes = () => measureMemory().arrayBuffers;
+    const processBytes = () => measureAnonymousBytes() + sockets.measureBytes();
     this.#budget = budget;
     const collectHeap = heapCollector();
     const collect = () => {
@@ -45,7 +48,7 @@ export class MemoryGuard implements Service {
     this.#deps = deps;
     this.#account = new MemoryAccount(
       { bufferBytes: budget.bufferBytes + budget.cacheBytes, processBytes: budget.processBytes },
-      { clock, cache, bufferBytes, processBytes: measureAnonymousBytes, collect },
+      { clock, cache, bufferBytes, processBytes, collect },
     );
     this.#watch = new GarbageWatch({
       clock,

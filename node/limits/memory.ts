@@ -21,7 +21,7 @@ export interface MemoryBudget {
   readonly indexBytes: number;
   /** RocksDB's counterparts of `writeBufferBytes` and `indexBytes`. Its indexes may also borrow from the cache. */
   readonly rocks: { readonly writeBufferBytes: number; readonly indexBytes: number };
-  /** What the process may take when a client asks for more: the kernel needs some of the limit for files and sockets. */
+  /** What the process and its socket buffers may take when a client asks for more. The kernel needs the rest of the limit. */
   readonly processBytes: number;
   /** What all buffers together may take beside a full cache: those of clients, and what is being executed, logged and flushed. */
   readonly bufferBytes: number;

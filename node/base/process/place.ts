@@ -20,7 +20,7 @@ export interface Place {
 }
 
 /** Gives a file's text; undefined where it cannot be read. */
-type Read = (path: string) => string | undefined;
+export type Read = (path: string) => string | undefined;
 
 /** The usable share of a machine without cgroups. The system and other programs need memory too. */
 const MACHINE_SHARE = 3 / 4;
@@ -52,13 +52,19 @@ function reportedLimit(): string {
 }
 
 function readMemoryLimit(read: Read, machineBytes: number): number {
-  const limits = groupFolders(read, "memory").flatMap((folder) =>
+  return Math.min(MACHINE_SHARE * machineBytes, readMemoryGroups(read).limitBytes);
+}
+
+/** The folders of the memory cgroups of this process, from the root down to its own, and the lowest of their limits. */
+export function readMemoryGroups(read: Read): { readonly folders: readonly string[]; readonly limitBytes: number } {
+  const folders = groupFolders(read, "memory");
+  const limits = folders.flatMap((folder) =>
     ["memory.max", "memory.high", "memory.limit_in_bytes"].map((name) =>
       Number.parseInt(read(`${folder}/${name}`) ?? "", 10),
     ),
   );
   // No limit is `max` in version 2, and a number beyond any memory in version 1.
-  return Math.min(MACHINE_SHARE * machineBytes, ...limits.filter((limit) => limit > 0));
+  return { folders, limitBytes: Math.min(...limits.filter((limit) => limit > 0)) };
 }
 
 function readCpuLimit(read: Read, machineCores: number): number {
@@ -73,7 +79,7 @@ function readCpuLimit(read: Read, machineCores: number): number {
   return Math.min(machineCores, ...quotas.filter((cores) => cores > 0));
 }
 
-/** The folders of the process's groups for a controller, from its own up to the root that is mounted. */
+/** The folders of the process's groups for a controller, from the root that is mounted down to its own. */
 function groupFolders(read: Read, controller: "memory" | "cpu"): readonly string[] {
   const mounts = (read("/proc/self/mountinfo") ?? "").split("\n").flatMap((line) => {
     // `36 35 98:0 ROOT MOUNTPOINT rw,… shared:1 - TYPE SOURCE OPTIONS`
