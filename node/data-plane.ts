@@ -386,13 +386,10 @@ export class DataPlane implements Service {
       shard.keyspace.expiredKeys++;
       if (node.changes.listener) node.changes.noteExpired(shard.table, key);
     });
-    const copies: SlotCopies = new EngineSlotCopies({
-      engine,
-      store,
-      node,
-      shards,
-      room,
-    });
+    const copies: SlotCopies = new EngineSlotCopies(
+      { engine, store, node, shards, room },
+      () => this.keeper.limits.copyBytes,
+    );
     const host = new SlotHost({
       engine,
       node,

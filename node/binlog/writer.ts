@@ -84,6 +84,8 @@ interface NextSegment extends SegmentStart {
 export class LogWriter {
   /** See WriterOptions; a change holds from the next record on. */
   segmentBytes: number;
+  /** The bytes of all records that this process has written. */
+  writtenBytes = 0;
   readonly #options: WriterOptions;
   readonly #deps: WriterDeps;
   readonly #header = new EntryHeader();
@@ -412,6 +414,7 @@ export class LogWriter {
     const { segment } = this.#current;
     const chunk = this.#chunk as Chunk;
     this.#deps.tail.noteWritten();
+    this.writtenBytes += chunk.baseOffset + chunk.length - segment.sizeBytes;
     segment.sizeBytes = chunk.baseOffset + chunk.length;
     segment.recordCount += this.#turnRecordCount;
     this.#turnRecordCount = 0;

@@ -347,6 +347,7 @@ export class Engine {
       batch.put(slotKey(space.table, space.slot), encodeSlotRecord(record));
       batch.put(countersKey(), this.#encodeCounters());
       await this.flusher.write(batch, { sync: true });
+      this.garbage.noteObsolete(space, space.flushed);
       space.flushed = record;
       // A leader can be dropped during its switch.
       if (!space.isDropped) this.#restore(space);

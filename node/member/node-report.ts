@@ -18,6 +18,7 @@ import type { NodeId, TableId } from "../meta/ids.ts";
 import { FAILOVER_LEVEL } from "../meta/protocol-version.ts";
 import { MAX_NAMED_SLOTS, type SlotsAhead } from "../meta/reports/clock-report.ts";
 import type { EngineReport } from "../meta/reports/engine-report.ts";
+import type { FailingCopies } from "../meta/reports/failing-copies.ts";
 import type { Topology } from "../meta/topology/topology.ts";
 import type { Quotas } from "../quota/quotas.ts";
 import type { FollowingStatus } from "../replication/streams/follower.ts";
@@ -160,9 +161,11 @@ export class NodeReporter implements NodeReport {
     const quotas = this.#sources.quotas?.()?.tables.map(({ status }) => status) ?? [];
     const orderedKeys = reportOrderedKeys(this.#indexes());
     const slotsAhead = this.#slotsAhead();
+    const failingCopies = this.#failingCopies();
     const limitBytes = this.#sources.memoryLimitBytes;
     return {
       ...(slotsAhead.length > 0 && { slotsAhead }),
+      ...(failingCopies.length > 0 && { failingCopies }),
       ...(quotas.length > 0 && { quotas }),
       ...(orderedKeys.length > 0 && { orderedKeys }),
       opsPerSecond: Math.max(0, server()?.statistics.commandsPerSecond ?? 0),
@@ -221,6 +224,15 @@ export class NodeReporter implements NodeReport {
       const slots = found.slice(0, MAX_NAMED_SLOTS).map(({ slot }) => slot);
       const aheadMs = Math.max(...found.map((one) => one.aheadMs));
       return table === undefined ? [] : [{ table, count: found.length, slots, aheadMs }];
+    });
+  }
+
+  #failingCopies(): FailingCopies {
+    const { peering, topology } = this.#sources;
+    const failing = peering()?.replication.follower.failingCopies() ?? [];
+    return [...Map.groupBy(failing, ({ table }) => table)].flatMap(([id, found]) => {
+      const table = topology?.()?.tables.get(id)?.name;
+      return table === undefined ? [] : [{ table, count: found.length, reason: found[0]?.reason ?? "" }];
     });
   }
 

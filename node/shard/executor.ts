@@ -6,7 +6,6 @@
  * the turn's buffer → (end of turn) the log writes the turn with one call → replies go out.
  */
 
-import type { RefusalReply } from "../resp/memory-shortage.ts";
 import type { Activity } from "../base/activity.ts";
 import type { Argv } from "../base/argv.ts";
 import type { TimeAccount } from "../base/time/time-account.ts";
@@ -16,6 +15,7 @@ import type { TableId } from "../meta/ids.ts";
 import type { DatabaseKey } from "../meta/tables/databases.ts";
 import type { StandbyState } from "../meta/tables/standby.ts";
 import type { MarkedKeys, WatchMark } from "../meta/watch-mark.ts";
+import type { RefusalReply } from "../resp/memory-shortage.ts";
 import type { ReplyWriter } from "../resp/reply.ts";
 import type { Announcer } from "./changes/announcer.ts";
 import type { KeyChanges } from "./changes/key-changes.ts";

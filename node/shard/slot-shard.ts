@@ -8,7 +8,6 @@
  * Refuses commands unless it leads, unfenced, within its lease, with all of its log applied.
  */
 
-import { MemoryShortage, toRefusalReply } from "../resp/memory-shortage.ts";
 import { EXEC_CODE } from "../base/activity.ts";
 import type { Argv } from "../base/argv.ts";
 import { assert } from "../base/assert.ts";
@@ -20,6 +19,7 @@ import { BLOCK, type DataCommand, isPlainWrite } from "../commands/table/command
 import type { TableReach } from "../commands/table/key-slots.ts";
 import { isStoreDamage } from "../engine/store/store.ts";
 import { MISS } from "../engine/transaction.ts";
+import { MemoryShortage, toRefusalReply } from "../resp/memory-shortage.ts";
 import type { ReplyWriter } from "../resp/reply.ts";
 import type { BatchStep, LongRun, Outcome, Refusal, SlotExecutor } from "./executor.ts";
 import { KeptSeeds } from "./kept-seeds.ts";

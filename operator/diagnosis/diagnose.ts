@@ -18,6 +18,7 @@ import {
   findUnappliedPasswords,
   findUnsupportedSize,
 } from "./rules/control-plane.ts";
+import { findFailingCopies } from "./rules/copies.ts";
 import { findDamage, findDiskFaults, findFillingDisks } from "./rules/disks.ts";
 import { findEngineBlockers, findOlderEngine } from "./rules/engines.ts";
 import { findHeldQuotas } from "./rules/evictions.ts";
@@ -34,6 +35,7 @@ import { nameTables } from "./wording.ts";
 export const SHARED_RULES: readonly Rule[] = [
   findSlotFaults,
   findOutages,
+  findFailingCopies,
   findDiskFaults,
   findFillingDisks,
   findLowIndexMemory,

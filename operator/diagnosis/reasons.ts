@@ -185,6 +185,13 @@ const ROWS = {
     manual: "operations/troubleshoot.md#pods-do-not-start",
     meaning: "Fewer nodes have registered than the spec asks for.",
   },
+  CopyFailing: {
+    severity: "warning",
+    about: "node",
+    manual: "operations/troubleshoot.md#pikaslotsunderreplicated",
+    meaning:
+      "A follower needs a full copy of a slot, and at least two attempts in a row have failed for the same reason.",
+  },
   ReplicasBehind: {
     severity: "warning",
     about: "table",

@@ -11,6 +11,7 @@ import { PAGE_KEY_BYTES } from "../cache/cache-entry.ts";
 import {
   droppedGenerationRange,
   droppedTreeRange,
+  type Generation,
   generationRange,
   parseDroppedGenerationKey,
   parseDroppedTreeKey,
@@ -53,7 +54,10 @@ export class GarbageCollector extends BackgroundRounds<GarbageDeps> {
   /** The marks of ranges that are damaged. They stay until the next start, and the others are worked off. */
   readonly #damaged = new Set<string>();
   /** What was deleted of a generation since it was last compacted. */
-  #uncompacted: { readonly gte: Buffer; sizeBytes: number } | undefined;
+  #uncompacted: { readonly generation: Generation; readonly gte: Buffer; sizeBytes: number } | undefined;
+  /** Generations that a copy has replaced or abandoned. They are deleted first, because their slot's next copy waits for that. */
+  readonly #obsolete = new Map<Generation, SlotSpace>();
+  #hasNewObsolete = false;
   #sweepHand: { chunk: number; item: number } | undefined;
 
   constructor(deps: GarbageDeps) {
@@ -77,6 +81,18 @@ export class GarbageCollector extends BackgroundRounds<GarbageDeps> {
     this.#sweepHand = { chunk: 1, item: 0 };
   }
 
+  /** A copy has made a generation of the slot obsolete, and the database has its mark. A small one is not worth waiting for. */
+  noteObsolete(space: SlotSpace, { generation, sizeBytes }: Pick<SlotRecord, "generation" | "sizeBytes">): void {
+    if (sizeBytes < COMPACT_FROM_BYTES) return;
+    this.#obsolete.set(generation, space);
+    this.#hasNewObsolete = true;
+  }
+
+  /** Whether an obsolete generation of the slot has yet to be deleted and compacted. */
+  hasObsolete(space: SlotSpace): boolean {
+    return this.#obsolete.values().some((owner) => owner === space);
+  }
+
   protected async turn(): Promise<boolean> {
     this.pace.chargeTo(undefined);
     await this.#sweep();
@@ -89,26 +105,37 @@ export class GarbageCollector extends BackgroundRounds<GarbageDeps> {
     return hadWork;
   }
 
+  async #readMarks(): Promise<void> {
+    this.#mayHaveGenerations = false;
+    this.#hasNewObsolete = false;
+    const marks = await this.read(droppedGenerationRange(), TURN_KEYS, TURN_BYTES);
+    if (marks.length === TURN_KEYS) this.#mayHaveGenerations = true;
+    const rankOf = (mark: Buffer): number => (this.#obsolete.has(parseDroppedGenerationKey(mark)) ? 0 : 1);
+    this.#generations = this.#intact(marks.map(({ key }) => key)).toSorted((a, b) => rankOf(a) - rankOf(b));
+  }
+
   async #deleteGenerations(): Promise<boolean> {
-    if (this.#generations.length === 0 && this.#mayHaveGenerations) {
-      this.#mayHaveGenerations = false;
-      const marks = await this.read(droppedGenerationRange(), TURN_KEYS, TURN_BYTES);
-      if (marks.length === TURN_KEYS) this.#mayHaveGenerations = true;
-      this.#generations = this.#intact(marks.map(({ key }) => key));
+    if (this.#hasNewObsolete || (this.#generations.length === 0 && this.#mayHaveGenerations)) await this.#readMarks();
+    if (this.#generations.length === 0) {
+      // A damaged generation is never deleted, and must not block its slot.
+      if (!this.#hasNewObsolete) this.#obsolete.clear();
+      return false;
     }
-    if (this.#generations.length === 0) return false;
-    const range = generationRange(parseDroppedGenerationKey(this.#generations[0] as Buffer));
+    const generation = parseDroppedGenerationKey(this.#generations[0] as Buffer);
+    const range = generationRange(generation);
     const { doneCount, entries } = await this.#deleteMarked(this.#generations, (mark) =>
       generationRange(parseDroppedGenerationKey(mark)),
     );
+    const done = this.#generations.slice(0, doneCount);
     this.#generations = this.#generations.slice(doneCount);
-    this.#uncompacted ??= { gte: range.gte, sizeBytes: 0 };
+    if (this.#uncompacted?.generation !== generation) this.#uncompacted = { generation, gte: range.gte, sizeBytes: 0 };
     this.#uncompacted.sizeBytes += entries.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
     const { gte, sizeBytes } = this.#uncompacted;
     if (doneCount === 0 && sizeBytes < COMPACT_STEP_BYTES) return true;
     const lt = doneCount > 0 ? range.lt : (entries.at(-1)?.key ?? gte);
-    this.#uncompacted = doneCount > 0 ? undefined : { gte: lt, sizeBytes: 0 };
+    this.#uncompacted = doneCount > 0 ? undefined : { generation, gte: lt, sizeBytes: 0 };
     if (sizeBytes >= COMPACT_FROM_BYTES) await this.deps.store.compact({ gte, lt });
+    for (const mark of done) this.#obsolete.delete(parseDroppedGenerationKey(mark));
     return true;
   }
 

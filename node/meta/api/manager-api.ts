@@ -9,6 +9,7 @@ import { clockReportSchema, slotsAheadSchema } from "../reports/clock-report.ts"
 import { diskForecastSchema } from "../reports/disk-forecast.ts";
 import { diskReportSchema } from "../reports/disk-report.ts";
 import { engineReportSchema } from "../reports/engine-report.ts";
+import { failingCopiesSchema } from "../reports/failing-copies.ts";
 import { nodeBusySchema } from "../reports/node-busy.ts";
 import { orderedKeysReportSchema, orderedKeysStatusSchema } from "../reports/ordered-keys-report.ts";
 import { heldQuotaSchema, quotaReportSchema, quotaStatusSchema } from "../reports/quota-report.ts";
@@ -151,6 +152,8 @@ const nodeLoadSchema = z.object({
   clock: clockReportSchema.optional(),
   /** Absent instead of empty. */
   slotsAhead: slotsAheadSchema.optional(),
+  /** Absent instead of empty. */
+  failingCopies: failingCopiesSchema.optional(),
   storage: engineReportSchema.optional(),
   /** `[table id, keys, bytes]` of the slots that the node leads. */
   tables: z.array(z.tuple([tableIdSchema, countSchema, countSchema])).max(MAX_HEARTBEAT_TABLES),

@@ -5,8 +5,11 @@ import type { CopyReport } from "../../meta/api/moves-api.ts";
 /** What a heartbeat takes. */
 const MAX_REASON_LENGTH = 500;
 
-export const LOG_OUTRUN =
-  "the source logged more during the copy than it keeps: raise its option copyLogBytes, or placement.bandwidthMiBps";
+/** Only the copy of a learner is throttled. */
+export function logOutrunText(isLearner: boolean): string {
+  const other = isLearner ? "placement.bandwidthMiBps" : "write less until the copy has ended";
+  return `the source logged more during the copy than it keeps: raise its option copyLogBytes, or ${other}`;
+}
 
 /** The totals of all replicas of a node since its start. */
 export class CopyTotals {

@@ -51,6 +51,11 @@ export class FollowerTrack {
     return this.mode === "copying" || this.mode === "streaming" || this.isAwaited;
   }
 
+  /** Whether a follower whose log ends at `lastIndex` has installed its last snapshot, and has not caught up since. */
+  isBehindCopy(lastIndex: number): boolean {
+    return this.#copyIndex > 0 && lastIndex >= this.#copyIndex && !this.hasCaughtUp;
+  }
+
   /** Room for entries now, in bytes; 0: wait for an acknowledgement. */
   get roomBytes(): number {
     return Math.max(0, this.#windowBytes - this.#onTheWayBytes);

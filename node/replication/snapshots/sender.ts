@@ -11,7 +11,7 @@ import { cutIntoRanges, describeRange, sizeOfEntries } from "../../shard/copies/
 import type { ReplicaLog, SnapshotSource } from "../../shard/replica/replica-log.ts";
 import type { SnapshotCause, SnapshotEntry, SnapshotWants } from "../../wire/replication/snapshot.ts";
 import type { Channel } from "../channel.ts";
-import { LOG_OUTRUN } from "../core/copy-progress.ts";
+import { logOutrunText } from "../core/copy-progress.ts";
 import type { CopyThrottle } from "./copy-throttle.ts";
 
 /** Bytes of one chunk: it is one frame, and stays below the 128 KiB from which each buffer is mapped anew (bin/pika). */
@@ -41,6 +41,8 @@ export interface SnapshotTarget {
   readonly lastIndex?: number;
   /** Given for a learner. */
   readonly throttle: CopyThrottle | undefined;
+  /** Called when a learner's snapshot is aborted because the log behind it is gone. */
+  readonly onOutrun?: () => void;
   /** Leaves out the ordered index and its state. */
   readonly skipsIndex?: boolean;
 }
@@ -134,7 +136,8 @@ export class SnapshotSender {
     if (!this.#isWanted()) return false;
     // Installed, it would be replaced by a whole new one. Given up, it is resumed from, which is much faster.
     if (this.#target.throttle !== undefined && this.#log.firstIndex > position.index + 1) {
-      throw new OperatingError("LogOutrun", LOG_OUTRUN);
+      this.#target.onOutrun?.();
+      throw new OperatingError("LogOutrun", logOutrunText(true));
     }
     assert(this.#offers.length === 0, "a snapshot ends only after all its offers are served");
     channel.send("snapshotEnd", stream, { chunkCount: this.#sentCount, entryCount: this.#entryCount });

@@ -11,6 +11,8 @@
  * 1. Only messages of the present stream and of the replica's own term change anything.
  * 2. The log changes by appendFromLeader, cutBehind and an installed snapshot, one at a time.
  * 3. What is acknowledged is in the log's file.
+ * 4. A new copy begins only after the data that the last one left behind are deleted, so the disk holds a slot at most twice.
+ *    A candidate does not wait for that, because its slot is not served meanwhile.
  */
 
 import { assert } from "../../base/assert.ts";
@@ -30,7 +32,7 @@ import type {
 } from "../../wire/replication/binlog-sync.ts";
 import type { SnapshotBegin, SnapshotChunk, SnapshotEnd, SnapshotOffer } from "../../wire/replication/snapshot.ts";
 import type { Channel } from "../channel.ts";
-import { CopyProgress, type CopyTotals, LOG_OUTRUN } from "../core/copy-progress.ts";
+import { CopyProgress, type CopyTotals, logOutrunText } from "../core/copy-progress.ts";
 import { progressOf } from "../core/follower-track.ts";
 import { type ProbeBounds, resolveProbe, UNPROBED } from "../core/log-comparison.ts";
 import { viewLog } from "../log-view.ts";
@@ -46,6 +48,8 @@ const STEPPED_FROM_BYTES = 2 * 1024 * 1024;
 const RETRY: BackoffOptions = { initialMs: 20, maxMs: 2000 };
 /** A learner whose copy failed waits as after so many attempts, so that a moment's trouble does not count three times. */
 const FAILED_COPY_ATTEMPTS = 6;
+/** The longest pause after copies that keep failing on this node, for example on a full disk. */
+const MAX_COPY_PAUSE_MS = 30_000;
 /** Under steady writes some entries are always on their way. A follower keeps up while it lacks none older than this. */
 const KEEP_UP_MS = 500;
 
@@ -96,6 +100,8 @@ export class FollowerStream {
   #hasCaughtUp = false;
   /** A snapshot came over this link, and the replica has not caught up since. */
   #isBehindCopy = false;
+  /** A snapshot was declined until the data that the last copy left behind are deleted. */
+  #awaitsDeletion = false;
   #state: FollowerState = "away";
   #channel: Channel | undefined;
   #term: number;
@@ -329,17 +335,22 @@ export class FollowerStream {
   onSnapshotBegin(message: SnapshotBegin): void {
     if (message.term !== this.#term || this.#state === "copying" || this.#state === "cutting") return;
     const { table, slot } = this.log;
-    this.#host.logger.info({ table, slot, cause: message.cause, index: message.position.index }, "taking a snapshot");
     this.unledSinceMs = undefined;
-    this.#state = "copying";
     if (this.#isBehindCopy) {
-      this.#host.logger.warn(
-        { table, slot, reason: LOG_OUTRUN },
-        "the last snapshot became outdated before the replica caught up",
-      );
-      this.copy.fail(LOG_OUTRUN);
+      const reason = logOutrunText(this.isLearner);
+      this.#host.logger.warn({ table, slot, reason }, "the last snapshot became outdated before the replica caught up");
+      this.copy.fail(reason);
     }
     this.#isBehindCopy = false;
+    this.#awaitsDeletion = !this.isFetch && this.log.hasObsoleteCopy;
+    if (this.#awaitsDeletion) {
+      this.#host.logger.info({ table, slot }, "the next snapshot waits until the previous copy is deleted");
+      this.#closeAndRetry();
+      return;
+    }
+    this.#host.logger.info({ table, slot, cause: message.cause, index: message.position.index }, "taking a snapshot");
+    this.#state = "copying";
+    const startMs = this.#host.clock.monotonicMs();
     this.copy.copiedBytes = 0;
     const stream = this.id;
     const receiver = new SnapshotReceiver(this.log, message, {
@@ -360,7 +371,7 @@ export class FollowerStream {
         this.#isBehindCopy = true;
         this.#reopen();
       },
-      onFailed: (reason) => this.#giveCopyUp(reason),
+      onFailed: (reason) => this.#giveCopyUp(reason, this.#host.clock.monotonicMs() - startMs),
     });
     this.#receiver = receiver;
     this.#occupy(() => receiver.run());
@@ -382,21 +393,24 @@ export class FollowerStream {
     if (this.#state === "away" || this.#state === "waiting") return;
     const { table, slot } = this.log;
     this.#host.logger.warn({ table, slot, reason }, "the leader could not make a snapshot");
+    this.#isBehindCopy = false;
     this.#retryCopy(reason);
   }
 
-  #giveCopyUp(reason: string): void {
+  /** @param wastedMs the duration of a copy whose data are discarded. Each repeated failure adds it to the pause. */
+  #giveCopyUp(reason: string, wastedMs = 0): void {
     const { table, slot } = this.log;
     this.#host.logger.warn({ table, slot, reason }, "a snapshot transfer failed; retrying");
     this.#channel?.send("snapshotAbort", this.id, { text: reason });
-    this.#retryCopy(reason);
+    const repeatCount = this.isFetch ? 0 : (this.copy.failure?.count ?? 0);
+    this.#retryCopy(reason, Math.min(MAX_COPY_PAUSE_MS, repeatCount * wastedMs));
   }
 
-  #retryCopy(reason: string): void {
+  #retryCopy(reason: string, leastMs = 0): void {
     this.copy.fail(reason);
     if (this.isLearner) this.#attempts = Math.max(this.#attempts, FAILED_COPY_ATTEMPTS);
     this.#leaveStream();
-    this.#retryLater();
+    this.#retryLater(leastMs);
   }
 
   #open(): void {
@@ -407,6 +421,11 @@ export class FollowerStream {
       void this.#busy.then(() => {
         if (this.#state === "waiting" && this.#timer === undefined) this.#open();
       });
+      return;
+    }
+    this.#awaitsDeletion &&= this.log.hasObsoleteCopy;
+    if (this.#awaitsDeletion) {
+      this.#retryLater();
       return;
     }
     assert(this.id === 0, "a replica has one stream at a time");
@@ -445,10 +464,11 @@ export class FollowerStream {
     this.#retryLater();
   }
 
-  #retryLater(): void {
+  #retryLater(leastMs = 0): void {
     if (this.#channel === undefined || this.#isStopped) return;
     this.#state = "waiting";
-    this.#timer = this.#host.clock.after(backoffMs(RETRY, this.#attempts++, this.#host.random()), () => {
+    const pauseMs = Math.max(leastMs, backoffMs(RETRY, this.#attempts++, this.#host.random()));
+    this.#timer = this.#host.clock.after(pauseMs, () => {
       this.#timer = undefined;
       this.#open();
     });

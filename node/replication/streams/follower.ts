@@ -97,6 +97,8 @@ interface ChannelStreams {
 
 /** How often the durable index of streams without news is reported: as often as policy `everysec` changes it. */
 const DURABLE_TICK_MS = 1000;
+/** One failed copy is ordinary, for example in a burst of writes. */
+const REPORTED_FAILURES = 2;
 /** Acknowledgements in one message: 20 bytes each, so that a message stays within a frame. */
 const MAX_ACKS_PER_MESSAGE = 50_000;
 
@@ -284,6 +286,19 @@ export class ReplicationFollower {
       }
     }
     return copies;
+  }
+
+  /** The followers whose copies keep failing. Learners are in `copies`. */
+  failingCopies(): { readonly table: TableId; readonly reason: string }[] {
+    const failing = [];
+    for (const { followed } of this.#peers.values()) {
+      for (const stream of followed.values()) {
+        const { failure } = stream.copy;
+        if (failure === undefined || failure.count < REPORTED_FAILURES || stream.isLearner) continue;
+        failing.push({ table: stream.log.table, reason: failure.reason });
+      }
+    }
+    return failing;
   }
 
   async stop(): Promise<void> {

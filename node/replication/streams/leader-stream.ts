@@ -5,6 +5,7 @@
  */
 
 import { assert } from "../../base/assert.ts";
+import type { Clock, Timer } from "../../base/clock.ts";
 import { codeOf } from "../../base/errors.ts";
 import type { ReplicaLog } from "../../shard/replica/replica-log.ts";
 import type {
@@ -16,6 +17,8 @@ import type {
 } from "../../wire/replication/binlog-sync.ts";
 import type { SnapshotCause, SnapshotWants } from "../../wire/replication/snapshot.ts";
 import type { Channel } from "../channel.ts";
+import type { CopyBackoff, CopyPause, LogSample } from "../core/copy-backoff.ts";
+import { logOutrunText } from "../core/copy-progress.ts";
 import type { FollowerTrack } from "../core/follower-track.ts";
 import { isSnapshotCheaper } from "../core/learners.ts";
 import { compareLogs, probePositions } from "../core/log-comparison.ts";
@@ -26,6 +29,8 @@ import { SnapshotSender } from "../snapshots/sender.ts";
 
 /** Entries of one message, bytes: large enough to be cheap, small enough that slots share a link fairly. */
 const MESSAGE_BYTES = 128 * 1024;
+/** How often a paused copy checks whether it may begin. */
+const PAUSE_POLL_MS = 500;
 
 export interface LeaderStreamOptions {
   readonly id: number;
@@ -38,6 +43,8 @@ export interface LeaderStreamOptions {
   readonly epoch: number;
   readonly track: FollowerTrack;
   readonly snapshots: Gate;
+  /** Absent for a fetch, whose slot takes no writes. */
+  readonly retries?: { readonly backoff: CopyBackoff; readonly clock: Clock; sample(): LogSample };
   /** What limits a learner until it has caught up, or is made a follower. */
   readonly learner?: { readonly copies: Gate; readonly throttle: CopyThrottle; isStill(): boolean } | undefined;
   /** The track has changed: what the slot must keep for its followers may have, too. */
@@ -50,6 +57,7 @@ export class LeaderStream {
   #canResume = false;
   #openedAtIndex = 0;
   #sender: SnapshotSender | undefined;
+  #pauseTimer: Timer | undefined;
   #isClosed = false;
   /**
    * While a learner catches up: up to which of the log's `appendedBytes` it has used them. As many bytes as are newly written
@@ -218,6 +226,7 @@ export class LeaderStream {
   close(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
+    this.#pauseTimer?.cancel();
     this.#sender?.cancel();
     this.#options.track.become("away");
     this.#options.onProgress();
@@ -241,12 +250,29 @@ export class LeaderStream {
   }
 
   #copy(cause: SnapshotCause): void {
-    const { channel, id, log, track, term, snapshots, onProgress } = this.#options;
-    const learner = this.#options.learner?.isStill() ? this.#options.learner : undefined;
+    const { channel, id, track, learner, retries, onProgress } = this.#options;
+    const isStreaming = track.mode === "streaming";
+    const isOutrun = cause === "logGone" && track.isBehindCopy(isStreaming ? track.sentIndex : this.#openedAtIndex);
     // Unless it was streaming, the follower's last entry may differ from ours, so a snapshot at that index is progress.
-    const lastIndex = track.mode === "streaming" ? track.sentIndex : Math.max(0, this.#openedAtIndex - 1);
+    const lastIndex = isStreaming ? track.sentIndex : Math.max(0, this.#openedAtIndex - 1);
     assert(this.#sender === undefined, "a stream carries at most one snapshot");
     track.become("copying");
+    if (isOutrun && retries?.backoff.noteOutrun(retries.sample())) {
+      // The follower reports this reason to the manager and opens a new stream, which then waits.
+      channel.send("snapshotAbort", id, { text: logOutrunText(learner?.isStill() === true) });
+    } else this.#afterPause(retries?.backoff.takePause(), () => this.#sendSnapshot(cause, lastIndex));
+    onProgress();
+  }
+
+  #afterPause(pause: CopyPause | undefined, run: () => void): void {
+    const { retries } = this.#options;
+    if (retries === undefined || pause === undefined || pause.advance(retries.sample())) run();
+    else this.#pauseTimer = retries.clock.after(PAUSE_POLL_MS, () => this.#afterPause(pause, run));
+  }
+
+  #sendSnapshot(cause: SnapshotCause, lastIndex: number): void {
+    const { channel, id, log, track, term, snapshots, retries, onProgress } = this.#options;
+    const learner = this.#options.learner?.isStill() ? this.#options.learner : undefined;
     const sender = new SnapshotSender(log, {
       channel,
       stream: id,
@@ -255,6 +281,7 @@ export class LeaderStream {
       canResume: this.#canResume,
       lastIndex,
       throttle: learner?.throttle,
+      onOutrun: () => retries?.backoff.noteOutrun(retries.sample()),
     });
     this.#sender = sender;
     void (learner?.copies ?? snapshots).run(() =>
@@ -262,9 +289,9 @@ export class LeaderStream {
         if (this.#isClosed) return;
         // The log behind the snapshot is kept for the stream that the follower opens after it.
         track.copies(index);
+        retries?.backoff.noteStarted(retries.sample());
         onProgress();
       }),
     );
-    onProgress();
   }
 }

@@ -26,6 +26,7 @@ import type {
 } from "../../wire/replication/binlog-sync.ts";
 import type { SnapshotAbort, SnapshotAck, SnapshotWants } from "../../wire/replication/snapshot.ts";
 import { type Channel, slotKey } from "../channel.ts";
+import { CopyBackoff, type LogSample } from "../core/copy-backoff.ts";
 import { type FollowerMode, FollowerTrack, progressOf } from "../core/follower-track.ts";
 import { isLearnerIn } from "../core/learners.ts";
 import type { WantedReplica } from "../core/replica-roles.ts";
@@ -58,6 +59,7 @@ export interface Follower {
   readonly replica: ReplicaId;
   readonly node: NodeId;
   readonly track: FollowerTrack;
+  readonly backoff: CopyBackoff;
   stream: LeaderStream | undefined;
 }
 
@@ -71,6 +73,7 @@ interface LedSlot {
 }
 
 export class ReplicationLeader implements FollowerProgressSource {
+  readonly #clock: Clock;
   readonly #logger: Logger;
   readonly #epoch: () => number;
   readonly #host: ReplicaFinder;
@@ -96,6 +99,7 @@ export class ReplicationLeader implements FollowerProgressSource {
     readonly topology?: () => Topology | undefined;
   }) {
     this.#topology = deps.topology;
+    this.#clock = deps.clock;
     this.#host = deps.host;
     this.#throttle = new CopyThrottle(deps.clock, () => deps.topology?.());
     this.#logger = deps.logger;
@@ -244,7 +248,13 @@ export class ReplicationLeader implements FollowerProgressSource {
     }
     for (const { id, node } of wanted.others) {
       if (!slot.followers.has(id)) {
-        slot.followers.set(id, { replica: id, node, track: new FollowerTrack(), stream: undefined });
+        slot.followers.set(id, {
+          replica: id,
+          node,
+          track: new FollowerTrack(),
+          backoff: new CopyBackoff(),
+          stream: undefined,
+        });
       }
     }
     this.#reportProgress(slot);
@@ -294,8 +304,10 @@ export class ReplicationLeader implements FollowerProgressSource {
       epoch: this.#epoch(),
       track: follower.track,
       snapshots: this.#snapshots,
+      retries: { backoff: follower.backoff, clock: this.#clock, sample: () => this.#sampleLog(slot.log) },
       learner: isLearner() ? { copies, throttle: this.#throttle, isStill: isLearner } : undefined,
       onProgress: () => {
+        if (follower.track.isInSync) follower.backoff.noteInSync();
         if (follower.track.mode === "away" && follower.stream === stream) {
           follower.stream = undefined;
           this.#channels.get(channel)?.delete(id);
@@ -306,6 +318,11 @@ export class ReplicationLeader implements FollowerProgressSource {
     follower.stream = stream;
     streams.set(id, stream);
     stream.open(message);
+  }
+
+  #sampleLog({ nodeLogUse, last }: ReplicaLog): LogSample {
+    const bandwidthMiBps = this.#topology?.()?.copyLimits?.bandwidthMiBps ?? Number.POSITIVE_INFINITY;
+    return { ...nodeLogUse, atMs: this.#clock.monotonicMs(), lastIndex: last.index, bandwidthMiBps };
   }
 
   /** Gives what a replica here has to one that is about to lead. */

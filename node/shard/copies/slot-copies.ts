@@ -15,6 +15,7 @@ import type { StoreSnapshot } from "../../engine/store/store.ts";
 import { FAILOVER_LEVEL } from "../../meta/protocol-version.ts";
 import { StoredSlot } from "../hash/stored-slot.ts";
 import type {
+  NodeLogUse,
   RangeComparison,
   SnapshotEntry,
   SnapshotRange,
@@ -32,8 +33,10 @@ import { type SlotCopiesDeps, spaceOf, switchSlot } from "./slot-switch.ts";
 
 export class EngineSlotCopies implements SlotCopies {
   readonly #deps: SlotCopiesDeps;
+  readonly #copyLogBytes: () => number;
 
-  constructor(deps: SlotCopiesDeps) {
+  constructor(deps: SlotCopiesDeps, copyLogBytes: () => number) {
+    this.#copyLogBytes = copyLogBytes;
     this.#deps = deps;
   }
 
@@ -76,6 +79,16 @@ export class EngineSlotCopies implements SlotCopies {
 
   hasPartial(shard: SlotShard): boolean {
     return this.#canResume() && this.#deps.engine.incoming.has(shard);
+  }
+
+  hasObsolete(shard: SlotShard): boolean {
+    const { engine } = this.#deps;
+    const space = engine.slot(shard.table, shard.slot);
+    return space !== undefined && engine.garbage.hasObsolete(space);
+  }
+
+  get nodeLogUse(): NodeLogUse {
+    return { writtenBytes: this.#deps.node.log.writer.writtenBytes, copyLogBytes: this.#copyLogBytes() };
   }
 
   dropPartial(shard: SlotShard): void {
@@ -186,7 +199,7 @@ class EngineSnapshotSink implements SnapshotSink {
     try {
       await switchSlot(shard, { record, onLogged }, this.#deps);
     } catch (error) {
-      if (!isLogged) await this.#deps.engine.incoming.discard(record.generation);
+      if (!isLogged) await this.#discard();
       throw error;
     }
   }
@@ -195,7 +208,7 @@ class EngineSnapshotSink implements SnapshotSink {
     if (this.#isEnded) return;
     this.#isEnded = true;
     await this.#copy.close();
-    await this.#deps.engine.incoming.discard(this.#copy.generation);
+    await this.#discard();
   }
 
   async suspend(): Promise<void> {
@@ -203,6 +216,14 @@ class EngineSnapshotSink implements SnapshotSink {
     this.#isEnded = true;
     const { incoming } = this.#deps.engine;
     if (await this.#copy.close()) await incoming.keep(this.#shard, this.#copy.generation);
-    else await incoming.discard(this.#copy.generation);
+    else await this.#discard();
+  }
+
+  async #discard(): Promise<void> {
+    const { engine } = this.#deps;
+    const { generation } = this.#copy;
+    await engine.incoming.discard(generation);
+    const space = engine.slot(this.#shard.table, this.#shard.slot);
+    if (space !== undefined) engine.garbage.noteObsolete(space, { generation, sizeBytes: this.#state.sizeBytes });
   }
 }

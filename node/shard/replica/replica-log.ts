@@ -239,6 +239,17 @@ export interface ReplicaLog extends ConsistentLog {
   readonly hasPartialCopy: boolean;
   /** The replica needs no snapshot after all. */
   dropPartialCopy(): void;
+  /** Whether data that an earlier copy has replaced or abandoned still take much disk space. They are being deleted. */
+  readonly hasObsoleteCopy: boolean;
+  readonly nodeLogUse: NodeLogUse;
   /** A digest of the slot's logical contents at `applied`, the same on all replicas whatever their layout. Hex. */
   digest(): Promise<string>;
+}
+
+/** All slots of a node share one binlog, so the writes to any of them count against the log that a copy needs. */
+export interface NodeLogUse {
+  /** The bytes that the node has logged since its start. */
+  readonly writtenBytes: number;
+  /** The present value of that option. */
+  readonly copyLogBytes: number;
 }

@@ -32,6 +32,7 @@ import type {
   CutResult,
   FollowerProgress,
   LogPosition,
+  NodeLogUse,
   Promised,
   ReplicaLog,
   ReplicaRole,
@@ -49,6 +50,8 @@ export interface SlotCopies {
   beginAtLeader(target: CopyTarget, state: SnapshotState): CopyAtLeader;
   hasPartial(shard: SlotShard): boolean;
   dropPartial(shard: SlotShard): void;
+  hasObsolete(shard: SlotShard): boolean;
+  readonly nodeLogUse: NodeLogUse;
   openStored(shard: SlotShard): Promise<StoredSlot>;
   /** See key-entries.ts. */
   readKeys(shard: SlotShard): AsyncIterable<Buffer>;
@@ -393,6 +396,14 @@ export class SlotReplica implements ReplicaLog {
 
   get hasPartialCopy(): boolean {
     return this.#deps.copies.hasPartial(this.shard);
+  }
+
+  get hasObsoleteCopy(): boolean {
+    return this.#deps.copies.hasObsolete(this.shard);
+  }
+
+  get nodeLogUse(): NodeLogUse {
+    return this.#deps.copies.nodeLogUse;
   }
 
   dropPartialCopy(): void {

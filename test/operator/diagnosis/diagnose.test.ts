@@ -259,6 +259,18 @@ describe("rules", () => {
   });
 });
 
+test("a follower whose copies keep failing is named with the cause, for its table only and while it runs", () => {
+  const load = { failingCopies: [{ table: "t1", count: 2, reason: "the log is gone: raise copyLogBytes" }] };
+  const [behind, other] = [tableReply(1, { slots: { ...WHOLE, underReplicated: 2 } }), tableReply(2)];
+  const repliesWith = (isAlive: boolean) =>
+    snapshotOf({ nodes: [loaded(0, load, { isAlive }), nodeReply(1), nodeReply(2)], tables: [behind, other] });
+  expect(readFindings(repliesWith(true)).map(describeFinding)[0]).toBe(
+    "demo-nodes-0 keeps failing to copy 2 slots of table t1, because the log is gone: raise copyLogBytes",
+  );
+  expect(readTableFindings(repliesWith(true), other)).toEqual([]);
+  expect(reasonsOf(readFindings(repliesWith(false)))).not.toContain("CopyFailing");
+});
+
 describe("a manager before 0.4.0", () => {
   const notesOf = (findings: readonly Finding[]) =>
     findings.flatMap(({ reason, text }) => (reason === "ManagerNote" ? text : []));

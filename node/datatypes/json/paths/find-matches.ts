@@ -103,7 +103,11 @@ export function* findValues(text: Buffer, path: JsonPath, shared?: SharedWork): 
 }
 
 /** The objects that lack the member which the path's last step names, each once. None if that step is not one name, or follows `..`. */
-export function* findInsertions(text: Buffer, { expression }: JsonPath, shared?: SharedWork): Steps<Insertion[] | PathFault> {
+export function* findInsertions(
+  text: Buffer,
+  { expression }: JsonPath,
+  shared?: SharedWork,
+): Steps<Insertion[] | PathFault> {
   if (expression.kind !== "query") return NO_PROJECTION;
   let previous: Segment | undefined;
   let last = expression.first;

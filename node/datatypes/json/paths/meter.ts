@@ -48,7 +48,7 @@ export class Meter {
     this.#workLeft -= doneWork;
     this.credit = PAUSE_BYTES;
     if (this.#workLeft < 0)
-    throw new PathFault("the JSON path needs too much work on this document; use fewer '..', wildcards or filters");
+      throw new PathFault("the JSON path needs too much work on this document; use fewer '..', wildcards or filters");
     this.#shared?.spend(doneWork);
     return true;
   }

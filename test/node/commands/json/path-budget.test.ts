@@ -30,8 +30,8 @@ test("a command that an earlier release has logged is replayed whatever its work
   const start = (disk: TestDisk) => new TestDataPlane(disk, { cacheBytes: 32 * MIB, segmentBytes: MIB }).lead(1);
   const leader = await start(new TestDisk());
   await leader.run(0, "JSON.SET", "k", "$", DOCUMENT);
-  const { node, log } = leader.shard(0);
-  node.log.writer.append(log, node.stamp, Argv.of(...MSET));
+  const stamp = { nowMs: leader.replica(0).nowMs, seed: 0, level: 5 };
+  leader.plane.log.writer.append(leader.shard(0).log, stamp, Argv.of(...MSET));
   await leader.endTurn();
   const restarted = await start(await leader.die());
   expect(await restarted.run(0, "JSON.GET", "k", ".n")).toBe(`$4\r\n${COUNT}\r\n`);

@@ -216,3 +216,26 @@ test.each([
   expect(compact.mock.calls).toEqual(new Array(compactCount).fill([range]));
   await harness.close();
 });
+
+test("a generation that a copy waits for is deleted before an older one that was begun", async () => {
+  const harness = await EngineHarness.open();
+  const { garbage, incoming } = harness.engine;
+  const drop = async (pageCount: number): Promise<number> => {
+    const generation = await incoming.create(undefined);
+    const batch = harness.store.newBatch();
+    for (let page = 1; page <= pageCount; page++) batch.put(pageKey(generation, 1, page), Buffer.alloc(8));
+    await harness.store.write(batch, { sync: true });
+    await incoming.discard(generation);
+    return generation;
+  };
+  await drop(6000);
+  await garbage.runRound(1);
+  garbage.noteObsolete(harness.space, { generation: await drop(1500), sizeBytes: 2 ** 30 });
+  await garbage.runRound(1);
+  expect(garbage.hasObsolete(harness.space)).toBe(true);
+  await garbage.runRound(1);
+  expect(garbage.hasObsolete(harness.space)).toBe(false);
+  await garbage.runRound();
+  expect(garbage.deletedCount).toBe(7500);
+  await harness.close();
+});

@@ -1,0 +1,10 @@
+/** What a node reports about followers whose copies keep failing. Nodes before 0.6.0 do not, and managers before 0.6.0 drop it. */
+
+import { z } from "zod";
+import { countSchema, MAX_TABLES, tableNameSchema } from "../schemas.ts";
+
+/** For each table, the number of such slots, and the reason for one of them. The reason is only shown to people. */
+export const failingCopiesSchema = z
+  .array(z.object({ table: tableNameSchema, count: countSchema, reason: z.string().max(500) }))
+  .max(MAX_TABLES);
+export type FailingCopies = z.infer<typeof failingCopiesSchema>;

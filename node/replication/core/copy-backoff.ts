@@ -1,0 +1,105 @@
+/**
+ * When a leader sends the next snapshot to a replica whose last one was outrun: the node logged more during the copy than it
+ * keeps, so the replica could not continue from the snapshot. Pure.
+ *
+ * Invariants
+ * 1. The first failure causes no pause. Neither does one that came much closer than the last, as resumed copies do.
+ * 2. Each other failure doubles the pause, up to a limit.
+ * 3. A pause ends early when its cause has ended: an option was raised, the node logs much less, or the slot takes no writes.
+ *    The last case includes a slot that cannot commit without this replica.
+ */
+
+/** The leader's state at one moment. */
+export interface LogSample {
+  /** Monotonic. */
+  readonly atMs: number;
+  /** The bytes that the node has logged for all slots. */
+  readonly writtenBytes: number;
+  /** The index of the slot's last entry. */
+  readonly lastIndex: number;
+  readonly copyLogBytes: number;
+  readonly bandwidthMiBps: number;
+}
+
+const FIRST_PAUSE_MS = 10_000;
+const MAX_PAUSE_MS = 300_000;
+/** A pause is at least this many times as long as the failed copy, even beyond `MAX_PAUSE_MS`. */
+const PAUSE_PER_COPY = 2;
+/** The rate of writes is measured over this time. */
+const WINDOW_MS = 5000;
+/** Less than this share of the failed copy's log counts as much less. */
+const IMPROVED_SHARE = 0.75;
+
+interface Failure {
+  readonly end: LogSample;
+  readonly durationMs: number;
+  readonly loggedBytes: number;
+}
+
+export class CopyBackoff {
+  #start: LogSample | undefined;
+  #failure: Failure | undefined;
+  #pauseCount = 0;
+  #pause: CopyPause | undefined;
+
+  noteStarted(now: LogSample): void {
+    this.#start = now;
+  }
+
+  /** Counts the last copy as outrun, at most once. Returns whether the next copy must wait. */
+  noteOutrun(end: LogSample): boolean {
+    const [start, previous] = [this.#start, this.#failure];
+    if (start === undefined) return false;
+    const failure = { end, durationMs: end.atMs - start.atMs, loggedBytes: end.writtenBytes - start.writtenBytes };
+    this.#start = undefined;
+    this.#failure = failure;
+    if (previous === undefined || isRaised(start, end) || failure.loggedBytes < IMPROVED_SHARE * previous.loggedBytes)
+      return false;
+    const firstMs = Math.max(FIRST_PAUSE_MS, PAUSE_PER_COPY * failure.durationMs);
+    this.#pause = new CopyPause(failure, Math.max(firstMs, Math.min(MAX_PAUSE_MS, firstMs * 2 ** this.#pauseCount++)));
+    return true;
+  }
+
+  /** The pause before the next copy. It applies to one stream, so a replica that reconnects meanwhile is copied at once. */
+  takePause(): CopyPause | undefined {
+    const pause = this.#pause;
+    this.#pause = undefined;
+    return pause;
+  }
+
+  noteInSync(): void {
+    this.#start = undefined;
+    this.#failure = undefined;
+    this.#pause = undefined;
+    this.#pauseCount = 0;
+  }
+}
+
+export class CopyPause {
+  readonly #failure: Failure;
+  readonly #untilMs: number;
+  #windowStart: LogSample;
+
+  constructor(failure: Failure, pauseMs: number) {
+    this.#failure = failure;
+    this.#untilMs = failure.end.atMs + pauseMs;
+    this.#windowStart = failure.end;
+  }
+
+  /** Takes a new sample, and returns whether the pause is over. */
+  advance(now: LogSample): boolean {
+    const { end, durationMs, loggedBytes } = this.#failure;
+    if (now.atMs >= this.#untilMs || isRaised(end, now)) return true;
+    const start = this.#windowStart;
+    if (now.atMs - start.atMs < WINDOW_MS) return false;
+    this.#windowStart = now;
+    const expectedBytes = (durationMs * (now.writtenBytes - start.writtenBytes)) / (now.atMs - start.atMs);
+    return (
+      now.lastIndex === start.lastIndex || expectedBytes < Math.min(now.copyLogBytes, IMPROVED_SHARE * loggedBytes)
+    );
+  }
+}
+
+function isRaised(before: LogSample, now: LogSample): boolean {
+  return now.copyLogBytes > before.copyLogBytes || now.bandwidthMiBps > before.bandwidthMiBps;
+}

@@ -1,0 +1,49 @@
+import { expect, test } from "vitest";
+import { CopyBackoff } from "../../../../node/replication/core/copy-backoff.ts";
+
+/** A node that keeps 100 bytes of log for a copy, and logs 100 a second. */
+class Leader {
+  readonly backoff = new CopyBackoff();
+  readonly now = { atMs: 0, writtenBytes: 0, lastIndex: 0, copyLogBytes: 100, bandwidthMiBps: 50 };
+  readonly perSecond = { bytes: 100, entries: 1 };
+
+  /** Returns the seconds of the pause after the failure. */
+  failCopy(seconds: number, afterwards: (leader: Leader) => unknown = () => {}): number {
+    this.backoff.noteStarted({ ...this.now });
+    this.#pass(seconds);
+    this.backoff.noteOutrun({ ...this.now });
+    afterwards(this);
+    const { atMs } = this.now;
+    for (const pause = this.backoff.takePause(); pause?.advance({ ...this.now }) === false; ) this.#pass(1);
+    return (this.now.atMs - atMs) / 1000;
+  }
+
+  #pass(seconds: number): void {
+    this.now.atMs += 1000 * seconds;
+    this.now.writtenBytes += seconds * this.perSecond.bytes;
+    this.now.lastIndex += seconds * this.perSecond.entries;
+  }
+}
+
+test.each([
+  ["short copies", [4, 4, 4, 4, 4, 4, 4, 4], [0, 10, 20, 40, 80, 160, 300, 300]],
+  ["long copies", [600, 600, 600], [0, 1200, 1200]],
+  ["resumed copies that get shorter", [80, 40, 20, 19], [0, 0, 0, 38]],
+])("the pauses after %s begin again once the follower was in sync", (_, copies, pauses) => {
+  const leader = new Leader();
+  expect(copies.map((seconds) => leader.failCopy(seconds))).toEqual(pauses);
+  leader.backoff.noteInSync();
+  expect(copies.map((seconds) => leader.failCopy(seconds))).toEqual(pauses);
+});
+
+test.each<[string, number, (leader: Leader) => unknown]>([
+  ["copyLogBytes is raised", 0, ({ now }) => now.copyLogBytes++],
+  ["the bandwidth is raised", 0, ({ now }) => now.bandwidthMiBps++],
+  ["the writes fit the log", 5, ({ perSecond }) => (perSecond.bytes = 4)],
+  ["only other slots take writes", 5, ({ perSecond }) => (perSecond.entries = 0)],
+  ["fewer writes still exceed the log", 40, ({ perSecond }) => (perSecond.bytes = 10)],
+])("if %s, a pause of 40 s ends after %i s", (_, seconds, change) => {
+  const leader = new Leader();
+  leader.failCopy(20);
+  expect(leader.failCopy(20, change)).toBe(seconds);
+});
