@@ -16,6 +16,7 @@ import { hyperLogLogCommands } from "./hyperloglog/hyperloglogs.ts";
 import { jsonCommands } from "./json/json.ts";
 import { keyRangeCommands } from "./keys/key-ranges.ts";
 import { keyCommands } from "./keys/keys.ts";
+import { logCountCommands } from "./keys/log-counts.ts";
 import { memoryUsageCommands } from "./keys/memory.ts";
 import { sortCommands } from "./keys/sort.ts";
 import { listCommands } from "./list/lists.ts";
@@ -48,6 +49,7 @@ export const dataCommands: readonly DataCommand[] = [
   ...scriptCommands,
   ...jsonCommands,
   ...bloomCommands,
+  ...logCountCommands,
 ];
 
 /** All that a log can hold. Clients and scripts reach only `dataCommands`. */

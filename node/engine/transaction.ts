@@ -65,6 +65,8 @@ export interface Transaction {
    * transaction begins, and whoever runs a command sets it first. Trees belong to the slot, so a value can change its database.
    */
   database: number;
+  /** The number of its slot. Absent in a trial or a snapshot. */
+  readonly slot?: number | undefined;
   /** Nothing that it writes is committed, so a copy of a value may name the trees of the original. */
   readonly mayShareTrees?: boolean;
 

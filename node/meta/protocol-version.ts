@@ -18,6 +18,9 @@ export const STOP_RECORD_LEVEL = 4;
 /** The level that brought collections of some kB in one record, and long records stored as a head and a body. */
 export const LONG_RECORDS_LEVEL = 6;
 
+/** The level that brought PIKA LOGS. */
+export const LOG_COUNTS_LEVEL = 6;
+
 /** The release that first knew each level. */
 const RELEASE_OF_LEVEL: Readonly<Record<number, string>> = {
   1: "0.1.0",

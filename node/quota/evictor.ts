@@ -199,7 +199,9 @@ export class Evictor {
     const keys = keysOfEntry(free);
     if (shard === undefined || keys.length === 0) return [];
     assert(!this.#isPaused, "nothing is evicted after a stop, or while a script holds the table");
+    const { index } = shard.log;
     const { outcome, count, spared } = this.#command.run(shard, database, keys);
+    shard.housekeeping.count("evictions", index);
     if (outcome === "miss") {
       await shard.loaded();
       return free;

@@ -112,7 +112,9 @@ export class FieldReaper implements ExpiredFields {
       },
       append: () => {
         if (node.stamp.level >= EXPIRY_MARK.level) node.stamp.seed = EXPIRY_MARK.seed;
+        const { index } = shard.log;
         node.log.writer.append(shard.log, node.stamp, argv);
+        shard.housekeeping.count("fieldExpiries", index);
       },
     };
     this.#reply.rewind(0);

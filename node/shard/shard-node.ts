@@ -111,6 +111,7 @@ export class ShardNode {
     part: WHOLE_REPLY,
     stamp: this.stamp,
     frequencyOf: (position) => this.sampler.frequencyOf(this.context.table, this.context.argv, position),
+    logCountsOf: (slot) => this.findSlot(this.context.table, slot)?.housekeeping.read(),
     checkCeiling: (wouldGrow) => this.checkCeiling(this.context.table, wouldGrow),
   };
   /** The context of a command that runs alone, and so may turn out to be long. */
@@ -124,6 +125,7 @@ export class ShardNode {
     part: new ReplyPart("short"),
     stamp: this.stamp,
     frequencyOf: (position) => this.sampler.frequencyOf(this.shortContext.table, this.shortContext.argv, position),
+    logCountsOf: (slot) => this.findSlot(this.shortContext.table, slot)?.housekeeping.read(),
     checkCeiling: (wouldGrow) => this.checkCeiling(this.shortContext.table, wouldGrow),
   };
   /** The quotas of the tables that have one. `Shards` sets them. */

@@ -19,6 +19,7 @@ import type { MarkedKeys, WatchMark } from "../meta/watch-mark.ts";
 import { KeyWatchers } from "./changes/key-watchers.ts";
 import { areUnchanged, isAbsent, markKeys, readExpiry } from "./changes/watch-marks.ts";
 import type { Refusal } from "./executor.ts";
+import { Housekeeping } from "./housekeeping.ts";
 import type { KeyspaceCounts } from "./keyspace-counts.ts";
 import { type MutableState, replayEntry } from "./replay/entry-replay.ts";
 import type { ReplayPause } from "./replay/pause.ts";
@@ -39,6 +40,7 @@ export abstract class ShardState implements RunSlot {
   readonly log: SlotLog;
   readonly data: SlotData;
   readonly keyspace: KeyspaceCounts;
+  readonly housekeeping: Housekeeping;
   /** The position that the data is at. */
   readonly state: MutableState;
   /** Called after each turn that put entries of this slot into the log. The list is replaced, never changed. */
@@ -80,6 +82,7 @@ export abstract class ShardState implements RunSlot {
     this.node = node;
     this.log = log;
     this.keyspace = node.keyspaceOf(log.table);
+    this.housekeeping = new Housekeeping(log);
     this.data = start.data;
     this.state = { ...start.state };
     this.#replayer = new SlotReplayer(node, this);
@@ -162,7 +165,9 @@ export abstract class ShardState implements RunSlot {
     this.begin(0);
     // A later time could expire a key before the source's entry that extends it.
     if (this.standby !== undefined) this.node.stamp.nowMs = this.state.nowMs;
+    const { index } = this.log;
     this.node.log.writer.appendNoop(this.log, this.node.stamp, link);
+    this.housekeeping.count("noops", index);
     this.commit();
   }
 
@@ -277,6 +282,7 @@ export abstract class ShardState implements RunSlot {
    * background; commands are refused meanwhile.
    */
   undoTurn(): void {
+    this.housekeeping.undoTurn();
     this.interruptionCount++;
     this.#watchers?.touchAll();
     this.#watchers?.notify();

@@ -69,6 +69,10 @@ export class KeyJournal implements Transaction {
     this.hashKey = tx.hashKey;
   }
 
+  get slot(): number | undefined {
+    return this.#tx.slot;
+  }
+
   get mayShareTrees(): boolean {
     return this.#tx.mayShareTrees === true;
   }

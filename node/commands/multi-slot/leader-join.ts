@@ -18,7 +18,7 @@ export function joinLeaders(how: LeaderJoin, replies: readonly Buffer[], into: R
   else if (how.join === "ok") into.ok();
   else if (how.join === "sum") into.integer(sumOf(replies));
   else if (how.join === "sums") joinSums(replies, into);
-  else if (how.join === "arrays") {
+  else if (how.join === "arrays" || how.join === "rows") {
     into.array(sumOf(replies));
     for (const reply of replies) into.raw(reply, lineEnd(reply, 0));
   } else {

@@ -22,12 +22,22 @@ export type FanOut =
   | { readonly over: "keys"; readonly join: "array" | "ok"; readonly neverFails?: false }
   /** The same for a command that has no error for any key. A transaction then needs no trial before it runs the parts. */
   | { readonly over: "keys"; readonly join: "sum" | "ok"; readonly neverFails: true }
-  /** Sent to every leader of the table, run on each slot that it leads. */
-  | { readonly over: "leaders"; readonly join: "arrays" | "sum" | "sums" | "ok" | "anyValue" }
+  /** Sent to every leader of the table, run on each slot that it leads. `arrays` joins lists of keys, and `rows` other lists. */
+  | { readonly over: "leaders"; readonly join: "arrays" | "rows" | "sum" | "sums" | "ok" | "anyValue" }
   /** Keys in byte order: every leader walks its slots in steps, see key-page.ts. */
   | { readonly over: "leaders"; readonly join: "keyRange" }
   /** SCAN: asked of one slot after the other, see scan-join.ts. */
   | { readonly over: "cursor" };
+
+/** The end of a slot's log, and how many entries of each kind of housekeeping this replica has made as the leader. */
+export interface LogCounts {
+  /** The term in which it leads. */
+  readonly term: number;
+  readonly index: number;
+  readonly noops: number;
+  readonly fieldExpiries: number;
+  readonly evictions: number;
+}
 
 /** What a data command works with. One object serves all commands; nothing may keep it. */
 export interface DataContext {
@@ -47,6 +57,8 @@ export interface DataContext {
   readonly isSlice?: boolean;
   /** How often the key at that argument was used lately, from 0 to 255. Absent where no commands are sampled. */
   readonly frequencyOf?: (position: number) => number;
+  /** Absent where commands run without a log. */
+  readonly logCountsOf?: (slot: number) => LogCounts | undefined;
   /** The table of `tx`, and the node's unlogged polls of stream consumers. Absent where every poll is logged. */
   readonly table?: number;
   readonly emptyPolls?: EmptyPolls;

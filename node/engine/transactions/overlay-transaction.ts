@@ -109,6 +109,10 @@ export class OverlayTransaction implements Transaction {
     this.#pages = new OverlayPages(this, parts, deps);
   }
 
+  get slot(): number | undefined {
+    return this.#space?.slot;
+  }
+
   /** Reads that did not find what they wanted cached. */
   get missCount(): number {
     return this.#misses.count;

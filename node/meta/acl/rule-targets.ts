@@ -12,11 +12,11 @@ const ABSENT = "failover migrate pfdebug pfselftest psync replconf restore-askin
 /** In Redis DEBUG has no subcommands, so a rule may allow any first argument of it. */
 const OPEN_CONTAINER = "debug";
 
-/** No user may send it, and 0.4.0 would refuse a rule with its name. */
-const UNNAMED = "pkrestore|copy";
+/** An older node would refuse a rule with one of these names. No user may send the first, and `pika` or `@read` covers the second. */
+const UNNAMED = ["pkrestore|copy", "pika|logs"];
 
 const NAMES: ReadonlySet<string> = new Set(
-  [...COMMAND_NAMES.trim().split(/\s+/), ...ABSENT].filter((name) => name !== UNNAMED),
+  [...COMMAND_NAMES.trim().split(/\s+/), ...ABSENT].filter((name) => !UNNAMED.includes(name)),
 );
 const CONTAINERS: ReadonlySet<string> = new Set(
   [...NAMES].filter((name) => name.includes("|")).map((name) => name.slice(0, name.indexOf("|"))),

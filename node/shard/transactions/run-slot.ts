@@ -2,6 +2,7 @@
 
 import type { SlotLog } from "../../binlog/log-index.ts";
 import type { StandbyState } from "../../meta/tables/standby.ts";
+import type { Housekeeping } from "../housekeeping.ts";
 import type { KeyspaceCounts } from "../keyspace-counts.ts";
 import type { SlotData } from "../slot-data.ts";
 import type { SlotQuota } from "../slot-quota.ts";
@@ -10,6 +11,7 @@ export interface RunSlot {
   readonly log: SlotLog;
   readonly data: SlotData;
   readonly keyspace: KeyspaceCounts;
+  readonly housekeeping: Housekeeping;
   readonly isServing: boolean;
   /** It would serve if the node held its lease. */
   readonly isLeading: boolean;

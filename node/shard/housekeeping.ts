@@ -1,0 +1,45 @@
+/**
+ * Counts the log entries of a slot that no client has asked for. Every entry that is not counted here passes for a client's
+ * write, so a path that forgets to count makes a guard refuse (docs/decisions/0081-evidence-for-imports.md).
+ *
+ * Invariant: within a term, the last index minus these counts never falls below its value at the end of an earlier turn.
+ */
+
+import { assert } from "../base/assert.ts";
+import type { SlotLog } from "../binlog/log-index.ts";
+import type { LogCounts } from "../commands/table/command.ts";
+
+type Counts = Omit<LogCounts, "term" | "index">;
+
+const NONE: Counts = { noops: 0, fieldExpiries: 0, evictions: 0 };
+
+export class Housekeeping {
+  readonly #log: SlotLog;
+  #counts = NONE;
+  /** The last turn that counted an entry, and the counts before that turn. */
+  #turn = -1;
+  #countsBeforeTurn = NONE;
+
+  constructor(log: SlotLog) {
+    this.#log = log;
+  }
+
+  /** Counts the entries after `indexBefore`. A consistent table may have put a no-op before the one that the caller made. */
+  count(kind: keyof Counts, indexBefore: number): void {
+    const { index, turn } = this.#log;
+    assert(index >= indexBefore, "housekeeping only appends to the log");
+    if (index === indexBefore) return;
+    if (turn !== this.#turn) this.#countsBeforeTurn = this.#counts;
+    this.#turn = turn;
+    this.#counts = { ...this.#counts, [kind]: this.#counts[kind] + index - indexBefore };
+  }
+
+  /** The slot's last turn could not be logged. Its counts would otherwise hide as many later writes. */
+  undoTurn(): void {
+    if (this.#turn === this.#log.turn) this.#counts = this.#countsBeforeTurn;
+  }
+
+  read(): LogCounts {
+    return { term: this.#log.leadTerm, index: this.#log.index, ...this.#counts };
+  }
+}

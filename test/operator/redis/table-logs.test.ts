@@ -1,0 +1,87 @@
+/** Two replies to PIKA LOGS show every write in between, and take no housekeeping for one. */
+
+import { expect, onTestFinished, test } from "vitest";
+import { SystemClock } from "../../../node/base/clock.ts";
+import { readAddress } from "../../../operator/redis/address.ts";
+import { Server } from "../../../operator/redis/server.ts";
+import { identify } from "../../../operator/redis/survey.ts";
+import { compareLogs, type LogReading, readLogs } from "../../../operator/redis/table-logs.ts";
+import { openNode, openNodes } from "../../support/nodes/open-nodes.ts";
+import { waitFor } from "../../support/wait-for.ts";
+
+const IDLE = { writeCount: 0, evictionCount: 0, isComplete: true };
+
+async function connect({ port }: { readonly port: number }) {
+  const server = new Server(readAddress("target", { url: `redis://127.0.0.1:${port}` }), new SystemClock());
+  onTestFinished(() => server.close(new Error("the test has ended")));
+  const facts = await identify(server);
+  return { call: (line: string) => server.call(line.split(" ")), read: () => readLogs(server, facts) };
+}
+
+test.each([
+  ["spread", { isSpread: true }],
+  ["consistent", { isConsistent: true }],
+  ["Range", { firstKeys: ["", "h5", "k5"] }],
+])("expiries and evictions in a %s table are no writes, and a write in any database is one", async (_, options) => {
+  const nodes = await openNodes(options);
+  const { call, read } = await connect(nodes.node(2));
+  const lines = Array.from({ length: 10 }, (_, i) => [
+    `HSET h${i} a 1 b ${"v".repeat(1000)}`,
+    `HPEXPIRE h${i} 200 FIELDS 1 a`,
+    `SET k${i} v PX 200`,
+  ]);
+  await Promise.all(lines.flat().map(call));
+  const before = await read();
+  const countFieldExpiries = async () => (await read())?.slots.reduce((sum, row) => sum + row[4], 0) ?? 0;
+  await waitFor(async () => (await call("DBSIZE")) === 10 && (await countFieldExpiries()) >= 10);
+  expect(compareLogs(before, await read())).toEqual(IDLE);
+
+  nodes.limit({ maxBytes: 5000, evictionPolicy: "allkeys-random" });
+  await waitFor(async () => compareLogs(before, await read())?.evictionCount);
+  expect(compareLogs(before, await read())).toMatchObject({ writeCount: 0, isComplete: true });
+  nodes.limit(undefined);
+  await Promise.all(["SELECT 15", "SET k v"].map(call));
+  expect(compareLogs(before, await read())?.writeCount).toBeGreaterThan(0);
+});
+
+test("a cluster below feature level 6 gives no reading", async () => {
+  const nodes = await openNodes();
+  nodes.featureLevel = 5;
+  nodes.publish({});
+  expect(await (await connect(nodes.node(0))).read()).toBeUndefined();
+});
+
+test("PIKA LOGS gives the same rows in a transaction, and with keyspace events", async () => {
+  const { call } = await connect(await openNode({ slots: 4 }));
+  const rows = await call("PIKA LOGS");
+  await call("CONFIG SET notify-keyspace-events KAm");
+  expect(rows).toHaveLength(4);
+  expect((await Promise.all(["MULTI", "PIKA LOGS", "EXEC"].map(call)))[2]).toEqual([rows]);
+});
+
+test("a no-op that could not be logged is not counted", async () => {
+  const node = await openNode({ slots: 1 });
+  const { executors } = node.plane;
+  const [shard] = executors.all();
+  shard?.appendNoop();
+  executors.endTurn();
+  const before = shard?.housekeeping.read();
+  node.files.failWriteWith = "ENOSPC";
+  shard?.appendNoop();
+  expect(executors.endTurn()).toMatch(/^MISCONF/);
+  node.files.failWriteWith = undefined;
+  await shard?.undone();
+  expect(shard?.housekeeping.read()).toEqual(before);
+});
+
+test.each([
+  ["another order", "t", "1 1 9 0 0 0, 0 1 5 0 0 0", IDLE],
+  ["another table", "u", "0 1 6 0 0 0, 1 1 9 0 0 0", { ...IDLE, isComplete: false }],
+  ["a missing slot", "t", "0 1 5 0 0 0", { ...IDLE, isComplete: false }],
+  ["a new term beside a write", "t", "0 2 6 0 0 0, 1 1 10 0 0 0", { ...IDLE, writeCount: 1, isComplete: false }],
+  ["a shorter log beside a write", "t", "0 1 4 0 0 0, 1 1 10 0 0 0", { ...IDLE, writeCount: 1, isComplete: false }],
+])("readings are compared slot by slot: %s", (_, tableId, rows, change) => {
+  const parse = (text: string) => text.split(", ").map((row) => row.split(" ").map(Number)) as LogReading["slots"];
+  const before = { tableId: "t", slots: parse("0 1 5 0 0 0, 1 1 9 0 0 0") };
+  expect(compareLogs(before, { tableId, slots: parse(rows) })).toEqual(change);
+});
