@@ -3,13 +3,21 @@
 import { every } from "../../node/base/clock.ts";
 import { andMore } from "../../node/base/text/list-some.ts";
 import { describePlan } from "../../node/meta/safety/step-plan.ts";
-import { describeVerdict, isComplete, type Verdict } from "../../node/meta/safety/verdict.ts";
+import {
+  type Check,
+  checkNone,
+  describeVerdict,
+  isComplete,
+  notMade,
+  type Verdict,
+} from "../../node/meta/safety/verdict.ts";
 import type { Address } from "../../operator/redis/address.ts";
 import { countKvrocksDatabases } from "../../operator/redis/kvrocks.ts";
 import type { ImportDeps, Printer } from "../../operator/redis/patience.ts";
 import { type Server, unlessRefused } from "../../operator/redis/server.ts";
 import { countKeys, hasStaleCounts, type ServerFacts } from "../../operator/redis/survey.ts";
 import { formatKeys, formatNumber, Progress, quote } from "../../operator/redis/writer/progress.ts";
+import type { RoomWatch } from "../../operator/redis/writer/target-room.ts";
 import type { FunctionsOutcome } from "./functions.ts";
 import type { Journal, Position } from "./journal.ts";
 import { type PassDeps, Passes } from "./passes.ts";
@@ -27,8 +35,14 @@ export interface DatabaseImport extends Omit<PassDeps, "clock"> {
   readonly close: (reason: unknown) => void;
 }
 
-/** `values`: no key lacks a part. `rest`: evictions for a server, and for a file its damage, modules and later writes. */
-export type ImportVerdict = Verdict<"keys" | "values" | "functions" | "rest" | "databases">;
+/** `values`: no key lacks a part. */
+export type ImportVerdict = Verdict<"keys" | "values" | "functions" | "evictions" | "databases">;
+
+export interface DatabaseOutcome {
+  readonly hasAllKeys: boolean;
+  /** The keys that the check found missing, and copied. */
+  readonly lateCount: number;
+}
 
 const SAVE_MS = 1000;
 
@@ -85,11 +99,21 @@ export function noteLossesIn(journal: Journal, database: number): (key: Buffer, 
   return (key, part) => journal.noteLoss(`part of ${quote(key)}${where}: ${part}`);
 }
 
-/** Runs both passes and prints their result. Returns whether the target has all keys. */
-export async function importDatabase(job: DatabaseImport, deps: ImportDeps): Promise<boolean> {
+/** Runs both passes and prints their result. */
+export async function importDatabase(job: DatabaseImport, deps: ImportDeps): Promise<DatabaseOutcome> {
   const position = await runPasses(job, deps);
   await conclude(job, position, deps.output);
-  return position.missing + position.stale === 0;
+  return { hasAllKeys: position.missing + position.stale === 0, lateCount: position.late };
+}
+
+/** If the target hides its evictions, the check of each key is the evidence, unless the import has written keys since. */
+export async function checkEvictions(room: RoomWatch, outcomes: readonly DatabaseOutcome[]): Promise<Check> {
+  const losses = await room.findLosses();
+  const hasLaterWrites = outcomes.length > 1 || outcomes.some(({ lateCount }) => lateCount > 0);
+  if (losses.length > 0 || !room.isBlind || !hasLaterWrites) return checkNone(losses);
+  return notMade(
+    "whether the target has evicted keys: it hides or has reset evicted_keys of INFO stats; run pika compare",
+  );
 }
 
 /** Prints how many libraries were copied. Returns what was not copied. */

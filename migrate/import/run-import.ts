@@ -14,6 +14,8 @@ import { RoomWatch } from "../../operator/redis/writer/target-room.ts";
 import { copyFunctions } from "./functions.ts";
 import {
   announce,
+  checkEvictions,
+  type DatabaseOutcome,
   hasDatabase,
   importDatabase,
   inDatabase,
@@ -76,13 +78,15 @@ export async function runImport(options: ImportOptions, deps: ImportDeps): Promi
     const { copied, leftOut } = await chooseDatabases(first);
     await patience.insist(() => room.begin(resumed !== undefined));
     let isIncomplete = resumed?.isIncomplete ?? false;
+    const outcomes: DatabaseOutcome[] = [];
     for (const database of copied) {
       const job = database === 0 ? first : await beginJob(database);
       const totalKeys = await introduceEnds(job, output);
       if (database === 0) for (const line of leftOut) output.line(line);
       if (resumed?.database === database) output.line(`resuming from ${journal.path}`);
       const from = findStart(resumed, database, isIncomplete);
-      if (!options.isDryRun && !(await copyKeys(job, { from, totalKeys, close }, deps))) isIncomplete = true;
+      if (!options.isDryRun) outcomes.push(await copyKeys(job, { from, totalKeys, close }, deps));
+      isIncomplete ||= outcomes.some(({ hasAllKeys }) => !hasAllKeys);
       // Either end may have a limit on connections.
       const done = new OperatingError("Stopped", "the database is copied");
       if (job !== first) for (const server of [job.source, job.target]) server.close(done);
@@ -95,7 +99,7 @@ export async function runImport(options: ImportOptions, deps: ImportDeps): Promi
       keys: checkThat(!isIncomplete),
       values: checkNone(journal.losses),
       functions: checkNone(options.skipsFunctions ? [] : await importFunctions(first, output)),
-      rest: checkNone(await patience.insist(() => room.findLosses())),
+      evictions: await patience.insist(() => checkEvictions(room, outcomes)),
       databases: checkThat(leftOut.length === 0 || addresses.source.database !== undefined),
     };
     const isComplete = report(verdict, output);
@@ -156,7 +160,7 @@ function copyKeys(
   { source, target, plan, options, journal, patience }: Job,
   run: { readonly from: Position; readonly totalKeys: number; readonly close: (reason: unknown) => void },
   deps: ImportDeps,
-): Promise<boolean> {
+): Promise<DatabaseOutcome> {
   const onLoss = noteLossesIn(journal, run.from.database);
   const copier = new KeyCopier({ source, target }, plan, { clock: deps.clock, onLoss });
   const pages = new KeyPages(source, plan.source, { pace: new ScanPace(options.maxKeysPerSecond, deps) });

@@ -10,10 +10,13 @@ import { type Address, readAddress } from "../../operator/redis/address.ts";
 import { type ImportDeps, Patience } from "../../operator/redis/patience.ts";
 import { Server } from "../../operator/redis/server.ts";
 import { formatKeys, Progress } from "../../operator/redis/writer/progress.ts";
+import { RoomWatch } from "../../operator/redis/writer/target-room.ts";
 import type { TargetPlan } from "../../operator/redis/writer/values.ts";
 import { loadLibraries } from "../import/functions.ts";
 import {
   announce,
+  checkEvictions,
+  type DatabaseOutcome,
   hasDatabase,
   importDatabase,
   inDatabase,
@@ -69,6 +72,7 @@ class FileImport {
   readonly #target: Server;
   /** With the database that is being copied. */
   #current: Server | undefined;
+  readonly #room: RoomWatch;
 
   constructor(
     { options, address, file }: { options: FileImportOptions; address: Address; file: ImportedFile },
@@ -80,6 +84,7 @@ class FileImport {
     this.#deps = deps;
     this.#patience = new Patience(options.patienceSeconds, deps);
     this.#target = new Server(address, deps.clock);
+    this.#room = new RoomWatch(address, deps.clock);
   }
 
   async run(): Promise<boolean> {
@@ -96,7 +101,7 @@ class FileImport {
     const laterAtStart = readLaterWrites();
     if (laterAtStart !== undefined) output.line(`not copied: ${laterAtStart}`);
     for (const line of leftOut) output.line(line);
-    const hasAllKeys = await this.#copyDatabases(copied, { survey, plan, journal });
+    const { hasAllKeys, outcomes } = await this.#copyDatabases(copied, { survey, plan, journal });
     if (this.#options.isDryRun) {
       output.line(DRY_RUN_END);
       return true;
@@ -110,7 +115,8 @@ class FileImport {
       keys: checkThat(hasAllKeys),
       values: checkNone(journal.losses),
       functions: checkNone(libraries),
-      rest: checkNone([...survey.losses, ...damage].concat(later)),
+      evictions: await this.#patience.insist(() => checkEvictions(this.#room, outcomes)),
+      file: checkNone([...survey.losses, ...damage].concat(later)),
       databases: checkThat(leftOut.length === 0 || database !== undefined),
     };
     const isComplete = report(verdict, output);
@@ -122,6 +128,7 @@ class FileImport {
   close(reason: unknown): void {
     this.#target.close(reason);
     this.#current?.close(reason);
+    this.#room.close(reason);
   }
 
   async #check(): Promise<FileSurvey> {
@@ -169,14 +176,15 @@ class FileImport {
     return { copied, leftOut: names.length === 0 ? [] : [database === undefined ? `${line}; ${remedy}` : line] };
   }
 
-  /** Returns whether the target has all their keys. */
   async #copyDatabases(
     databases: readonly number[],
     { survey, plan, journal }: { survey: FileSurvey; plan: TargetPlan; journal: Journal },
-  ): Promise<boolean> {
+  ): Promise<{ readonly hasAllKeys: boolean; readonly outcomes: readonly DatabaseOutcome[] }> {
     const { clock, output, signal } = this.#deps;
     const resumed = journal.read();
     let isIncomplete = resumed?.isIncomplete ?? false;
+    const outcomes: DatabaseOutcome[] = [];
+    await this.#patience.insist(() => this.#room.begin(resumed !== undefined));
     for (const database of databases) {
       signal.throwIfAborted();
       const target = database === databases[0] ? this.#target : new Server(inDatabase(this.#address, database), clock);
@@ -200,10 +208,11 @@ class FileImport {
         goneText: "had expired or were empty",
         close: (reason: unknown) => this.close(reason),
       };
-      if (!this.#options.isDryRun && !(await importDatabase(job, this.#deps))) isIncomplete = true;
+      if (!this.#options.isDryRun) outcomes.push(await importDatabase(job, this.#deps));
+      isIncomplete ||= outcomes.some(({ hasAllKeys }) => !hasAllKeys);
       if (target !== this.#target) target.close(new OperatingError("Stopped", "the database is copied"));
     }
-    return !isIncomplete;
+    return { hasAllKeys: !isIncomplete, outcomes };
   }
 }
 

@@ -46,7 +46,7 @@ export class Connection {
   failure: unknown;
   /** Set it before SUBSCRIBE is sent. Its limit then applies to all replies. */
   subscriber: Subscriber | undefined;
-  /** Called once, when `failure` is set. */
+  /** Called once, when the socket is closed. */
   onClose: ((failure: unknown) => void) | undefined;
   readonly #name: string;
   readonly #commands: CommandSocket;
@@ -54,7 +54,9 @@ export class Connection {
   #waiting: Waiting[] = [];
   #answeredCount = 0;
   #isConnected = false;
+  #isClosed = false;
   #silentSeconds = 0;
+  #onDrained: ((isAnswered: boolean) => void) | undefined;
 
   /** Begins to connect. Commands may be sent at once. */
   constructor(address: Address, node: HostAndPort, clock: Clock) {
@@ -100,9 +102,21 @@ export class Connection {
     });
   }
 
-  close(failure: unknown): void {
-    if (this.failure !== undefined) return;
+  /** Rejects new commands with `failure`, and closes after the last reply. Resolves with false if it closes before that. */
+  drain(failure: unknown): Promise<boolean> {
+    if (this.#waiting.length <= this.#answeredCount) this.close(failure);
+    if (this.#isClosed) return Promise.resolve(true);
     this.failure = failure;
+    return new Promise((resolve) => {
+      this.#onDrained = resolve;
+    });
+  }
+
+  close(failure: unknown): void {
+    if (this.#isClosed) return;
+    this.#isClosed = true;
+    this.failure ??= failure;
+    this.#onDrained?.(this.#waiting.length <= this.#answeredCount);
     this.#watchdog.cancel();
     this.#commands.socket.destroy();
     for (const { reject } of this.#waiting.splice(this.#answeredCount)) reject(failure);
@@ -119,6 +133,7 @@ export class Connection {
     // What was answered holds its reply through its promise.
     this.#waiting = this.#waiting.slice(this.#answeredCount);
     this.#answeredCount = 0;
+    if (this.#onDrained !== undefined && this.#waiting.length === 0) this.close(this.failure);
   }
 
   #take(reply: Reply | undefined): void {

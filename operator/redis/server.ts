@@ -52,6 +52,12 @@ export class Server {
     return this.otherNodes[this.entryIndex - 1] ?? this.address;
   }
 
+  /** Begins at the node that another client of the same cluster uses now, since the given one may be down. */
+  enterAs(other: Server): void {
+    this.otherNodes = other.otherNodes;
+    this.entryIndex = other.entryIndex;
+  }
+
   /** Sends a command to the node that has its key, which is its first Buffer. */
   call(command: Command, maxBytes = SMALL_REPLY_BYTES): Promise<Reply> {
     const key = this.#slotOwners.size > 0 ? command.find((part) => Buffer.isBuffer(part)) : undefined;
@@ -107,6 +113,13 @@ export class Server {
   close(reason: unknown): void {
     this.#closedBy ??= reason;
     for (const { connection } of this.#links.values()) connection.close(reason);
+  }
+
+  /** Rejects later commands with `reason`. Resolves with whether all commands in flight were answered. `close` ends the wait. */
+  async drain(reason: unknown): Promise<boolean> {
+    this.#closedBy ??= reason;
+    const ends = await Promise.all([...this.#links.values()].map(({ connection }) => connection.drain(reason)));
+    return !ends.includes(false);
   }
 
   /** Opens a connection that the caller owns and must close. */

@@ -170,8 +170,9 @@ async function countTableDatabases(server: Server): Promise<ReadonlyMap<number, 
   return new Map(numbers.flatMap((count, at) => (at % 2 === 0 && count > 0 ? [[at / 2, count] as const] : [])));
 }
 
-/** The keys without an expiry in the server's database. Unlike the other keys, they are counted exactly. */
-export async function countLastingKeys(server: Server, facts: ServerFacts): Promise<number> {
+/** The keys without an expiry in the server's database. Unlike the other keys, they are counted exactly. Undefined if it shows no count. */
+export async function countLastingKeys(server: Server, facts: ServerFacts): Promise<number | undefined> {
+  if (hasStaleCounts(facts)) return undefined;
   const { database = 0 } = server.address;
   const ofTable = facts.product === "Pika cluster" ? await unlessRefused(server.call(["PIKA", "KEYSPACE"])) : undefined;
   if (ofTable !== undefined) {
@@ -180,8 +181,10 @@ export async function countLastingKeys(server: Server, facts: ServerFacts): Prom
   }
   let count = 0;
   for (const { node } of await findMasters(server, facts)) {
-    const line = (await readInfo(server, node, "keyspace")).get(`db${database}`) ?? "";
-    const [, all = 0, expiring = 0] = /^keys=(\d+),expires=(\d+)/.exec(line) ?? [];
+    const line = (await unlessRefused(readInfo(server, node, "keyspace")))?.get(`db${database}`) ?? "";
+    const [counts, all = 0, expiring = 0] = /^keys=(\d+),expires=(\d+)/.exec(line) ?? [];
+    // An empty database has no line, but neither has any database if the section is hidden, or a table's leader is slow.
+    if (counts === undefined && (await unlessRefused(server.callAt(node, ["DBSIZE"]))) !== 0) return undefined;
     count += Number(all) - Number(expiring);
   }
   return count;

@@ -17,6 +17,12 @@ const WITHOUT_LAST_COMPARISON: Patch = {
   edits: [["unequal = found.differing;", ""]],
 };
 
+/** `finish` would also notice from the counts that keys are missing or extra. */
+const WITHOUT_COUNTS: Patch = {
+  file: "migrate/import/follow/cutover.ts",
+  edits: [["await compareCounts(deps)", "undefined"]],
+};
+
 const RELEASE = "release(name: KeyName): void {";
 
 export const MUTANTS: Readonly<Record<string, Mutant>> = {
@@ -24,6 +30,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     patches: [
       { file: "migrate/import/follow/core/backlog.ts", edits: [[RELEASE, `${RELEASE} this.#forget(name);`]] },
       WITHOUT_LAST_COMPARISON,
+      WITHOUT_COUNTS,
     ],
     foundBy: /^value \d burst:/,
   },
@@ -37,6 +44,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     patches: [
       { file: "migrate/import/follow/key-sync.ts", edits: [["keyspace.remove(key)", "Promise.resolve(false)"]] },
       WITHOUT_LAST_COMPARISON,
+      WITHOUT_COUNTS,
     ],
     foundBy: /^extra \d ticket:/,
   },

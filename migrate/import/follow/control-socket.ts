@@ -83,12 +83,17 @@ export class ControlSocket {
     }
   }
 
+  /** Whether the socket, and with it the state file, is still this import's. */
+  get isOwned(): boolean {
+    return this.#readIdentity() === this.#identity;
+  }
+
   /**
    * An import that started at the same moment, or on another machine that shares the volume, may have replaced the socket.
    * @throws OperatingError `StateFile`
    */
   checkOwnership(): void {
-    if (this.#readIdentity() === this.#identity) return;
+    if (this.isOwned) return;
     throw new OperatingError("StateFile", `${this.#path} was deleted, or another import has taken it over`);
   }
 
@@ -96,7 +101,7 @@ export class ControlSocket {
   stop(last: ControlReply): void {
     for (const client of this.#clients) send(client, last);
     // Closing deletes the path, which may be another import's by now.
-    if (this.#readIdentity() === this.#identity) this.#server.close();
+    if (this.isOwned) this.#server.close();
     else this.#server.unref();
   }
 

@@ -1,19 +1,25 @@
 /**
  * The import's side of `pika import finish`. One round is: a barrier, an empty backlog, the final steps, and a last barrier
  * that brings no write.
+ *
+ * A difference in the counts or the sample that nothing explains is evidence about all other keys, so it starts a full pass.
  */
 
 import { delay } from "../../../node/base/clock.ts";
-import { checkNone, type Verdict } from "../../../node/meta/safety/verdict.ts";
-import { formatKeys, formatNumber, quote } from "../../../operator/redis/writer/progress.ts";
-import { fromName, type KeyName, toName } from "./core/key-name.ts";
+import { type Check, checkNone, isComplete, PASSED, type Verdict } from "../../../node/meta/safety/verdict.ts";
+import { formatKeys } from "../../../operator/redis/writer/progress.ts";
+import { describeName, type KeyName, toName } from "./core/key-name.ts";
 import type { Follower, FollowerDeps } from "./follower.ts";
+import { compareCounts, compareNames } from "./key-census.ts";
 import type { FinalOutcome } from "./ports.ts";
 import { type Shapes, SourceWrites } from "./source-writes.ts";
 
 export type CutoverResult =
-  /** The import ends. `finalSteps` covers functions, consumer groups, evictions and the comparison of recent keys. */
-  | { readonly kind: "finished"; readonly verdict: Verdict<"keys" | "scans" | "databases" | "finalSteps" | "writers"> }
+  /** The import ends. `finalSteps` covers functions, consumer groups, evictions and the comparison of the sample. */
+  | {
+      readonly kind: "finished";
+      readonly verdict: Verdict<"keys" | "scans" | "databases" | "finalSteps" | "census" | "writers">;
+    }
   /** The import keeps following. */
   | { readonly kind: "refused"; readonly reason: string };
 
@@ -51,8 +57,16 @@ export class Cutover {
       await this.#waitUntil(() => !follower.needsPass);
       const result = await this.#runHurried();
       if (result === undefined) continue;
-      const reason = feed.finalPassReason;
-      if (result.kind === "refused" || reason === undefined || this.#hasFinalPass) return result;
+      if (result.kind === "refused") return result;
+      // Evictions explain any difference, and another pass would only cause more of them.
+      const suspicion = follower.eviction === undefined ? follower.suspicion : undefined;
+      const reason = suspicion ?? feed.finalPassReason;
+      if (reason === undefined) return result;
+      if (this.#hasFinalPass) {
+        if (suspicion === undefined || !isComplete(result.verdict)) return result;
+        return { kind: "refused", reason: `${suspicion} after a full pass: stop the target's other clients` };
+      }
+      if (suspicion !== undefined) report(`${suspicion}, so all keys are copied again`);
       follower.requestPass({ reason });
       this.#hasFinalPass = true;
     }
@@ -73,13 +87,16 @@ export class Cutover {
 
   /** Undefined if a full pass has become necessary. */
   async #runRound(): Promise<CutoverResult | undefined> {
-    const { clock, follower, keyspaces, steps, patience, report, signal } = this.#deps;
+    const { clock, follower, feed, keyspaces, steps, patience, report, signal } = this.#deps;
+    const down = feed.problem === undefined ? undefined : await this.#passBarrier();
+    if (down !== undefined) return down;
+    await this.#writes.beginRound();
     const silent = await this.#passBarrier();
     if (silent !== undefined) return silent;
     const quietUntilMs = clock.monotonicMs() + QUIET_MS;
-    // The final pass may have missed a write that was made while it ran.
-    if (!this.#hasFinalPass) this.#writes.beginCounting();
     follower.hold = (name) => this.#writes.hold(name);
+    // A feed that needs the final pass may have missed a write that was made while it ran.
+    if (!this.#hasFinalPass || feed.finalPassReason === undefined) await this.#writes.beginCounting();
     for (const name of [...follower.sync.failures.reasons.keys()]) follower.add(name);
     report(`copying the last changes: ${formatKeys(follower.backlog.waitingCount)}`);
     let outcome: FinalOutcome;
@@ -92,35 +109,64 @@ export class Cutover {
       outcome = await patience.insist(() => steps.run());
       const { reasons } = follower.sync.failures;
       // A key that has failed is known to differ.
-      const differing = outcome.differing.filter(({ key, database }) => !reasons.has(toName(key, database)));
+      const hasNotFailed = ({ key, database }: FinalOutcome["differing"][number]) =>
+        !reasons.has(toName(key, database));
+      const differing = outcome.differing.filter(hasNotFailed);
+      const unequal = (outcome.unequal ?? []).filter(hasNotFailed).map(({ key, database }) => toName(key, database));
       follower.apply({ ...outcome, differing });
       const busy = (outcome.busyKeys ?? []).map(({ key, database }) => toName(key, database));
       if (busy.length > 0) return refuseWrites(busy);
-      if (differing.length === 0 || repairs === MAX_REPAIRS) break;
+      const unjudged = await this.#repairSample(unequal);
+      if (unjudged !== undefined) return unjudged;
+      if (differing.length + unequal.length === 0 || repairs === MAX_REPAIRS) break;
     }
+    if (follower.needsPass) return undefined;
+    const { census, mismatch } = await this.#takeCensus();
     await delay(clock, Math.max(0, quietUntilMs - clock.monotonicMs()), signal);
     const lateSilent = await this.#passBarrier();
     if (lateSilent !== undefined) return lateSilent;
     await follower.discoverDatabases();
     const late = (await this.#settle()) ?? (await this.#watchRepeated());
     if (late !== undefined) return late;
+    const counted = await this.#writes.findCounted();
     await this.#drain();
     if (follower.needsPass) return undefined;
-    const { changeCount } = this.#writes;
-    if (changeCount > 0) {
-      return {
-        kind: "refused",
-        reason: `the source still takes writes: it has counted ${formatNumber(changeCount)} changes`,
-      };
-    }
+    if (counted !== undefined) return { kind: "refused", reason: `the source still takes writes: ${counted}` };
+    follower.suspicion ??= mismatch;
     const verdict = {
       keys: checkNone(this.#listFailedKeys(outcome)),
       scans: checkNone(follower.gaps),
       databases: checkNone(keyspaces.losses),
-      finalSteps: checkNone(outcome.losses),
+      finalSteps: checkNone(outcome.losses.concat(follower.eviction ?? [])),
+      census,
       writers: this.#writes.conclude(),
     };
     return { kind: "finished", verdict };
+  }
+
+  /** Copies the sample's unequal keys again. A key that the source has not announced meanwhile raises a suspicion first. */
+  async #repairSample(unequal: readonly KeyName[]): Promise<CutoverResult | undefined> {
+    const { follower } = this.#deps;
+    const silent = unequal.length === 0 ? undefined : await this.#passBarrier();
+    if (silent !== undefined) return silent;
+    const unexplained = unequal.find((name) => !this.#writes.isHeld(name));
+    if (unexplained !== undefined) follower.suspicion ??= `${describeName(unexplained)} differs in the target`;
+    for (const name of unequal) follower.add(name);
+    return undefined;
+  }
+
+  /** Counts that differ before the final pass are a `mismatch`. After that pass the names decide, because counts can mislead. */
+  async #takeCensus(): Promise<{ readonly census: Check; readonly mismatch?: string | undefined }> {
+    const { follower, feed, steps, report } = this.#deps;
+    // The verdict already says that an unknown number of keys is missing.
+    if (follower.eviction !== undefined || follower.gaps.length > 0) return { census: PASSED };
+    const deps = { ...this.#deps, failures: follower.sync.failures };
+    const mismatch = await compareCounts(deps);
+    const isPassDue = !this.#hasFinalPass && (mismatch ?? follower.suspicion ?? feed.finalPassReason) !== undefined;
+    const reason = mismatch ?? (steps.mayMissEvictions ? "the target does not show whether it evicts keys" : undefined);
+    if (isPassDue || reason === undefined) return { census: PASSED, mismatch };
+    report(`${reason}, so each key is looked up`);
+    return { census: await compareNames(deps) };
   }
 
   /** Watches the keys that were announced more than once for another quiet time. */
@@ -162,11 +208,13 @@ export class Cutover {
     return this.#waitUntil(() => follower.backlog.isIdle || follower.needsPass);
   }
 
-  #listFailedKeys({ differing }: FinalOutcome): string[] {
+  #listFailedKeys({ differing, unequal = [] }: FinalOutcome): string[] {
     const { follower } = this.#deps;
     const { reasons, unnamedCount } = follower.sync.failures;
     const stillDiffering = "it differs in the target although it was copied again";
-    const failed = new Map(differing.map(({ key, database }) => [toName(key, database), stillDiffering]));
+    const failed = new Map(
+      [...differing, ...unequal].map(({ key, database }) => [toName(key, database), stillDiffering]),
+    );
     for (const [name, reason] of reasons) failed.set(name, reason);
     const lines = [...failed].slice(0, NAMED_LOSSES).map(([name, reason]) => `${describeName(name)}: ${reason}`);
     const moreCount = failed.size - lines.length + unnamedCount;
@@ -187,9 +235,4 @@ function refuseWrites(names: readonly KeyName[]): CutoverResult {
   const named = names.slice(0, NAMED_WRITES).map(describeName).join(", ");
   const reason = `the source still takes writes: ${named}${names.length > NAMED_WRITES ? " and more" : ""}`;
   return { kind: "refused", reason };
-}
-
-export function describeName(name: KeyName): string {
-  const { key, database } = fromName(name);
-  return `${quote(key)}${database === 0 ? "" : ` in database ${database}`}`;
 }

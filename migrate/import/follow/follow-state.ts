@@ -3,6 +3,7 @@
 import { readFileSync } from "node:fs";
 import { z } from "zod";
 import { codeOf, OperatingError } from "../../../node/base/errors.ts";
+import { logReadingSchema } from "../../../operator/redis/table-logs.ts";
 import { writeStateFile } from "../journal.ts";
 
 export const DEFAULT_STATE_FILE = "pika-import-follow.json";
@@ -17,6 +18,10 @@ const stateSchema = z.object({
   sourceIdentity: z.string(),
   /** Part of the names of the target's markers. It is the source's first URL, which is also the default. */
   markerSalt: z.string().optional(),
+  /** Names the last run in its claims. */
+  runId: z.string().optional(),
+  /** The target's logs after the last write of a run that has stopped. */
+  targetLogs: logReadingSchema.optional(),
   isFinished: z.boolean(),
   /** The import has stopped because the source lost its data. */
   isSourceLost: z.boolean().optional(),

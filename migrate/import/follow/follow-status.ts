@@ -4,8 +4,8 @@ import type { Clock } from "../../../node/base/clock.ts";
 import { formatBytes } from "../../../node/base/text/format-bytes.ts";
 import type { Printer } from "../../../operator/redis/patience.ts";
 import { formatKeys, formatNumber, Progress } from "../../../operator/redis/writer/progress.ts";
-import type { KeyName } from "./core/key-name.ts";
-import { describeName, QUIET_MS } from "./cutover.ts";
+import { describeName, type KeyName } from "./core/key-name.ts";
+import { QUIET_MS } from "./cutover.ts";
 import type { Follower } from "./follower.ts";
 import type { Keyspaces } from "./keyspaces.ts";
 import type { ChangeFeed, FinalSteps } from "./ports.ts";
@@ -34,12 +34,12 @@ export class FollowStatus {
   readonly #deps: StatusDeps;
   readonly #progress: Progress;
   readonly #named = new Set<string>();
-  /** Without the number of evicted keys, which grows. */
   readonly #saidLosses = new Set<string>();
   #seen = { keyCount: 0, busyMs: 0 };
   #recent = { keyCount: 0, busyMs: 0 };
   #syncedPassCount = 0;
   #hasWarnedOfPass = false;
+  #hasSaidEviction = false;
 
   constructor(deps: StatusDeps) {
     this.#deps = deps;
@@ -96,11 +96,14 @@ export class FollowStatus {
     if (feed.silentWriteReason)
       lines.push(`finish may not see whether the writes have stopped: ${feed.silentWriteReason}`);
     for (const line of lines) {
-      const kind = line.replace(/evicted .*keys?/, "");
-      if (this.#saidLosses.has(kind) || this.#saidLosses.size >= MAX_NAMED_KEYS) continue;
-      this.#saidLosses.add(kind);
+      if (this.#saidLosses.has(line) || this.#saidLosses.size >= MAX_NAMED_KEYS) continue;
+      this.#saidLosses.add(line);
       output.line(line);
     }
+    // The number of evicted keys grows, so this line would be new each time.
+    if (follower.eviction === undefined || this.#hasSaidEviction) return;
+    this.#hasSaidEviction = true;
+    output.line(`not copied: ${follower.eviction}`);
   }
 
   #measureMsPerKey(): number {

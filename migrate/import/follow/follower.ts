@@ -60,6 +60,10 @@ export class Follower implements FeedListener {
   gaps: readonly string[] = [];
   /** What the final steps are already known to leave out. */
   losses: readonly string[] = [];
+  /** Set once the target has evicted keys. */
+  eviction: string | undefined;
+  /** An unexplained difference that `finish` has found since the last full pass began. It outlasts a `finish` that fails. */
+  suspicion: string | undefined;
   /** The changed keys that are done, and the time in which some were in flight. */
   readonly work = { keyCount: 0, busyMs: 0 };
   /** While it is set, large keys are not delayed. */
@@ -130,7 +134,8 @@ export class Follower implements FeedListener {
   }
 
   /** Schedules the work that the final steps ask for. */
-  apply({ differing, resetReason }: FinalOutcome): void {
+  apply({ differing, resetReason, eviction }: FinalOutcome): void {
+    this.eviction = eviction ?? this.eviction;
     for (const { key, database } of differing) this.add(toName(key, database));
     if (resetReason !== undefined) this.requestPass({ reason: resetReason });
   }
@@ -162,6 +167,7 @@ export class Follower implements FeedListener {
       if (request.databases === undefined) {
         this.sync.failures.unnamedCount = 0;
         this.gaps = [];
+        this.suspicion = undefined;
       }
       output.line(`full pass ${++this.passCount}: ${request.reason}`);
       const startMs = clock.monotonicMs();

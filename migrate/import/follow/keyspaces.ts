@@ -1,6 +1,7 @@
 /** What a following import does with one database of the source and its counterpart in the target. */
 
 import type { Side } from "../../../operator/redis/address.ts";
+import type { LogReading } from "../../../operator/redis/table-logs.ts";
 import type { KeyTask } from "../../../operator/redis/writer/key-writer.ts";
 import type { KeyPage, ScanPosition } from "../key-pages.ts";
 import type { KeyShape } from "./core/key-shape.ts";
@@ -26,6 +27,10 @@ export interface Keyspace {
   readPage(side: Side, position: ScanPosition): Promise<KeyPage | undefined>;
   copy(task: KeyTask): Promise<CopyResult>;
   isInSource(key: Buffer): Promise<boolean>;
+  /** Whether only this side has the key, and the key is not about to expire there. */
+  isOnlyIn(side: Side, key: Buffer): Promise<boolean>;
+  /** Counts the keys without an expiry. Undefined if the side shows no count. */
+  countLasting(side: Side): Promise<number | undefined>;
   readShape(side: Side, key: Buffer): Promise<KeyShape>;
   /** Deletes the key in the target. */
   remove(key: Buffer): Promise<unknown>;
@@ -40,6 +45,10 @@ export interface Keyspaces {
   readonly losses: readonly string[];
   /** Whether the source has no keys in other databases. */
   readonly isWholeSource: boolean;
+  /** The keys in the imported databases of the source, as of the last `discover`. */
+  readonly sourceKeyCount: number;
+  /** Undefined unless the side is a table that shows its logs to this user. */
+  readLogs(side: Side): Promise<LogReading | undefined>;
   at(database: number): Keyspace;
   /** The imported databases in which a change of the source's database of this number counts. */
   affectedBy(sourceDatabase: number | undefined): readonly number[];

@@ -65,6 +65,10 @@ export interface CopyObserver {
 export interface FinalOutcome {
   /** Keys that differ and must be copied again, after which the final steps are repeated. */
   readonly differing: readonly { readonly key: Buffer; readonly database: number }[];
+  /** The keys of a sample that differ although the target has not failed over. They must be copied again too. */
+  readonly unequal?: FinalOutcome["differing"];
+  /** Set if the target has evicted keys. It is printed as a loss is. */
+  readonly eviction?: string | undefined;
   /** Set if the target may have lost writes that cannot be named, so that a full pass is needed. A phrase for the user. */
   readonly resetReason: string | undefined;
   /** What the target lacks for good. Each is printed after "not copied: ", and gives exit code 3. */
@@ -76,6 +80,8 @@ export interface FinalOutcome {
 export interface FinalSteps extends CopyObserver {
   /** How long `run` would take now. */
   readonly expectedMs: number;
+  /** Whether the target may have evicted keys without showing it. */
+  readonly mayMissEvictions: boolean;
   /**
    * Called about once a second while following, also during a full pass. It returns the keys that a failover of the target may
    * have lost and the losses that are known already, and does what it can to keep `run` short.
@@ -83,7 +89,7 @@ export interface FinalSteps extends CopyObserver {
   maintain(): Promise<FinalOutcome>;
   /**
    * Called at `finish` when no changed key is left: copies functions and the state of consumer groups, waits for the target's
-   * replicas, and compares the recent keys. It may be repeated after any failure.
+   * replicas, and compares a sample of the keys. It may be repeated after any failure.
    */
   run(): Promise<FinalOutcome>;
 }

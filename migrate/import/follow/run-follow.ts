@@ -1,5 +1,6 @@
 /** `pika import --follow`: checks both ends, starts the feed and the follower, and serves `pika import finish`. */
 
+import { randomUUID } from "node:crypto";
 import { setMaxListeners } from "node:events";
 import { aborted, every } from "../../../node/base/clock.ts";
 import { codeOf, messageOf, OperatingError } from "../../../node/base/errors.ts";
@@ -18,10 +19,12 @@ import { Cutover } from "./cutover.ts";
 import { DEFAULT_STATE_FILE, type FollowState, readState, writeState } from "./follow-state.ts";
 import { FollowStatus } from "./follow-status.ts";
 import { Follower, type FollowerDeps } from "./follower.ts";
+import { leaveTarget } from "./leave-target.ts";
 import type { ChangeFeed } from "./ports.ts";
 import { ServerKeyspaces } from "./server-keyspaces.ts";
 import { SharedPatience } from "./shared-patience.ts";
 import { checkStart, splitJob } from "./start-checks.ts";
+import { TargetClaim } from "./target-claim.ts";
 
 export interface FollowDeps extends ImportDeps {
   /** Creates a feed other than the source's own announcements. */
@@ -32,6 +35,7 @@ interface Following extends FollowerDeps {
   readonly steps: OwnedFinalSteps;
   readonly follower: Follower;
   readonly state: FollowState;
+  readonly claim: TargetClaim;
 }
 
 const MAX_BACKLOG_BYTES = 64 * 1024 * 1024;
@@ -53,6 +57,12 @@ class FollowingImport {
   /** Aborts when the import ends, for whatever reason. */
   readonly #signal: AbortSignal;
   readonly #control: ControlSocket;
+  readonly #runId = randomUUID();
+  /** These close the connections, once the target has answered the last writes. */
+  readonly #closers: ((reason: unknown) => void)[] = [];
+  /** Set once the import may have written to the target. It saves the state of an import that stops. */
+  #leave: ((reason: unknown) => Promise<void>) | undefined;
+  #closed: Promise<void> | undefined;
   #following: Following | undefined;
   #finish: FinishRequest | undefined;
   #isComplete: boolean | undefined;
@@ -73,8 +83,12 @@ class FollowingImport {
     const { source, target } = this.#options;
     const addresses = { source: readAddress("source", source), target: readAddress("target", target) };
     await this.#control.start();
+    this.#atEnd((reason) => {
+      this.#closed = this.#close(reason);
+    });
     await this.#start(addresses).catch(this.#end);
     await aborted(signal);
+    await this.#closed;
     output.status("");
     this.#control.stop({ kind: "failed", text: `the import has stopped: ${messageOf(signal.reason)}` });
     if (this.#isComplete !== undefined) return this.#isComplete;
@@ -82,7 +96,7 @@ class FollowingImport {
     if (state === undefined) throw signal.reason;
     // A Job that is started again must not pass the loss on to the target.
     if (codeOf(signal.reason) === "SourceLost") writeState(this.#stateFile, { ...state, isSourceLost: true });
-    else output.line("not finished: run the same command again to continue");
+    else if (codeOf(signal.reason) !== "TakenOver") output.line("not finished: run the same command again to continue");
     throw signal.reason;
   }
 
@@ -95,10 +109,23 @@ class FollowingImport {
     else signal.addEventListener("abort", () => stop(signal.reason));
   }
 
+  async #close(reason: unknown): Promise<void> {
+    const canResume = this.#isComplete === undefined && codeOf(reason) !== "SourceLost";
+    if (canResume && this.#leave !== undefined) {
+      await this.#leave(reason).catch((error: unknown) => this.#deps.output.line(messageOf(error)));
+    }
+    for (const close of this.#closers) close(reason);
+  }
+
+  #closeAtEnd(close: (reason: unknown) => void): void {
+    if (this.#signal.aborted) close(this.#signal.reason);
+    else this.#closers.push(close);
+  }
+
   async #start(addresses: Readonly<Record<Side, Address>>): Promise<void> {
     const { clock, output, random, createFeed } = this.#deps;
     const { patienceSeconds, deletesExtra, overwritten, skipsFunctions = false } = this.#options;
-    const [signal, stateFile] = [this.#signal, this.#stateFile];
+    const [signal, stateFile, runId] = [this.#signal, this.#stateFile, this.#runId];
     const saved = readState(stateFile);
     const patience = new SharedPatience(new Patience(patienceSeconds, { ...this.#deps, signal }));
     const keyspaces: ServerKeyspaces = new ServerKeyspaces(addresses, {
@@ -106,7 +133,7 @@ class FollowingImport {
       pace: new ScanPace(this.#options.maxKeysPerSecond, { clock, signal, isLifted: () => this.#finish !== undefined }),
       onStream: (key, database) => steps.noteStream(key, database),
     });
-    this.#atEnd((reason) => keyspaces.close(reason));
+    this.#closeAtEnd((reason) => keyspaces.close(reason));
     await keyspaces.start();
     const { ends, plan } = keyspaces.at(0);
     if (plan.source.product === "Kvrocks" || plan.source.product === "Pika") {
@@ -131,7 +158,7 @@ class FollowingImport {
       markerSalt,
     };
     const steps = createFinalSteps(scope, { clock });
-    this.#atEnd((reason) => steps.stop(reason));
+    this.#closeAtEnd((reason) => steps.stop(reason));
     const feed = createFeed?.(addresses.source) ?? createServerFeed(addresses.source, { clock, random });
     this.#atEnd(() => feed.stop());
     const parts = { clock, output, keyspaces, feed, steps, patience, signal, fail: this.#end };
@@ -139,7 +166,7 @@ class FollowingImport {
     // The feed starts first, so that it notices a source that loses its data after the checks.
     await patience.insist(() => feed.start(follower));
     const job = `${addresses.source.label} to ${addresses.target.label}`;
-    const request = { job, stateFile, saved, markerSalt, deletesExtra, overwritten };
+    const request = { job, stateFile, saved, runId, markerSalt, deletesExtra, overwritten };
     const start = await patience.insist(() => checkStart(request, keyspaces, { clock, random, signal }));
     const { state, isTargetEmpty } = start;
     if (!isTargetEmpty || this.#options.isDryRun) for (const line of describePlan(start.plan)) output.line(line);
@@ -148,13 +175,26 @@ class FollowingImport {
       this.#isComplete = true;
       return this.#end(new OperatingError("Stopped", "the dry run has ended"));
     }
+    const saveState = () => {
+      signal.throwIfAborted();
+      writeState(stateFile, state);
+      this.#leave = async (reason) => {
+        const writers = [...keyspaces.targets, ...steps.targets];
+        const targetLogs = await leaveTarget({ runId, keyspaces, writers, reason }, clock);
+        if (targetLogs !== undefined && this.#control.isOwned) writeState(stateFile, { ...state, targetLogs });
+      };
+    };
+    // The saved reading must go before the first marker is written, which would pass for another client's write.
+    if (isResumed) saveState();
     await patience.insist(() => steps.start());
-    writeState(stateFile, state);
+    if (!isResumed) saveState();
+    const claim = new TargetClaim(runId, { clock, signal, keyspaces });
+    await patience.insist(() => claim.start(this.#end));
 
     output.line(`following changes by ${feed.description}`);
     for (const loss of keyspaces.losses) output.line(`not copied: ${loss}`);
     follower.start({ reason: isResumed ? "the import was restarted" : "the first copy", skipsTarget: isTargetEmpty });
-    this.#following = { ...parts, follower, state };
+    this.#following = { ...parts, follower, state, claim };
     const countKeys = () => keyspaces.sourceKeyCount;
     this.#showStatus(new FollowStatus({ ...parts, follower, countKeys, stateFile: this.#options.stateFile }));
   }
@@ -193,7 +233,9 @@ class FollowingImport {
         output.line(`not finished: ${result.reason}`);
         return request.reply({ kind: "failed", text: `${result.reason}; the import keeps following` });
       }
+      await following.patience.insist(() => following.claim.end());
       await following.patience.insist(() => following.steps.end());
+      this.#signal.throwIfAborted();
       writeState(this.#stateFile, { ...following.state, isFinished: true });
       this.#isComplete = isComplete(result.verdict);
       const { extraCount } = following.follower;

@@ -4,9 +4,11 @@ import { type Clock, delay } from "../../../node/base/clock.ts";
 import { codeOf, messageOf } from "../../../node/base/errors.ts";
 import type { Side } from "../../../operator/redis/address.ts";
 import { unlessRefused } from "../../../operator/redis/server.ts";
+import { countLastingKeys } from "../../../operator/redis/survey.ts";
 import type { KeyTask } from "../../../operator/redis/writer/key-writer.ts";
 import { isCoreType, LENGTH_COMMANDS } from "../../../operator/redis/writer/values.ts";
 import { KeyComparer } from "../../compare/key-comparer.ts";
+import { otherSide } from "../../compare/sides.ts";
 import { KeyCopier } from "../key-copier.ts";
 import { type KeyPage, KeyPages, type ScanPosition } from "../key-pages.ts";
 import type { Ends, Plan } from "../preflight.ts";
@@ -97,6 +99,20 @@ export class ServerKeyspace implements Keyspace {
 
   async isInSource(key: Buffer): Promise<boolean> {
     return (await this.ends.source.call(["EXISTS", key])) !== 0;
+  }
+
+  async isOnlyIn(side: Side, key: Buffer): Promise<boolean> {
+    if ((await this.ends[otherSide(side)].call(["EXISTS", key])) !== 0) return false;
+    const leftMs = Number(await this.ends[side].call(["PTTL", key]));
+    if (leftMs !== -1) return leftMs > EXPIRY_LAG_MS;
+    if (String(await this.ends[side].call(["TYPE", key])) !== "hash") return true;
+    // A hash whose last field has just expired shows no expiry, and may not have been collected yet.
+    await delay(this.#deps.clock, EXPIRY_LAG_MS);
+    return (await this.ends[side].call(["EXISTS", key])) !== 0;
+  }
+
+  countLasting(side: Side): Promise<number | undefined> {
+    return countLastingKeys(this.ends[side], this.plan[side]);
   }
 
   remove(key: Buffer): Promise<boolean> {

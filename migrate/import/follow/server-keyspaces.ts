@@ -9,6 +9,7 @@ import { OperatingError } from "../../../node/base/errors.ts";
 import type { Address, Side } from "../../../operator/redis/address.ts";
 import { Server } from "../../../operator/redis/server.ts";
 import { countKeys, findDatabases } from "../../../operator/redis/survey.ts";
+import { type LogReading, readLogs } from "../../../operator/redis/table-logs.ts";
 import { hasDatabase, inDatabase } from "../import-steps.ts";
 import { type Plan, preflight } from "../preflight.ts";
 import type { ScanPace } from "../scan-pace.ts";
@@ -21,11 +22,19 @@ interface KeyspacesDeps {
   readonly onStream: (key: Buffer, database: number) => void;
 }
 
+export interface TargetSurvey {
+  /** Several databases have keys. */
+  readonly isAmbiguous: boolean;
+  /** All databases that have keys are imported. */
+  readonly isWhole: boolean;
+  /** In all databases, including the expired keys that the server has yet to collect. */
+  readonly keyCount: number;
+}
+
 export class ServerKeyspaces implements Keyspaces {
   readonly numbers: number[] = [];
   losses: readonly string[] = [];
   isWholeSource = true;
-  /** The keys in the imported databases of the source, as of the last `discover`. */
   sourceKeyCount = 0;
   readonly #addresses: Readonly<Record<Side, Address>>;
   readonly #deps: KeyspacesDeps;
@@ -57,11 +66,24 @@ export class ServerKeyspaces implements Keyspaces {
     }
   }
 
-  /** `isAmbiguous`: several databases of the target have keys. `isWhole`: all of them are imported. */
-  async surveyTarget(): Promise<{ readonly isAmbiguous: boolean; readonly isWhole: boolean }> {
-    const used = [...(await this.#withOwn("target", (own) => findDatabases(own, this.at(0).plan.target))).keys()];
-    const imported = this.numbers.map((database) => this.at(database).ends.target.address.database ?? 0);
-    return { isAmbiguous: used.length > 1, isWhole: used.every((database) => imported.includes(database)) };
+  /** The connections to the imported databases of the target. */
+  get targets(): readonly Server[] {
+    return [...this.#keyspaces.values()].map(({ ends }) => ends.target);
+  }
+
+  async surveyTarget(): Promise<TargetSurvey> {
+    const counts = await this.#withOwn("target", (own) => findDatabases(own, this.at(0).plan.target));
+    const imported = this.targets.map(({ address }) => address.database ?? 0);
+    return {
+      isAmbiguous: counts.size > 1,
+      isWhole: counts.keys().every((database) => imported.includes(database)),
+      keyCount: counts.values().reduce((sum, count) => sum + count, 0),
+    };
+  }
+
+  readLogs(side: Side): Promise<LogReading | undefined> {
+    const { ends, plan } = this.at(0);
+    return readLogs(ends[side], plan[side]);
   }
 
   /** In the imported databases. */

@@ -1,9 +1,13 @@
 /**
  * Finds out during `finish` whether clients still write to the source. It holds back the announced names and examines them,
- * because the source also announces keys that merely expire. The source's own count of changes covers writes without a name.
+ * because the source also announces keys that merely expire. A table's logs, or Redis's count of changes, cover the writes
+ * that leave nothing to examine.
  */
 
 import { type Check, notMade, PASSED } from "../../../node/meta/safety/verdict.ts";
+import { unlessRefused } from "../../../operator/redis/server.ts";
+import { compareLogs, type LogReading } from "../../../operator/redis/table-logs.ts";
+import { formatKeys, formatNumber } from "../../../operator/redis/writer/progress.ts";
 import { fromName, type KeyName, memoryBytesOf } from "./core/key-name.ts";
 import { type KeyShape, showsWrite } from "./core/key-shape.ts";
 import type { Follower, FollowerDeps } from "./follower.ts";
@@ -17,6 +21,7 @@ export type Shapes = ReadonlyMap<KeyName, KeyShape>;
 
 const MAX_HELD_BYTES = 32 * 1024 * 1024;
 const EXAMINED_AT_ONCE = 500;
+const MAX_VANISHED = 100_000;
 
 export class SourceWrites {
   readonly #deps: SourceWritesDeps;
@@ -25,19 +30,45 @@ export class SourceWrites {
   /** Some names that were announced more than once. A key's expiry is announced only once. */
   readonly #repeated = new Set<KeyName>();
   #firstChangeCount: number | undefined;
+  #firstLogs: LogReading | undefined;
+  #firstKeyCount = 0;
+  /** The announced keys of this round that no imported database of the source has, as latin1. */
+  readonly #vanished = new Set<string>();
 
   constructor(deps: SourceWritesDeps) {
     this.#deps = deps;
   }
 
-  /** Call it after a barrier. Later changes count as writes. */
-  beginCounting(): void {
-    this.#firstChangeCount = this.#deps.feed.changeCount;
+  /** Call it before the first barrier of a round, so that the count includes each key whose expiry is announced later. */
+  async beginRound(): Promise<void> {
+    await this.#deps.follower.discoverDatabases();
+    this.#firstKeyCount = this.#deps.keyspaces.sourceKeyCount;
+    this.#vanished.clear();
   }
 
-  /** How many changes the source has counted since then in the imported databases, as far as that is certain. */
-  get changeCount(): number {
-    return this.#deps.keyspaces.isWholeSource ? (this.#countChanges() ?? 0) : 0;
+  /** Call it after a barrier. Later changes count as writes. */
+  async beginCounting(): Promise<void> {
+    this.#firstChangeCount = this.#deps.feed.changeCount;
+    this.#firstLogs = await this.#readLogs();
+  }
+
+  /** Returns the evidence of writes that the source's counts give. Call it after the last `examine` of a round. */
+  async findCounted(): Promise<string | undefined> {
+    const { follower, keyspaces } = this.#deps;
+    await follower.discoverDatabases();
+    // All counts include the databases that are not imported, whose clients may go on.
+    if (!keyspaces.isWholeSource) return undefined;
+    const logged = compareLogs(this.#firstLogs, await this.#readLogs());
+    const changeCount = logged?.writeCount ?? this.#countChanges() ?? 0;
+    if (changeCount > 0) return `it has counted ${formatNumber(changeCount)} changes`;
+    if (logged?.isComplete) return undefined;
+    // Each expiry lowers the count of keys. A key that is created and deleted again does not.
+    const unexplainedCount = this.#vanished.size - Math.max(0, this.#firstKeyCount - keyspaces.sourceKeyCount);
+    return unexplainedCount > 0 ? `${formatKeys(unexplainedCount)} came and went` : undefined;
+  }
+
+  isHeld(name: KeyName): boolean {
+    return this.#held.has(name);
   }
 
   /** The result if no write was found. */
@@ -80,6 +111,7 @@ export class SourceWrites {
         const batch = names.slice(start, start + EXAMINED_AT_ONCE);
         const answers = await Promise.all(batch.map(wasWritten));
         if (answers.includes(true)) return batch.filter((_, index) => answers[index]);
+        await this.#noteVanished(batch);
       }
       return [];
     } finally {
@@ -94,6 +126,24 @@ export class SourceWrites {
     const read = async (name: KeyName) =>
       [name, await this.#ask(name, (keyspace, key) => keyspace.readShape("source", key))] as const;
     return new Map(await Promise.all(names.map(read)));
+  }
+
+  async #noteVanished(names: readonly KeyName[]): Promise<void> {
+    const { keyspaces, patience } = this.#deps;
+    if (!keyspaces.isWholeSource || this.#vanished.size >= MAX_VANISHED) return;
+    const note = async (text: string) => {
+      const isIn = (database: number) =>
+        unlessRefused(patience.insist(() => keyspaces.at(database).isInSource(Buffer.from(text, "latin1"))));
+      if ((await Promise.all(keyspaces.numbers.map(isIn))).every((answer) => answer === false))
+        this.#vanished.add(text);
+    };
+    await Promise.all([...new Set(names.map((name) => fromName(name).key.toString("latin1")))].map(note));
+  }
+
+  /** A table needs a final pass only if it hides keys from the user. Its logs would count the writes to those keys too. */
+  async #readLogs(): Promise<LogReading | undefined> {
+    const { feed, keyspaces, patience } = this.#deps;
+    return feed.finalPassReason === undefined ? await patience.insist(() => keyspaces.readLogs("source")) : undefined;
   }
 
   #countChanges(): number | undefined {

@@ -8,7 +8,8 @@ import { judgePlan, refuseMistake, type StepPlan } from "../../../node/meta/safe
 import type { Side } from "../../../operator/redis/address.ts";
 import { unlessRefused } from "../../../operator/redis/server.ts";
 import { findMasters } from "../../../operator/redis/survey.ts";
-import { formatKeys } from "../../../operator/redis/writer/progress.ts";
+import { compareLogs } from "../../../operator/redis/table-logs.ts";
+import { formatKeys, formatNumber } from "../../../operator/redis/writer/progress.ts";
 import { START_OF_PASS } from "../journal.ts";
 import type { ScanPosition } from "../key-pages.ts";
 import { unfit } from "../preflight.ts";
@@ -16,12 +17,14 @@ import { hasMarker } from "../settle/target-markers.ts";
 import type { FollowState } from "./follow-state.ts";
 import type { ServerKeyspace } from "./server-keyspace.ts";
 import type { ServerKeyspaces } from "./server-keyspaces.ts";
-import { findTargetWrites, type TargetWritesDeps } from "./target-writes.ts";
+import { findRival } from "./target-claim.ts";
+import { findTargetWrites, type TargetUse, type TargetWritesDeps } from "./target-writes.ts";
 
 export interface StartRequest {
   readonly job: string;
   readonly stateFile: string;
   readonly saved: FollowState | undefined;
+  readonly runId: string;
   readonly markerSalt: string;
   readonly deletesExtra: boolean;
   /** The value of `--overwrite`. */
@@ -50,31 +53,33 @@ export async function checkStart(
   keyspaces: ServerKeyspaces,
   deps: TargetWritesDeps,
 ): Promise<Start> {
-  const { job, stateFile, saved, markerSalt } = request;
+  const { job, stateFile, saved, runId, markerSalt } = request;
   const isResumed = saved !== undefined && !saved.isFinished;
   // After a failover the source has another address.
   if (isResumed && splitJob(saved.job).target !== splitJob(job).target) {
     const remedy = "delete it, or pass another --state-file";
     throw new OperatingError("StateFile", `${stateFile} belongs to another import (${saved.job}): ${remedy}`);
   }
-  const state = { job, sourceIdentity: await identifySource(keyspaces.at(0)), markerSalt, isFinished: false };
+  const state = { job, sourceIdentity: await identifySource(keyspaces.at(0)), markerSalt, runId, isFinished: false };
   const sample = await sampleEnds(keyspaces, markerSalt);
   const isTargetEmpty = sample.targetCount === 0;
   if (!isTargetEmpty) refuseEndedImport(request);
+  if (!isTargetEmpty && isResumed) refuseOtherDatabase(saved.job, request);
   const { source, target } = splitJob(job);
   // Some servers do not count their keys, and some users may not ask.
   const counted = await keyspaces.countTargetKeys();
   const keyCount = isTargetEmpty ? 0 : counted < sample.targetCount ? undefined : counted;
-  const victim = {
-    name: target,
-    keyCount,
-    writes: isTargetEmpty ? undefined : await findTargetWrites(keyspaces, deps),
-    replacement: isResumed && sample.lacksMarker ? "it has keys, and the import's marker is gone" : undefined,
-  };
-  const isUnwatched = !isTargetEmpty && victim.writes === undefined;
-  const problems = isUnwatched
-    ? ["the target announces no changes to this user, so other writers would go unnoticed"]
-    : [];
+  const rival = await findRival(saved?.runId, { ...deps, keyspaces });
+  const use: TargetUse =
+    rival !== undefined || isTargetEmpty ? { writes: rival } : await findTargetWrites(keyspaces, deps);
+  const laterWrites = isResumed && !isTargetEmpty && (await findWritesSinceStop(saved, keyspaces));
+  const lostMarker = isResumed && sample.lacksMarker && "it has keys, and the import's marker is gone";
+  const victim = { name: target, keyCount, ...use, replacement: lostMarker || laterWrites || undefined };
+  const problems: string[] = [];
+  if (!isTargetEmpty && use.writes === undefined) {
+    problems.push(use.doubt ?? "the target announces no changes to this user, so other writers would go unnoticed");
+  }
+  if (laterWrites === undefined) problems.push("use of the target since the import stopped was not checked");
   const plan: StepPlan = {
     step: "mirror",
     effect: describeEffect(sample, keyCount),
@@ -93,6 +98,28 @@ export async function checkStart(
 export function splitJob(job: string): Readonly<Record<Side, string>> {
   const [source = "", , target = ""] = job.split(" ");
   return { source, target };
+}
+
+/** Returns the evidence, false if the target's logs prove that there were none, and undefined if that is not known. */
+async function findWritesSinceStop(
+  { targetLogs }: FollowState,
+  keyspaces: ServerKeyspaces,
+): Promise<string | false | undefined> {
+  const change = targetLogs && compareLogs(targetLogs, await keyspaces.readLogs("target"));
+  if (!change?.writeCount) return change?.isComplete ? false : undefined;
+  // The writes may have gone to a database that is not imported.
+  if (!(await keyspaces.surveyTarget()).isWhole) return undefined;
+  const writes = change.writeCount === 1 ? "1 write" : `${formatNumber(change.writeCount)} writes`;
+  return `it has logged ${writes} since the import stopped`;
+}
+
+/** A failover changes the source's address, but never its database. */
+function refuseOtherDatabase(savedJob: string, { job, stateFile }: StartRequest): void {
+  const [before, now] = [savedJob, job].map((one) => Number(URL.parse(splitJob(one).source)?.pathname.slice(1) ?? 0));
+  if (before === now) return;
+  const finding = `${stateFile} belongs to an import of the source's database ${before}, not ${now}`;
+  const remedy = `Correct the source's URL. To replace the target's keys on purpose, ${describeStartOver(stateFile)}`;
+  throw new OperatingError("StateFile", `${finding}. Nothing was changed. ${remedy}`);
 }
 
 function describeEffect({ targetCount, sharedCount }: Sample, keyCount: number | undefined): string {

@@ -1,16 +1,20 @@
-/** Watches the target of a following import before it begins, to learn whether other clients write to it. */
+/**
+ * Watches the target of a following import before it begins, to learn whether other clients write to it. A table's logs give
+ * a certain answer. Without them, the evidence is the server's counters and its announcements.
+ */
 
 import { type Clock, delay } from "../../../node/base/clock.ts";
 import { codeOf } from "../../../node/base/errors.ts";
 import type { Victim } from "../../../node/meta/safety/step-plan.ts";
+import { unlessRefused } from "../../../operator/redis/server.ts";
+import { findMasters, readInfo } from "../../../operator/redis/survey.ts";
+import { compareLogs, type LogReading } from "../../../operator/redis/table-logs.ts";
 import { formatKeys, formatNumber } from "../../../operator/redis/writer/progress.ts";
-import { isWorkKey } from "../../../operator/redis/writer/work-keys.ts";
 import { createServerFeed } from "../feeds/server-feed.ts";
-import { fromName, type KeyName, toName } from "./core/key-name.ts";
-import { NO_KEY, showsWrite } from "./core/key-shape.ts";
-import { describeName } from "./cutover.ts";
+import { AnnouncedKeys } from "./announced-keys.ts";
+import { describeName } from "./core/key-name.ts";
 import type { ChangeFeed } from "./ports.ts";
-import type { ServerKeyspaces } from "./server-keyspaces.ts";
+import type { ServerKeyspaces, TargetSurvey } from "./server-keyspaces.ts";
 
 export interface TargetWritesDeps {
   readonly clock: Clock;
@@ -18,59 +22,122 @@ export interface TargetWritesDeps {
   readonly signal: AbortSignal;
 }
 
-const WATCH_MS = 1000;
-const MAX_NAMES = 500;
+/** It has neither field if the target cannot be watched. */
+export type TargetUse = Pick<Victim, "writes" | "doubt">;
 
-/** Returns the evidence, false if there is none, and undefined if the target cannot be watched. */
-export async function findTargetWrites(keyspaces: ServerKeyspaces, deps: TargetWritesDeps): Promise<Victim["writes"]> {
+interface Counters extends TargetSurvey {
+  readonly logs: LogReading | undefined;
+  readonly importedKeyCount: number;
+  /** Redis's changes since its last save, without expiries. 0 if it does not show them. */
+  readonly unsavedCount: number;
+  readonly expiredFieldCount: number;
+}
+
+/** Long enough to see the marker of an import of an earlier release, which has no claim. */
+const WATCH_MS = 1500;
+const MAX_WATCHES = 3;
+
+export async function findTargetWrites(keyspaces: ServerKeyspaces, deps: TargetWritesDeps): Promise<TargetUse> {
   const feed = createServerFeed(keyspaces.at(0).ends.target.address, deps);
   const stop = () => feed.stop();
   deps.signal.addEventListener("abort", stop);
   try {
-    return await watch(feed, keyspaces, deps);
-  } catch (error) {
-    if (codeOf(error) === "Unfit" || codeOf(error) === "Refused") return undefined;
-    throw error;
+    return await new WriteWatch(feed, keyspaces, deps).run();
   } finally {
     deps.signal.removeEventListener("abort", stop);
     stop();
   }
 }
 
-async function watch(feed: ChangeFeed, keyspaces: ServerKeyspaces, deps: TargetWritesDeps): Promise<string | false> {
-  const { isAmbiguous, isWhole } = await keyspaces.surveyTarget();
-  const names = new Set<KeyName>();
-  const onKeys = (keys: readonly Buffer[]) => {
-    for (const key of keys.filter((one) => names.size < MAX_NAMES && !isWorkKey(one.toString("latin1")))) {
-      for (const database of keyspaces.numbers) if (names.size < MAX_NAMES) names.add(toName(key, database));
-    }
-  };
-  const listen = async () => {
-    names.clear();
-    await delay(deps.clock, WATCH_MS, deps.signal);
-    await feed.barrier();
-    const read = async (name: KeyName) => {
-      const { key, database } = fromName(name);
-      return [name, await keyspaces.at(database).readShape("target", key)] as const;
-    };
-    return new Map(await Promise.all([...names].map(read)));
-  };
+class WriteWatch {
+  readonly #feed: ChangeFeed;
+  readonly #keyspaces: ServerKeyspaces;
+  readonly #deps: TargetWritesDeps;
+  readonly #announced: AnnouncedKeys;
+  #hasFeed = true;
+  #wasReset = false;
 
-  await feed.start({ onKeys, onReset: () => {}, onFailure: () => {} });
-  const [changeCount = 0, keyCount] = [feed.changeCount, await keyspaces.countTargetKeys()];
-  const first = await listen();
-  // An expiry leaves a hash or nothing.
-  let written = [...first].find(([, { type }]) => !isAmbiguous && type !== NO_KEY.type && type !== "hash")?.[0];
-  if (written === undefined && first.size > 0) {
-    await feed.barrier();
-    const second = [...(await listen())];
-    written = second.find(
-      ([name, now]) => first.has(name) && showsWrite(first.get(name) ?? now, now, isAmbiguous),
-    )?.[0];
+  constructor(feed: ChangeFeed, keyspaces: ServerKeyspaces, deps: TargetWritesDeps) {
+    this.#feed = feed;
+    this.#keyspaces = keyspaces;
+    this.#deps = deps;
+    this.#announced = new AnnouncedKeys(keyspaces);
   }
-  if (written !== undefined) return `${describeName(written)} has just changed`;
-  const changes = (feed.changeCount ?? 0) - changeCount;
-  if (isWhole && changes > 0) return `it has just counted ${formatNumber(changes)} changes`;
-  const added = (await keyspaces.countTargetKeys()) - keyCount;
-  return added > 0 && `it has just gained ${formatKeys(added)}`;
+
+  async run(): Promise<TargetUse> {
+    const onReset = () => {
+      this.#wasReset = true;
+    };
+    const onKeys = (keys: readonly Buffer[]) => this.#announced.add(keys);
+    await this.#useFeed(() => this.#feed.start({ onKeys, onReset, onFailure: () => {} }));
+    for (let count = 1; ; count++) {
+      const use = await this.#watch();
+      if (use.doubt === undefined || count === MAX_WATCHES) return use;
+    }
+  }
+
+  /** The two readings of the counters enclose the announcements, so they count every expiry among those. */
+  async #watch(): Promise<TargetUse> {
+    const before = await this.#readCounters();
+    await this.#useFeed(() => this.#feed.barrier());
+    this.#announced.take();
+    this.#wasReset = false;
+    await delay(this.#deps.clock, WATCH_MS, this.#deps.signal);
+    await this.#useFeed(() => this.#feed.barrier());
+    const keys = this.#announced.take();
+    const now = await this.#readCounters();
+    const logged = compareLogs(before.logs, now.logs);
+    if (logged?.isComplete && logged.writeCount === 0) return { writes: false };
+
+    const isWhole = before.isWhole && now.isWhole;
+    const { written, unexplained } = await this.#announced.examine(keys, {
+      isWhole,
+      isAmbiguous: before.isAmbiguous || now.isAmbiguous,
+      expiredKeyCount: before.keyCount - now.keyCount,
+      expiredFieldCount: now.expiredFieldCount - before.expiredFieldCount,
+    });
+    const changeCount = logged?.writeCount ?? now.unsavedCount - before.unsavedCount;
+    const isCounted = isWhole && changeCount > 0;
+    // A key's name helps the user to find the client.
+    const named = written ?? (isCounted ? unexplained : undefined);
+    if (named !== undefined) return { writes: `${describeName(named)} has just changed` };
+    if (isCounted) return { writes: `it has just counted ${formatNumber(changeCount)} changes` };
+    const addedCount = now.importedKeyCount - before.importedKeyCount;
+    if (addedCount > 0) return { writes: `it has just gained ${formatKeys(addedCount)}` };
+
+    if (unexplained !== undefined) {
+      return { doubt: `it announces changes that no expiry explains, such as of ${describeName(unexplained)}` };
+    }
+    if (this.#wasReset || logged?.isComplete === false) return { doubt: "a flush or a failover interrupted the watch" };
+    if (this.#hasFeed && this.#feed.silentWriteReason === undefined) return { writes: false };
+    return isWhole && changeCount < 0 ? { doubt: "its saves keep resetting its count of changes" } : {};
+  }
+
+  /** A target that refuses to announce its changes still has its counters watched. */
+  async #useFeed(step: () => Promise<void>): Promise<void> {
+    try {
+      if (this.#hasFeed) await step();
+    } catch (error) {
+      if (codeOf(error) !== "Unfit" && codeOf(error) !== "Refused") throw error;
+      this.#hasFeed = false;
+    }
+  }
+
+  async #readCounters(): Promise<Counters> {
+    const keyspaces = this.#keyspaces;
+    const { ends, plan } = keyspaces.at(0);
+    // A node's INFO counts for all of its tables.
+    const masters = plan.target.product === "Pika cluster" ? [] : await findMasters(ends.target, plan.target);
+    const sum = async (section: string, fields: readonly string[]) => {
+      const infos = await Promise.all(masters.map(({ node }) => unlessRefused(readInfo(ends.target, node, section))));
+      return infos.flatMap((info) => fields.map((field) => Number(info?.get(field) ?? 0))).reduce((a, b) => a + b, 0);
+    };
+    return {
+      ...(await keyspaces.surveyTarget()),
+      logs: await keyspaces.readLogs("target"),
+      importedKeyCount: await keyspaces.countTargetKeys(),
+      unsavedCount: await sum("persistence", ["rdb_changes_since_last_save"]),
+      expiredFieldCount: await sum("stats", ["expired_subkeys", "expired_fields"]),
+    };
+  }
 }

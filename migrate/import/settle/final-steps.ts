@@ -8,14 +8,14 @@ import { codeOf, messageOf, OperatingError } from "../../../node/base/errors.ts"
 import type { Address } from "../../../operator/redis/address.ts";
 import { interrupted } from "../../../operator/redis/link.ts";
 import { Server } from "../../../operator/redis/server.ts";
-import { countLastingKeys, identify } from "../../../operator/redis/survey.ts";
+import { identify } from "../../../operator/redis/survey.ts";
 import { RoomWatch } from "../../../operator/redis/writer/target-room.ts";
 import type { FinalOutcome, FinalSteps } from "../follow/ports.ts";
 import { FunctionMirror } from "../functions.ts";
 import { inDatabase } from "../import-steps.ts";
 import type { Ends, Plan } from "../preflight.ts";
-import { compareRecent } from "./recent-comparison.ts";
-import { type KeyName, RecentNames } from "./recent-names.ts";
+import { idOf, type KeyName, RecentNames } from "./recent-names.ts";
+import { compareSample } from "./sample-comparison.ts";
 import { StreamSettler } from "./stream-settler.ts";
 import { settleAll } from "./target-markers.ts";
 import { TargetWatch } from "./target-watch.ts";
@@ -42,16 +42,17 @@ export interface OwnedFinalSteps extends FinalSteps {
   start(): Promise<void>;
   /** Deletes the work keys in the target. Call it after the last `run`. */
   end(): Promise<void>;
+  /** The connections through which it writes. */
+  readonly targets: readonly Server[];
   /** Closes the connections. Idempotent. */
   stop(reason: unknown): void;
 }
 
 const NAME_BYTES = 32 * 1024 * 1024;
-/** The round trips that every `run` takes, and the comparison of recent keys. */
+/** The round trips that every `run` takes, and the comparison of the sample. */
 const FIXED_MS = 300;
 /** Libraries are copied this often while following, so that a refusal is known before the pause. */
 const FUNCTIONS_MS = 60_000;
-const LACKS_OLD_KEYS = "the target has fewer keys than the source since a change of its leaders";
 
 export function createFinalSteps(options: FinalStepsOptions, deps: { readonly clock: Clock }): OwnedFinalSteps {
   return new ServerFinalSteps(options, deps.clock);
@@ -69,7 +70,7 @@ class ServerFinalSteps implements OwnedFinalSteps {
   readonly #room: RoomWatch;
   readonly #clock: Clock;
   /** Kept once found, because a failover or a restart of the target resets its count. */
-  #evictions: readonly string[] = [];
+  #eviction: string | undefined;
   #functionLosses: readonly string[] = [];
   #functionsDueMs = 0;
   #isEnded = false;
@@ -100,6 +101,14 @@ class ServerFinalSteps implements OwnedFinalSteps {
 
   get expectedMs(): number {
     return FIXED_MS + this.#streams.expectedMs;
+  }
+
+  get mayMissEvictions(): boolean {
+    return this.#room.isBlind;
+  }
+
+  get targets(): readonly Server[] {
+    return this.#targets;
   }
 
   noteStream(key: Buffer, database: number): void {
@@ -134,7 +143,7 @@ class ServerFinalSteps implements OwnedFinalSteps {
       if (codeOf(error) !== "Interrupted") throw error;
     });
     const { differing, resetReason } = this.#watch.takeDoubts();
-    return { differing, resetReason, losses: [...this.#functionLosses, ...this.#evictions] };
+    return { differing, resetReason, losses: this.#functionLosses, eviction: this.#eviction };
   }
 
   async #syncFunctionsIfDue(): Promise<void> {
@@ -148,22 +157,22 @@ class ServerFinalSteps implements OwnedFinalSteps {
     const losses: string[] = [];
     let unequal: readonly KeyName[] = [];
     const compare = async () => {
-      const found = await compareRecent(this.#recent, { ends: this.#ends, plan: this.#options.plan }, this.#clock);
+      const found = await compareSample(this.#recent, { ends: this.#ends, plan: this.#options.plan }, this.#clock);
       unequal = found.differing;
       losses.push(...found.losses, ...((await this.#functions?.sync()) ?? []));
     };
     const streams = await this.#streams.settle(() => settleAll([compare(), this.#findEvictions()]));
-    const lacksOldKeys = await this.#lacksOldKeys();
     // This comes last, so that it covers the writes and the reads of the steps above.
     await this.#check(true);
     const doubts = this.#watch.takeDoubts();
-    const { isDisturbed } = doubts;
-    const resetReason = doubts.resetReason ?? (lacksOldKeys ? LACKS_OLD_KEYS : undefined);
-    // After a disturbed run, the next one counts again.
-    if (resetReason !== undefined || !isDisturbed) this.#watch.hasNewLeader = false;
-    const differing = [...doubts.differing, ...streams.differing, ...unequal];
-    losses.push(...streams.losses, ...this.#evictions);
-    if (!isDisturbed) return { differing, resetReason, losses, busyKeys: streams.busyKeys };
+    const { isDisturbed, resetReason } = doubts;
+    const differing = [...doubts.differing, ...streams.differing, ...(isDisturbed ? unequal : [])];
+    losses.push(...streams.losses);
+    if (!isDisturbed) {
+      const doubted = new Set(doubts.differing.map(idOf));
+      unequal = unequal.filter((name) => !doubted.has(idOf(name)));
+      return { differing, unequal, resetReason, losses, eviction: this.#eviction, busyKeys: streams.busyKeys };
+    }
     if (differing.length > 0 || resetReason !== undefined) return { differing, resetReason, losses: [] };
     throw interrupted("the target may have failed over during the final steps");
   }
@@ -203,20 +212,10 @@ class ServerFinalSteps implements OwnedFinalSteps {
     if (!this.#watch.isEmptied) return;
     await this.#findEvictions();
     // A full target evicts the markers too. Another pass would only evict more, and `run` reports the evictions.
-    if (this.#evictions.length > 0) this.#watch.isEmptied = false;
-  }
-
-  /** A forced failover, or a slot that starts again empty, loses writes that had been confirmed. */
-  async #lacksOldKeys(): Promise<boolean> {
-    if (!this.#watch.hasNewLeader) return false;
-    const { plan } = this.#options;
-    const lacks = async ({ source, target }: Ends) =>
-      (await countLastingKeys(target, plan.target)) < (await countLastingKeys(source, plan.source));
-    return (await settleAll([...this.#ends.values()].map(lacks))).includes(true);
+    if (this.#eviction !== undefined) this.#watch.isEmptied = false;
   }
 
   async #findEvictions(): Promise<void> {
-    const found = await this.#room.findLosses();
-    if (found.length > 0) this.#evictions = found;
+    this.#eviction = (await this.#room.findLosses())[0] ?? this.#eviction;
   }
 }

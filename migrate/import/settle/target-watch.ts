@@ -37,8 +37,6 @@ const DOWN_REPLICA_MS = 10_000;
 export class TargetWatch {
   /** A marker has disappeared. The caller clears it if evictions explain that. */
   isEmptied = false;
-  /** A slot of a table has another leader. The caller clears it. */
-  hasNewLeader = false;
   readonly #names: RecentNames;
   readonly #clock: Clock;
   readonly #options: TargetWatchOptions;
@@ -77,7 +75,6 @@ export class TargetWatch {
     const history = `${state.history} ${servers.reduce((sum, { interruptionCount }) => sum + interruptionCount, 0)}`;
     const last = this.#last ?? { history, leaders };
     this.#last = { history, leaders };
-    this.hasNewLeader ||= leaders !== last.leaders;
     if (history !== last.history) this.#doubt(leaders === last.leaders ? this.#confirmedRound : this.#replicatedRound);
     else this.#confirm(round, copies);
     this.#names.forgetBefore(Math.min(this.#confirmedRound, this.#doubtedRound, this.#lateRound));

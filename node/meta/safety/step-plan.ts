@@ -15,6 +15,8 @@ export interface Victim {
   readonly keyCount?: number | undefined;
   /** The evidence that others write to it, or false if it was watched and nobody did. */
   readonly writes?: string | false | undefined;
+  /** Why a watch could not rule out that others write to it. */
+  readonly doubt?: string | undefined;
   /** The evidence that it is no longer what an earlier run of this step filled. */
   readonly replacement?: string | undefined;
 }
@@ -67,6 +69,14 @@ export function judgePlan({ step, victim, source, spent, blocker, unarchived }: 
   if (step === "mirror" && victim.writes) {
     const evidence = `${victim.name} takes writes from other clients (${victim.writes})`;
     return { evidence, remedy: "Check that the URLs are not swapped, and stop those clients", canOverride: true };
+  }
+  if (step === "mirror" && victim.doubt !== undefined) {
+    const evidence = `${victim.name} may take writes from other clients (${victim.doubt})`;
+    return {
+      evidence,
+      remedy: "Check that the URLs are not swapped, stop its clients, and try again",
+      canOverride: true,
+    };
   }
   if (spent !== undefined) {
     return { evidence: spent, remedy: "Remove spec.replicaOf from the manifest", canOverride: true };

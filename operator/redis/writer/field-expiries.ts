@@ -46,12 +46,14 @@ export class FieldExpiryReader {
   /** Where the version does not show it, this is true until the source refuses the command. */
   #mayHaveAny: boolean;
   readonly #isUncertain: boolean;
+  readonly #isTable: boolean;
   #needsProbe: boolean;
 
   constructor(source: Server, facts: ServerFacts) {
     const { product } = facts;
     this.#source = source;
-    this.#isUncertain = product === "Kvrocks" || product === "Pika cluster";
+    this.#isTable = product === "Pika cluster";
+    this.#isUncertain = product === "Kvrocks" || this.#isTable;
     // Kvrocks repeats the arguments of an unknown command in its error. A line break in a field would break the protocol.
     this.#needsProbe = product === "Kvrocks";
     this.#mayHaveAny =
@@ -70,7 +72,7 @@ export class FieldExpiryReader {
     } catch (error) {
       if (!this.#isUncertain || !UNSUPPORTED.test(errorReplyOf(error))) throw error;
       // A cluster's feature level may rise during the import.
-      if (!/feature level/.test(errorReplyOf(error))) this.#mayHaveAny = false;
+      if (!this.#isTable) this.#mayHaveAny = false;
       return pairs;
     }
   }

@@ -6,6 +6,7 @@ import { formatBytes } from "../../../node/base/text/format-bytes.ts";
 import type { Address } from "../address.ts";
 import { errorReplyOf, Server, unlessRefused } from "../server.ts";
 import { findMasters, identify, type ServerFacts } from "../survey.ts";
+import { compareLogs, type LogReading, readLogs } from "../table-logs.ts";
 import { formatKeys } from "./progress.ts";
 
 /** From this share of its limit on, a cache is about to evict. */
@@ -17,19 +18,30 @@ export interface TargetRoom {
   readonly maxBytes: number;
   readonly usedBytes: number;
   readonly policy: string;
-  readonly evictedKeys: number;
 }
 
-/** The masters that have a limit, by their identity. */
-type Rooms = Map<string, TargetRoom>;
+/** What one master's INFO shows to this user. */
+interface MasterView {
+  readonly room: TargetRoom | undefined;
+  /** Undefined if it is hidden. */
+  readonly evictedKeys: number | undefined;
+  /** False only if it shows the policy `noeviction`. A service may evict although it shows no limit. */
+  readonly mayEvict: boolean;
+}
+
+/** By the identity of the master. */
+type Views = Map<string, MasterView>;
+
+function fieldOf(info: string, name: string): string | undefined {
+  return new RegExp(`^${name}:(.*?)\\r?$`, "m").exec(info)?.[1];
+}
 
 /** @param info the text of INFO with the section `memory`. Undefined where it shows no limit. */
 export function parseRoom(info: string): TargetRoom | undefined {
-  const field = (name: string) => new RegExp(`^${name}:(.*?)\\r?$`, "m").exec(info)?.[1];
-  const maxBytes = Number(field("maxmemory") ?? 0);
+  const maxBytes = Number(fieldOf(info, "maxmemory") ?? 0);
   if (!(maxBytes > 0)) return undefined;
-  const [usedBytes, evictedKeys] = [Number(field("used_memory") ?? 0), Number(field("evicted_keys") ?? 0)];
-  return { maxBytes, usedBytes, evictedKeys, policy: field("maxmemory_policy") ?? "noeviction" };
+  const usedBytes = Number(fieldOf(info, "used_memory") ?? 0);
+  return { maxBytes, usedBytes, policy: fieldOf(info, "maxmemory_policy") ?? "noeviction" };
 }
 
 export function describeFull({ usedBytes, maxBytes }: TargetRoom): string {
@@ -49,10 +61,14 @@ export function describeEvictionRisk(room: TargetRoom | undefined): string | und
  * Each master of a Redis Cluster has its own limit.
  */
 export class RoomWatch {
+  /** Set once `findLosses` could have missed evictions, because the target has hidden or reset its count of them. */
+  isBlind = false;
   readonly #server: Server;
   readonly #clock: Clock;
   #facts: ServerFacts | undefined;
-  #before: Rooms = new Map();
+  #before: Views = new Map();
+  /** Read only from a table that hides its count of evictions. */
+  #logs: LogReading | undefined;
 
   constructor(address: Address, clock: Clock) {
     this.#server = new Server(address, clock);
@@ -63,27 +79,29 @@ export class RoomWatch {
   async begin(isResumed: boolean): Promise<void> {
     this.#facts = await unlessRefused(identify(this.#server));
     this.#before = await this.#read();
-    for (const [id, room] of this.#before) {
-      if (isResumed && describeEvictionRisk(room)) this.#before.set(id, { ...room, evictedKeys: 0 });
+    if ([...this.#before.values()].some(hidesEvictions)) this.#logs = await this.#readLogs();
+    for (const [id, view] of this.#before) {
+      if (isResumed && describeEvictionRisk(view.room)) this.#before.set(id, { ...view, evictedKeys: 0 });
     }
   }
 
   /** What the target has evicted since `begin`, or is about to. */
   async findLosses(): Promise<readonly string[]> {
-    if ([...this.#before.values()].some(({ policy }) => policy !== "noeviction")) await delay(this.#clock, REPORT_MS);
-    const losing = [...(await this.#read())]
-      .map(([id, room]) => ({
-        ...room,
-        evictedKeys: Math.max(0, room.evictedKeys - (this.#before.get(id)?.evictedKeys ?? 0)),
-      }))
-      .filter(
-        ({ evictedKeys, usedBytes, maxBytes, policy }) =>
-          evictedKeys > 0 || (usedBytes > maxBytes && policy !== "noeviction"),
-      );
-    const [room] = losing;
-    if (room === undefined) return [];
-    const count = losing.reduce((sum, { evictedKeys }) => sum + evictedKeys, 0);
-    const limit = `its limit of ${formatBytes(room.maxBytes)} (${room.policy})`;
+    if ([...this.#before.values()].some(({ mayEvict }) => mayEvict)) await delay(this.#clock, REPORT_MS);
+    const logged = this.#logs && compareLogs(this.#logs, await this.#readLogs());
+    const losing: MasterView[] = [];
+    let count = 0;
+    for (const [id, view] of await this.#read()) {
+      const { room, mayEvict, evictedKeys = 0 } = view;
+      const newCount = evictedKeys - (this.#before.get(id)?.evictedKeys ?? 0);
+      this.isBlind ||= !logged?.isComplete && (hidesEvictions(view) || newCount < 0);
+      const isOver = room !== undefined && room.policy !== "noeviction" && room.usedBytes > room.maxBytes;
+      if (newCount > 0 || isOver || (mayEvict && logged?.evictionCount)) losing.push(view);
+      count += Math.max(0, newCount);
+    }
+    if (losing.length === 0) return [];
+    const room = losing[0]?.room;
+    const limit = room === undefined ? "its limit" : `its limit of ${formatBytes(room.maxBytes)} (${room.policy})`;
     return [
       `the target has evicted ${count > 0 ? formatKeys(count) : "keys"} to stay within ${limit}; raise its quota.maxBytes`,
     ];
@@ -92,8 +110,8 @@ export class RoomWatch {
   /** The error, with its cause in plain words if the import gave up on a full target. */
   async explain(error: unknown): Promise<unknown> {
     if (codeOf(error) !== "GaveUp" || !errorReplyOf((error as Error).cause).startsWith("OOM")) return error;
-    const rooms = await this.#read().catch((): Rooms => new Map());
-    const room = [...rooms.values()].find(({ usedBytes, maxBytes }) => usedBytes > maxBytes);
+    const views = await this.#read().catch((): Views => new Map());
+    const room = [...views.values()].find((view) => view.room && view.room.usedBytes > view.room.maxBytes)?.room;
     if (room === undefined) return error;
     return new OperatingError("GaveUp", `${describeFull(room)}, and run this command again`, { cause: error });
   }
@@ -102,16 +120,29 @@ export class RoomWatch {
     this.#server.close(reason);
   }
 
-  async #read(): Promise<Rooms> {
+  async #readLogs(): Promise<LogReading | undefined> {
+    return this.#facts && (await readLogs(this.#server, this.#facts));
+  }
+
+  async #read(): Promise<Views> {
     const server = this.#server;
     const masters = this.#facts?.isSharded ? await findMasters(server, this.#facts) : undefined;
-    const rooms: Rooms = new Map();
+    const neverEvicts = this.#facts?.product === "Kvrocks" || this.#facts?.product === "Pika";
+    const views: Views = new Map();
     for (const { node, identity } of masters ?? [{ node: server.entry, identity: "" }]) {
       const read = async (section: string) => String(await unlessRefused(server.callAt(node, ["INFO", section])));
-      const memory = await read("memory");
-      const room = parseRoom(memory) && parseRoom(`${memory}\n${await read("stats")}`);
-      if (room !== undefined) rooms.set(identity, room);
+      const [memory, stats] = await Promise.all([read("memory"), read("stats")]);
+      const evicted = fieldOf(stats, "evicted_keys");
+      views.set(identity, {
+        room: parseRoom(memory),
+        evictedKeys: evicted === undefined ? undefined : Number(evicted),
+        mayEvict: !neverEvicts && fieldOf(memory, "maxmemory_policy") !== "noeviction",
+      });
     }
-    return rooms;
+    return views;
   }
+}
+
+function hidesEvictions({ mayEvict, evictedKeys }: MasterView): boolean {
+  return mayEvict && evictedKeys === undefined;
 }

@@ -1,14 +1,33 @@
 /** An import into a table with a quota says when keys did not fit. */
 
 import { expect, test } from "vitest";
+import { runFileImport } from "../../../migrate/rdb/run-file-import.ts";
 import type { TableQuota } from "../../../node/meta/tables/table-quota.ts";
-import { importBetween, startRedis } from "../../support/backup/import-bench.ts";
+import { createDeps, newStateFile } from "../../support/backup/follow-bench.ts";
+import {
+  importBetween,
+  makeFolder,
+  openEnd,
+  type Rewrite,
+  startProxy,
+  startRedis,
+} from "../../support/backup/import-bench.ts";
 import { openNodes } from "../../support/nodes/open-nodes.ts";
 
-async function importInto(quota: TableQuota) {
-  const [source, nodes] = await Promise.all([startRedis(), openNodes({ quota })]);
+const CACHE: TableQuota = { maxBytes: 100_000, evictionPolicy: "allkeys-lru" };
+
+async function startEnds(quota: TableQuota) {
+  const folder = makeFolder();
+  const [source, nodes] = await Promise.all([startRedis("--dir", folder), openNodes({ quota })]);
   await source.send(Array.from({ length: 200 }, (_, i) => ["SET", `k${i}`, "v".repeat(1000)]));
-  return await importBetween(source.url, `redis://127.0.0.1:${nodes.node(0).server.port}`, { patienceSeconds: 0.2 });
+  return { source, folder, target: await openEnd(nodes.node(0).port) };
+}
+
+async function importInto(quota: TableQuota, rewrite?: Rewrite) {
+  const { source, target } = await startEnds(quota);
+  return await importBetween(source.url, rewrite ? await startProxy(target, rewrite) : target.url, {
+    patienceSeconds: 0.2,
+  });
 }
 
 test("a full table ends the import with an error that names the quota", async () => {
@@ -17,9 +36,33 @@ test("a full table ends the import with an error that names the quota", async ()
 });
 
 test("keys that a cache evicts make the import incomplete", async () => {
-  const { result, text } = await importInto({ maxBytes: 100_000, evictionPolicy: "allkeys-lru" });
+  const { result, text } = await importInto(CACHE);
   expect(text).toMatch(/not copied: the target has evicted \d{3} keys to stay within its limit/);
   expect(result).toBe(false);
+});
+
+test.each([
+  ["memory", /not copied: the target has evicted \d{3} keys/],
+  ["memory stats", /not copied: the target has evicted keys/],
+  ["memory stats LOGS", /not checked: whether the target has evicted keys/],
+])("a cache that refuses to show %s still makes the import incomplete", async (hidden, line) => {
+  const hide: Rewrite = (command) => (hidden.split(" ").includes(command[1] ?? "") ? ["NOSUCHCOMMAND"] : command);
+  expect(await importInto(CACHE, hide)).toEqual({ result: false, text: expect.stringMatching(line) });
+});
+
+test("evictions also make the import of a file incomplete", async () => {
+  const { source, folder, target } = await startEnds(CACHE);
+  await source.ask("SAVE");
+  const { lines, deps } = createDeps();
+  const options = {
+    path: `${folder}/dump.rdb`,
+    target,
+    isReplacing: false,
+    stateFile: newStateFile(),
+    patienceSeconds: 20,
+  };
+  expect(await runFileImport(options, deps)).toBe(false);
+  expect(lines).toContainEqual(expect.stringMatching(/^not copied: the target has evicted/));
 });
 
 test("a cache with room takes all keys", async () => {

@@ -32,9 +32,9 @@ export async function startSteps(
   return steps;
 }
 
-/** The outcome with its keys as sorted texts. */
+/** The outcome with its keys as sorted texts. `differing` has all keys that must be copied again. */
 export async function told(pending: Promise<FinalOutcome>) {
-  const { differing, busyKeys = [], ...rest } = await pending;
+  const { differing, unequal = [], busyKeys = [], ...rest } = await pending;
   const textsOf = (names: FinalOutcome["differing"]) => [...new Set(names.map(({ key }) => String(key)))].sort();
-  return { ...rest, differing: textsOf(differing), busyKeys: textsOf(busyKeys) };
+  return { ...rest, differing: textsOf([...differing, ...unequal]), busyKeys: textsOf(busyKeys) };
 }

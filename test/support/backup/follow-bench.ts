@@ -1,5 +1,6 @@
 /** `pika import --follow` and `pika import finish` in this process. */
 
+import { join } from "node:path";
 import { onTestFinished } from "vitest";
 import { finishImport } from "../../../migrate/import/follow/finish.ts";
 import { runFollow } from "../../../migrate/import/follow/run-follow.ts";
@@ -8,6 +9,20 @@ import { messageOf } from "../../../node/base/errors.ts";
 import type { FollowOptions } from "../../../operator/cli/import-verb.ts";
 import type { GivenEnd } from "../../../operator/redis/address.ts";
 import { waitFor } from "../wait-for.ts";
+import { makeFolder, startProxy, startTable, type TestEnd } from "./import-bench.ts";
+
+export function newStateFile(): string {
+  return join(makeFolder(), "state.json");
+}
+
+/** A table whose URL refuses PIKA LOGS, as an older cluster does. */
+export async function startTableWithoutLogs(): Promise<TestEnd> {
+  const table = await startTable();
+  return {
+    ...table,
+    url: await startProxy(table, (command) => (command[1] === "LOGS" ? ["PIKA", "UNKNOWN"] : command)),
+  };
+}
 
 export function createDeps() {
   const lines: string[] = [];

@@ -1,5 +1,7 @@
 /** A key together with its database, as one string that sets and maps can hold: `3:user:17` is `user:17` in database 3. */
 
+import { quote } from "../../../../operator/redis/writer/progress.ts";
+
 export type KeyName = string & { readonly brand: "KeyName" };
 
 export function toName(key: Buffer, database: number): KeyName {
@@ -9,6 +11,11 @@ export function toName(key: Buffer, database: number): KeyName {
 export function fromName(name: KeyName): { readonly key: Buffer; readonly database: number } {
   const colon = name.indexOf(":");
   return { key: Buffer.from(name.slice(colon + 1), "latin1"), database: Number(name.slice(0, colon)) };
+}
+
+export function describeName(name: KeyName): string {
+  const { key, database } = fromName(name);
+  return `${quote(key)}${database === 0 ? "" : ` in database ${database}`}`;
 }
 
 /** About what a name costs in a set or a map. */

@@ -2,12 +2,20 @@
 
 import { expect, test } from "vitest";
 import { FollowStatus } from "../../../../migrate/import/follow/follow-status.ts";
+import { every } from "../../../../node/base/clock.ts";
 import { checkNone, PASSED } from "../../../../node/meta/safety/verdict.ts";
 import { seeds } from "../../../support/random-budget.ts";
 import { ModelEnds } from "./model-ends.ts";
 
 const FIRST = { reason: "the first copy" };
-const PASSED_CHECKS = { keys: PASSED, scans: PASSED, databases: PASSED, finalSteps: PASSED, writers: PASSED };
+const PASSED_CHECKS = {
+  keys: PASSED,
+  scans: PASSED,
+  databases: PASSED,
+  finalSteps: PASSED,
+  census: PASSED,
+  writers: PASSED,
+};
 const COMPLETE = { kind: "finished", verdict: PASSED_CHECKS };
 
 async function startFollowing(entries: Record<string, string>): Promise<ModelEnds> {
@@ -44,6 +52,8 @@ test.each(seeds({ first: 1, count: 24 }))(
     }
     ends.clock.after(random.nextBelow(300), restoreFeed);
     expect(await ends.finish()).toEqual(COMPLETE);
+    // That pass would hide a fault of the follower.
+    expect(ends.lines.join()).not.toContain("so all keys are copied again");
     expect(ends.target).toEqual(ends.source);
   },
 );
@@ -156,6 +166,44 @@ test("a feed that may miss changes makes finish run a full pass", async () => {
   ends.source.set("0:unannounced", "1");
   expect(await ends.finish()).toEqual(COMPLETE);
   expect(ends.target).toEqual(ends.source);
+});
+
+test("a difference in the sample still causes a full pass after a finish that was refused", async () => {
+  const ends = await startFollowing({ "0:sampled": "1", "0:other": "1" });
+  ends.sample = ["sampled"];
+  for (const name of ends.target.keys()) ends.target.set(name, "overwritten");
+  const writeAfterRepair = () => ends.target.get("0:sampled") === "1" && ends.write("0:busy", "1");
+  expect(await ends.finish(writeAfterRepair)).toMatchObject({ kind: "refused" });
+  expect(await ends.finish()).toEqual(COMPLETE);
+  expect(ends.target).toEqual(ends.source);
+});
+
+test("a sampled key that the source still changes causes no full pass", async () => {
+  const ends = await startFollowing({ "0:busy": "1" });
+  ends.sample = ["busy"];
+  const write = () =>
+    ends.lines.at(-1)?.startsWith("copying functions") && ends.write("0:busy", `${ends.clock.monotonicMs()}`);
+  const writing = every(ends.clock, 1, write);
+  expect(await ends.finish()).toMatchObject({ kind: "refused" });
+  writing.cancel();
+  expect([await ends.finish(), ends.follower.passCount]).toEqual([COMPLETE, 1]);
+});
+
+test("a target that is overwritten again after the full pass keeps the import following", async () => {
+  const ends = await startFollowing({ "0:a": "1" });
+  ends.sample = ["a"];
+  ends.target.set("0:a", "overwritten");
+  every(ends.clock, 1, () => ends.lines.at(-1)?.startsWith("full pass 2 done") && ends.target.set("0:a", "again"));
+  expect(await ends.finish()).toEqual({ kind: "refused", reason: expect.stringContaining("after a full pass") });
+});
+
+test.each([
+  ["loses", (target: Map<string, string>) => target.delete("0:a")],
+  ["gains", (target: Map<string, string>) => target.set("0:extra", "1")],
+])("a target that %s a key again after the full pass is incomplete", async (_, change) => {
+  const ends = await startFollowing({ "0:a": "1" });
+  every(ends.clock, 1, () => change(ends.target));
+  expect(await ends.finish()).toMatchObject({ verdict: { census: { result: "failed" } } });
 });
 
 test("finish gives up on a feed that stays down", async () => {

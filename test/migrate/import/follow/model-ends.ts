@@ -28,6 +28,8 @@ export class ModelEnds {
   /** While it is set, the feed announces nothing and its barrier waits. */
   isFeedDown = false;
   copyCount = 0;
+  /** The keys of database 0 that the final steps compare. */
+  sample: readonly string[] = [];
   readonly feed: { -readonly [Name in keyof ChangeFeed]: ChangeFeed[Name] };
   readonly #deps: FollowerDeps;
   readonly #ending = new AbortController();
@@ -42,10 +44,11 @@ export class ModelEnds {
     const patience = new SharedPatience(new Patience(1000, { clock, output, signal, random: () => 0 }));
     const steps: FinalSteps = {
       expectedMs: 0,
+      mayMissEvictions: false,
       noteStream: () => {},
       noteWritten: () => {},
       maintain: () => this.#step(() => NOTHING),
-      run: () => this.#step(() => NOTHING),
+      run: () => this.#step(() => ({ ...NOTHING, unequal: this.#compareSample() })),
     };
     const feed: ChangeFeed = {
       description: "a model",
@@ -92,6 +95,11 @@ export class ModelEnds {
     throw new Error("finish does not end");
   }
 
+  #compareSample() {
+    const unequal = this.sample.filter((key) => this.source.get(`0:${key}`) !== this.target.get(`0:${key}`));
+    return unequal.map((key) => ({ key: Buffer.from(key), database: 0 }));
+  }
+
   #deliver(): void {
     const keys = this.#announced.splice(0).map((key) => Buffer.from(key));
     this.follower.onKeys(keys, undefined);
@@ -116,10 +124,15 @@ export class ModelEnds {
 
   #createKeyspaces(): Keyspaces {
     const numbers = [0];
+    const { source } = this;
     return {
       numbers,
       losses: [],
       isWholeSource: true,
+      get sourceKeyCount() {
+        return source.size;
+      },
+      readLogs: async () => undefined,
       at: (database) => this.#createKeyspace(database),
       affectedBy: () => numbers,
       discover: async () => {
@@ -170,6 +183,13 @@ export class ModelEnds {
         }
       },
       isInSource: (key) => this.#step(() => this.source.has(nameOf(key))),
+      isOnlyIn: (side, key) =>
+        this.#step(() => this[side].has(nameOf(key)) && this.source.has(nameOf(key)) !== this.target.has(nameOf(key))),
+      countLasting: (side) =>
+        this.#step(
+          () =>
+            [...this[side]].filter(([name, value]) => name.startsWith(`${database}:`) && value !== "expiring").length,
+        ),
       remove: (key) => this.#step(() => this.target.delete(nameOf(key))),
       wasWritten: (key) =>
         this.#step(() => this.source.has(nameOf(key)) || (this.target.get(nameOf(key)) ?? "expiring") !== "expiring"),

@@ -2,7 +2,7 @@
 
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { finish, follow, whileWriting } from "../../../support/backup/follow-bench.ts";
+import { finish, follow, startTableWithoutLogs, whileWriting } from "../../../support/backup/follow-bench.ts";
 import { makeFolder, startRedis, startTable, type TestEnd } from "../../../support/backup/import-bench.ts";
 import { startThreeNodes } from "../../../support/nodes/server-harness.ts";
 
@@ -38,6 +38,19 @@ describe.each([
     expect((await finish(stateFile)).result).toBe(true);
     expect(await target.ask("PEXPIRETIME", "session")).toBe(await source.ask("PEXPIRETIME", "session"));
   });
+});
+
+test.each([
+  ["a table", startTable],
+  ["a table without logs", startTableWithoutLogs],
+])("a client of %s that takes and releases new locks is a writer, and expiring keys are none", async (_, start) => {
+  const [source, target] = await Promise.all([start(), startRedis()]);
+  await source.send(Array.from({ length: 500 }, (_, index) => ["SET", `k${index}`, "v", "PX", `${20 * (index + 1)}`]));
+  const stateFile = await startFollowing(source, target);
+  let id = 0;
+  const lock = () => source.send([["MULTI"], ["SET", `lock:${++id}`, "1"], ["DEL", `lock:${id}`], ["EXEC"]]);
+  expect((await whileWriting(lock, () => finish(stateFile))).result).toMatch(STILL_WRITTEN);
+  expect((await finish(stateFile)).result).toBe(true);
 });
 
 test("the expiring fields of a large hash are no writes", async () => {

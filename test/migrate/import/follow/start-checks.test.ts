@@ -1,15 +1,12 @@
 /** A following import refuses to delete keys that are evidently somebody else's, and says what it deletes. */
 
-import { existsSync } from "node:fs";
-import { join } from "node:path";
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { compare } from "../../../support/backup/compare-bench.ts";
-import { finish, follow, whileWriting } from "../../../support/backup/follow-bench.ts";
-import { importBetween, makeFolder, startRedis, startTable } from "../../../support/backup/import-bench.ts";
+import { finish, follow, newStateFile, whileWriting } from "../../../support/backup/follow-bench.ts";
+import { importBetween, startRedis, startTable } from "../../../support/backup/import-bench.ts";
 import { startThreeNodes } from "../../../support/nodes/server-harness.ts";
 import { waitFor } from "../../../support/wait-for.ts";
-
-const newStateFile = () => join(makeFolder(), "state.json");
 
 describe.each([
   ["a table", startTable],
@@ -62,6 +59,41 @@ describe.each([
     const plain = await importBetween(source.url, target.url, { stateFile, isReplacing: true, isDryRun: true });
     expect(plain).toEqual({ result: true, text: expect.stringContaining("plan: copy all keys, and overwrite") });
     expect([await target.ask("MGET", "extra", "new"), existsSync(stateFile)]).toEqual([["1", null], false]);
+  });
+});
+
+describe("a stopped import", () => {
+  async function startStopped(path = "") {
+    const [source, table, stateFile] = [await startRedis(), await startTable(), newStateFile()];
+    await source.send(Array.from({ length: 5000 }, (_, index) => ["SET", `k${index}`, "v"]));
+    const run = (more = {}, url = source.url + path) => follow({ url }, table, { stateFile, ...more });
+    const first = run();
+    // The stop comes while writes are in flight.
+    await waitFor(async () => Number(await table.ask("DBSIZE")) > 10);
+    first.stop();
+    await first.result;
+    return { source, table, stateFile, run };
+  }
+
+  test("is not resumed after others have used the table, unless its state has no reading", async () => {
+    const { table, stateFile, run } = await startStopped();
+    await table.ask("SET", "order", "1");
+    expect(await run({ deletesExtra: true }).result).toMatch(/it has logged 1 write since the import stopped/);
+    expect(await table.ask("GET", "order")).toBe("1");
+    writeFileSync(stateFile, JSON.stringify({ ...JSON.parse(readFileSync(stateFile, "utf8")), targetLogs: undefined }));
+    const unchecked = run({ isDryRun: true });
+    expect(await unchecked.result).toBe(true);
+    expect(unchecked.lines).toContain("  problem: use of the target since the import stopped was not checked");
+  });
+
+  test("is not resumed from another database, but from its own while others use a second one of the table", async () => {
+    const { source, table, run } = await startStopped("/0");
+    expect(await run({}, `${source.url}/9`).result).toMatch(/an import of the source's database 0, not 9/);
+    await table.send([
+      ["SELECT", "1"],
+      ["SET", "other", "1"],
+    ]);
+    expect(await run({ isDryRun: true }).result).toBe(true);
   });
 });
 

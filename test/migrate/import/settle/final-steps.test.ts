@@ -82,7 +82,7 @@ test("a flush of any master of a Redis Cluster is noticed, and so are its evicti
   await other.ask("CONFIG", "SET", "maxmemory", "100mb");
   expect(await told(steps.run())).toEqual({
     ...SETTLED,
-    losses: [expect.stringMatching(/^the target has evicted 1 key/)],
+    eviction: expect.stringMatching(/^the target has evicted 1 key/),
   });
 });
 
@@ -129,20 +129,12 @@ test("a new leader in a table returns the unconfirmed keys, although no connecti
   expect(await told(steps.maintain())).toEqual({ ...SETTLED, differing: ["c"] });
 });
 
-test("confirmed keys that a new leader lacks need a full pass", async () => {
-  const [source, cluster] = await Promise.all([startRedis(), startThreeNodes()]);
-  onTestFinished(() => cluster.stop());
-  const target = await openEnd(cluster.node(0).port);
+test.each(["+@all", "-randomkey"])("with %s, the sample also has keys that were not written lately", async (rule) => {
+  const [source, target] = await Promise.all([startRedis(), startRedis()]);
+  await source.ask("ACL", "SETUSER", "default", rule);
   const steps = await startSteps(source.url, target.url);
-  for (const end of [source, target]) await end.ask("SET", "c", "1");
-  await source.ask("SET", "expiring", "1", "EX", "1000");
-  cluster.move(1, 2);
-  expect(await told(steps.maintain())).toEqual(SETTLED);
-  expect((await steps.run()).resetReason).toMatch(/fewer keys than the source/);
-  cluster.move(1, 1);
-  await target.ask("SET", "c", "1");
-  await steps.maintain();
-  expect(await told(steps.run())).toEqual(SETTLED);
+  await Promise.all([source.ask("SET", "old", "1"), target.ask("SET", "old", "2")]);
+  expect((await steps.run()).unequal).toEqual([{ key: Buffer.from("old"), database: 0 }]);
 });
 
 test("a user who may not write the work keys is refused at the start", async () => {

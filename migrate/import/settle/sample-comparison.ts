@@ -1,15 +1,22 @@
-/** Compares the keys that were written last, as far as a small budget of time goes. It is a check of the copy, not a part of it. */
+/**
+ * Compares some random keys of the source, and then the keys that were written last, as far as a small budget of time goes.
+ * The sample can prove that the ends differ, and never that they are equal.
+ */
 
 import type { Clock } from "../../../node/base/clock.ts";
 import { type Server, unlessRefused } from "../../../operator/redis/server.ts";
+import { findMasters, type ServerFacts } from "../../../operator/redis/survey.ts";
 import { quote } from "../../../operator/redis/writer/progress.ts";
+import { isWorkKey } from "../../../operator/redis/writer/work-keys.ts";
 import { KeyComparer } from "../../compare/key-comparer.ts";
+import { START_OF_PASS } from "../journal.ts";
+import { KeyPages } from "../key-pages.ts";
 import type { Ends, Plan } from "../preflight.ts";
 import { type SourceValue, ValueReader } from "../value-reader.ts";
-import type { KeyName, RecentNames } from "./recent-names.ts";
+import { idOf, type KeyName, type RecentNames } from "./recent-names.ts";
 import { settleAll } from "./target-markers.ts";
 
-export interface RecentFindings {
+export interface SampleFindings {
   readonly differing: KeyName[];
   readonly losses: string[];
 }
@@ -23,16 +30,25 @@ interface ComparedEnds {
 const BUDGET_MS = 200;
 const MAX_KEYS = 2000;
 const BATCH_KEYS = 100;
+/** For each database. They find a change of 5% of its keys in 99 of 100 cases. */
+const RANDOM_KEYS = 100;
 /** A larger value could take the whole budget. */
 const MAX_ELEMENTS = 1000;
 const MAX_BYTES = 256 * 1024;
 const EXPIRY_TOLERANCE_MS = 1000;
 const NAMED_LOSSES = 20;
 
-export async function compareRecent(names: RecentNames, job: ComparedEnds, clock: Clock): Promise<RecentFindings> {
+export async function compareSample(names: RecentNames, job: ComparedEnds, clock: Clock): Promise<SampleFindings> {
   const endMs = clock.monotonicMs() + BUDGET_MS;
-  const findings: RecentFindings = { differing: [], losses: [] };
+  const findings: SampleFindings = { differing: [], losses: [] };
   const checks = new Map([...job.ends].map(([database, ends]) => [database, createCheck(ends, job.plan, findings)]));
+  const checkRandom = async ([database, ends]: [number, Ends]) => {
+    // The follower reports the keys that it could not read, so they are no losses here.
+    const check = createCheck(ends, job.plan, { ...findings, losses: [] });
+    const drawn = (await drawKeys(ends.source, job.plan.source)).map((key) => ({ key, database }));
+    await settleAll([...new Map(drawn.map((name) => [idOf(name), name])).values()].map(check));
+  };
+  await settleAll([...job.ends].map(checkRandom));
   const newest = names.listNewest(MAX_KEYS);
   do {
     await settleAll(newest.splice(0, BATCH_KEYS).map(async (name) => await checks.get(name.database)?.(name)));
@@ -40,7 +56,19 @@ export async function compareRecent(names: RecentNames, job: ComparedEnds, clock
   return findings;
 }
 
-function createCheck({ source, target }: Ends, plan: Plan, findings: RecentFindings): (name: KeyName) => Promise<void> {
+/** For a user who may not run RANDOMKEY, it returns the first keys of a scan. */
+async function drawKeys(source: Server, facts: ServerFacts): Promise<readonly Buffer[]> {
+  const masters = await findMasters(source, facts);
+  const length = Math.ceil(RANDOM_KEYS / masters.length);
+  const asked = masters.flatMap(({ node }) => Array.from({ length }, () => source.callAt(node, ["RANDOMKEY"])));
+  // The caller's next commands fail too if the source is down.
+  const replies = (await Promise.allSettled(asked)).flatMap((one) => (one.status === "fulfilled" ? [one.value] : []));
+  if (replies.length > 0)
+    return replies.filter((key) => Buffer.isBuffer(key)).filter((key) => !isWorkKey(key.toString("latin1")));
+  return (await new KeyPages(source, facts, { pageKeys: RANDOM_KEYS }).read(START_OF_PASS))?.keys ?? [];
+}
+
+function createCheck({ source, target }: Ends, plan: Plan, findings: SampleFindings): (name: KeyName) => Promise<void> {
   const reader = new ValueReader(source, plan.source);
   const comparer = new KeyComparer(
     { source: { server: source, facts: plan.source }, target: { server: target, facts: plan.target } },

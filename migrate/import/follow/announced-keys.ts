@@ -1,0 +1,131 @@
+/**
+ * Judges the keys that a target has announced during a watch. A server announces an expiry as it does a write, and names no
+ * database. So each name is a proven write, or is explained by an expiry or another database, or stays unexplained.
+ */
+
+import { hash } from "node:crypto";
+import { codeOf } from "../../../node/base/errors.ts";
+import type { Command } from "../../../operator/redis/command-socket.ts";
+import type { Reply } from "../../../operator/redis/reply-parser.ts";
+import { stringsOf } from "../../../operator/redis/server.ts";
+import { fromName, type KeyName, toName } from "./core/key-name.ts";
+import { type KeyShape, NO_KEY, showsWrite } from "./core/key-shape.ts";
+import type { ServerKeyspaces, TargetSurvey } from "./server-keyspaces.ts";
+
+export interface Announcements {
+  /** The first distinct keys, as latin1. */
+  readonly keys: Set<string>;
+  /** The announcements that found no room there. */
+  moreCount: number;
+}
+
+export interface WatchFacts extends Omit<TargetSurvey, "keyCount"> {
+  /** By how much the count of keys has fallen. */
+  readonly expiredKeyCount: number;
+  readonly expiredFieldCount: number;
+}
+
+export interface Judgement {
+  readonly written?: KeyName | undefined;
+  readonly unexplained?: KeyName | undefined;
+}
+
+interface Sighting extends KeyShape {
+  /** Of the whole value, if that is small and the announcement may have been meant for a database that is not imported. */
+  readonly digest: string | undefined;
+}
+
+/** `gone`, `hash` and `namesake` are harmless only as far as the server has counted expiries. */
+type Kind = "written" | "explained" | "gone" | "hash" | "namesake";
+
+const MAX_KEYS = 2000;
+const MAX_DIGESTED_LENGTH = 1000;
+const PROBED_FIELDS = 20;
+
+export class AnnouncedKeys {
+  readonly #keyspaces: ServerKeyspaces;
+  #announced: Announcements = { keys: new Set(), moreCount: 0 };
+  /** What the earlier watches have read. */
+  readonly #sightings = new Map<KeyName, Sighting>();
+
+  constructor(keyspaces: ServerKeyspaces) {
+    this.#keyspaces = keyspaces;
+  }
+
+  add(keys: readonly Buffer[]): void {
+    const announced = this.#announced;
+    for (const key of keys.map((one) => one.toString("latin1"))) {
+      if (announced.keys.size < MAX_KEYS) announced.keys.add(key);
+      else if (!announced.keys.has(key)) announced.moreCount++;
+    }
+  }
+
+  /** Returns the announcements since the last call. */
+  take(): Announcements {
+    const announced = this.#announced;
+    this.#announced = { keys: new Set(), moreCount: 0 };
+    return announced;
+  }
+
+  async examine({ keys, moreCount }: Announcements, facts: WatchFacts): Promise<Judgement> {
+    const isFirst = this.#sightings.size === 0;
+    const judged = await Promise.all([...keys].map((key) => this.#judge(Buffer.from(key, "latin1"), facts)));
+    const namesOf = (...kinds: Kind[]) => judged.filter(({ kind }) => kinds.includes(kind)).map(({ name }) => name);
+    const [gone, hashes, namesakes] = [namesOf("gone"), namesOf("hash"), namesOf("namesake")];
+    const spareKeyCount = facts.expiredKeyCount - gone.length;
+    const spareFieldCount = Math.max(0, facts.expiredFieldCount);
+    const unexplained = [
+      // Only a second sighting shows whether a key that still exists has changed.
+      ...(isFirst ? namesOf("explained", "hash", "namesake") : []),
+      ...[...namesakes, ...hashes.slice(spareFieldCount)].slice(
+        facts.isAmbiguous ? Math.max(0, spareKeyCount - moreCount) : 0,
+      ),
+      ...(facts.isWhole && spareKeyCount < 0 ? gone : []),
+    ];
+    return { written: namesOf("written")[0], unexplained: unexplained[0] };
+  }
+
+  /** Returns the most suspicious finding among the imported databases. */
+  async #judge(key: Buffer, facts: WatchFacts): Promise<{ readonly name: KeyName; readonly kind: Kind }> {
+    const names = this.#keyspaces.numbers.map((database) => toName(key, database));
+    const kinds = await Promise.all(names.map((name) => this.#classify(name, facts)));
+    const kind = (["written", "namesake", "hash", "explained"] as const).find((one) => kinds.includes(one)) ?? "gone";
+    return { name: names[kinds.indexOf(kind)] as KeyName, kind };
+  }
+
+  async #classify(name: KeyName, { isWhole, isAmbiguous }: WatchFacts): Promise<Kind> {
+    const { key, database } = fromName(name);
+    const shape = await this.#keyspaces.at(database).readShape("target", key);
+    const isGone = shape.type === NO_KEY.type;
+    const isDigested = !isWhole && !isGone && shape.length <= MAX_DIGESTED_LENGTH;
+    const dump = isDigested ? await this.#ask(database, ["DUMP", key]) : undefined;
+    const now = { ...shape, digest: Buffer.isBuffer(dump) ? hash("sha256", dump) : undefined };
+    const before = this.#sightings.get(name);
+    this.#sightings.set(name, now);
+    if (before !== undefined && showsWrite(before, now, isAmbiguous)) return "written";
+    if (isGone) return "gone";
+    if (now.digest !== undefined && now.digest === before?.digest) return "explained";
+    if (now.type !== "hash") return isAmbiguous ? "namesake" : "written";
+    if (before !== undefined) return now.length < before.length ? "explained" : "namesake";
+    return (await this.#hasExpiringFields(name)) ? "explained" : "hash";
+  }
+
+  /** For a table, which shows no count of its expired fields. */
+  async #hasExpiringFields(name: KeyName): Promise<boolean> {
+    const { key, database } = fromName(name);
+    if (this.#keyspaces.at(database).plan.target.product !== "Pika cluster") return false;
+    const fields = stringsOf((await this.#ask(database, ["HRANDFIELD", key, PROBED_FIELDS])) ?? []);
+    const times = await this.#ask(database, ["HPTTL", key, "FIELDS", fields.length, ...fields]);
+    return Array.isArray(times) && times.some((leftMs) => leftMs !== -1);
+  }
+
+  /** Undefined if the command is refused, or its reply is large. */
+  async #ask(database: number, command: Command): Promise<Reply | undefined> {
+    try {
+      return await this.#keyspaces.at(database).ends.target.call(command);
+    } catch (error) {
+      if (codeOf(error) === "Refused" || codeOf(error) === "TooLarge") return undefined;
+      throw error;
+    }
+  }
+}

@@ -1,0 +1,80 @@
+/** Checks at `finish` that both ends have the same keys: quickly by their counts, or exactly by their names. It only reads. */
+
+import { delay } from "../../../node/base/clock.ts";
+import { type Check, checkNone, notMade, PASSED } from "../../../node/meta/safety/verdict.ts";
+import type { Side } from "../../../operator/redis/address.ts";
+import { unlessRefused } from "../../../operator/redis/server.ts";
+import { formatKeys, formatNumber } from "../../../operator/redis/writer/progress.ts";
+import { askBoth, SIDES } from "../../compare/sides.ts";
+import { START_OF_PASS } from "../journal.ts";
+import type { ScanPosition } from "../key-pages.ts";
+import type { KeyFailures } from "./core/key-failures.ts";
+import { describeName, fromName, type KeyName, toName } from "./core/key-name.ts";
+import type { FollowerDeps } from "./follower.ts";
+
+export interface CensusDeps extends Pick<FollowerDeps, "clock" | "keyspaces" | "patience" | "signal"> {
+  /** These keys are known to differ. */
+  readonly failures: KeyFailures;
+}
+
+/** A hash whose last field has expired is counted until its server collects it, so a difference may pass by itself. */
+const RECOUNTS = 3;
+const RECOUNT_MS = 100;
+
+/** Compares the counts of the keys without an expiry. Returns a phrase for the user unless they agree. */
+export async function compareCounts(deps: CensusDeps): Promise<string | undefined> {
+  const { clock, keyspaces, signal } = deps;
+  for (let recounts = 0; ; recounts++) {
+    const mismatch = (await Promise.all(keyspaces.numbers.map((database) => compareIn(database, deps)))).find(Boolean);
+    if (mismatch === undefined || recounts === RECOUNTS) return mismatch;
+    await delay(clock, RECOUNT_MS, signal);
+  }
+}
+
+async function compareIn(database: number, { keyspaces, patience, failures }: CensusDeps): Promise<string | undefined> {
+  const { source, target } = await patience.insist(() => askBoth((side) => keyspaces.at(database).countLasting(side)));
+  if (source === undefined) return "the source shows no count of its keys";
+  if (target === undefined) return "the target shows no count of its keys";
+  const failed = [...failures.reasons.keys()].filter((name) => fromName(name).database === database);
+  if (Math.abs(source - target) <= failed.length + failures.unnamedCount) return undefined;
+  const where = database === 0 ? "" : ` in database ${database}`;
+  return `the source has ${formatKeys(source)} without an expiry${where}, and the target has ${formatNumber(target)}`;
+}
+
+/** Looks for every key of each end in the other. It ends at the first key that only one end has. */
+export async function compareNames(deps: CensusDeps): Promise<Check> {
+  for (const side of SIDES) {
+    for (const database of deps.keyspaces.numbers) {
+      const check = await unlessRefused(checkSide(side, database, deps));
+      if (check !== PASSED)
+        return (
+          check ??
+          notMade("whether both ends have the same keys: the user may not run SCAN, EXISTS or PTTL on all of them")
+        );
+    }
+  }
+  return PASSED;
+}
+
+async function checkSide(side: Side, database: number, deps: CensusDeps): Promise<Check> {
+  const { keyspaces, patience, failures, signal } = deps;
+  const keyspace = keyspaces.at(database);
+  for (let position: ScanPosition = START_OF_PASS; ; ) {
+    signal.throwIfAborted();
+    const page = await patience.insist(() => keyspace.readPage(side, position));
+    if (page === undefined) return PASSED;
+    if (page.gap !== undefined) return notMade(`in the ${side}, ${page.gap}`);
+    position = page.next;
+    const keys = page.keys.filter((key) => !failures.reasons.has(toName(key, database)));
+    const answers = await Promise.all(keys.map((key) => patience.insist(() => keyspace.isOnlyIn(side, key))));
+    const lone = keys[answers.indexOf(true)];
+    if (lone !== undefined) return checkNone([describeLone(side, toName(lone, database))]);
+  }
+}
+
+function describeLone(side: Side, name: KeyName): string {
+  const keys = `${describeName(name)}, and perhaps other keys`;
+  return side === "source"
+    ? `${keys}: the target has lost them, so it evicts keys or another client deletes them`
+    : `the absence of ${keys}: only the target has them, so another client writes to it`;
+}

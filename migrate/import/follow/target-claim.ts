@@ -1,0 +1,119 @@
+/**
+ * Keeps two following imports out of one database of a target, since each would delete the other's keys. A running import
+ * rewrites a *claim* in each of its databases once a second (docs/formats/import-state.md).
+ *
+ * The markers cannot serve for this. Another import does not know their names, and they stand still while the source is down.
+ */
+
+import { type Clock, delay, every, type RepeatingTimer } from "../../../node/base/clock.ts";
+import { codeOf, OperatingError } from "../../../node/base/errors.ts";
+import { type Server, unlessRefused } from "../../../operator/redis/server.ts";
+import { workKeyOf } from "../../../operator/redis/writer/work-keys.ts";
+import { settleAll } from "../settle/target-markers.ts";
+
+export interface ClaimDeps {
+  readonly clock: Clock;
+  readonly signal: AbortSignal;
+  /** `targets` has a connection for each imported database. */
+  readonly keyspaces: { readonly targets: readonly Server[] };
+}
+
+const RENEW_MS = 1000;
+const CLAIM_SECONDS = 60;
+/** An import whose claim stays the same for this many polls is dead. No clock of the target takes part in that. */
+const DEAD_POLLS = 50;
+const POLL_MS = 100;
+
+/**
+ * Returns the evidence that another import is alive in one of the databases.
+ * @param formerRunId the last run with this state file, which is known to have ended.
+ */
+export async function findRival(
+  formerRunId: string | undefined,
+  { clock, signal, keyspaces }: ClaimDeps,
+): Promise<string | undefined> {
+  const watch = async (server: Server): Promise<string | undefined> => {
+    const first = await readClaim(server);
+    if (first === undefined || runIdOf(first) === formerRunId) return undefined;
+    for (let poll = 0; poll < DEAD_POLLS; poll++) {
+      await delay(clock, POLL_MS, signal);
+      const claim = await readClaim(server);
+      if (claim === undefined) break;
+      if (claim !== first) return `another pika import --follow is running into ${describeDatabase(server)}`;
+    }
+    return undefined;
+  };
+  return (await settleAll(keyspaces.targets.map(watch))).find(Boolean);
+}
+
+/** Deletes the claims that this run still has. */
+export async function releaseClaims(targets: readonly Server[], runId: string): Promise<void> {
+  const release = async (server: Server) => {
+    if (runIdOf(await readClaim(server)) === runId) await server.call(["DEL", nameClaim(server)]);
+  };
+  await settleAll(targets.map(release));
+}
+
+export class TargetClaim {
+  readonly #runId: string;
+  readonly #deps: ClaimDeps;
+  /** This run and those that it has replaced, whose claims can return with a failover of the target. */
+  readonly #harmless: Set<string | undefined>;
+  #renewalCount = 0;
+  #timer: RepeatingTimer | undefined;
+
+  constructor(runId: string, deps: ClaimDeps) {
+    this.#runId = runId;
+    this.#deps = deps;
+    this.#harmless = new Set([runId, undefined]);
+  }
+
+  /** Replaces any other claim, and renews this one until the signal aborts. It may be called again if it rejects. */
+  async start(fail: (error: unknown) => void): Promise<void> {
+    const { clock, signal, keyspaces } = this.#deps;
+    for (const claim of await settleAll(keyspaces.targets.map(readClaim))) this.#harmless.add(runIdOf(claim));
+    await this.#renew();
+    signal.throwIfAborted();
+    const onFailure = (error: unknown) => {
+      if (codeOf(error) !== "Interrupted") fail(error);
+    };
+    this.#timer = every(clock, RENEW_MS, () => this.#renew().catch(onFailure));
+    signal.addEventListener("abort", () => this.#timer?.cancel());
+  }
+
+  /** It may be repeated. @throws OperatingError `TakenOver` */
+  async end(): Promise<void> {
+    await this.#timer?.stop();
+    await this.#renew();
+    await releaseClaims(this.#deps.keyspaces.targets, this.#runId);
+  }
+
+  async #renew(): Promise<void> {
+    const value = `${this.#runId} ${++this.#renewalCount}`;
+    const renew = async (server: Server) => {
+      if (!this.#harmless.has(runIdOf(await readClaim(server)))) {
+        const finding = `another pika import --follow has taken over ${describeDatabase(server)} of the target`;
+        throw new OperatingError("TakenOver", `${finding}: give each import its own table or database`);
+      }
+      await server.call(["SET", nameClaim(server), value, "EX", CLAIM_SECONDS]);
+    };
+    await settleAll(this.#deps.keyspaces.targets.map(renew));
+  }
+}
+
+/** The name has the database's number, so a SWAPDB moves no claim. */
+function nameClaim({ address }: Server): Buffer {
+  return workKeyOf(Buffer.from("0"), undefined, `claim ${address.database ?? 0}`).name;
+}
+
+async function readClaim(server: Server): Promise<string | undefined> {
+  return (await unlessRefused(server.call(["GET", nameClaim(server)])))?.toString();
+}
+
+function runIdOf(claim: string | undefined): string | undefined {
+  return claim?.split(" ")[0];
+}
+
+function describeDatabase({ address }: Server): string {
+  return `database ${address.database ?? 0}`;
+}

@@ -1,0 +1,42 @@
+/** Two following imports never share a database of a target. */
+
+import { expect, onTestFinished, test } from "vitest";
+import { findRival, TargetClaim } from "../../../../migrate/import/follow/target-claim.ts";
+import { SystemClock } from "../../../../node/base/clock.ts";
+import { readAddress } from "../../../../operator/redis/address.ts";
+import { Server } from "../../../../operator/redis/server.ts";
+import { createDeps, finish, follow, newStateFile } from "../../../support/backup/follow-bench.ts";
+import { importBetween, startRedis, startTable } from "../../../support/backup/import-bench.ts";
+
+test("a second import is refused while the first is alive in that database, and with --overwrite it ends the first", async () => {
+  const [one, other, table] = await Promise.all([startRedis(), startRedis(), startTable()]);
+  await Promise.all([one.ask("SET", "first", "1"), other.ask("SET", "second", "1")]);
+  const first = follow(one, table, { stateFile: newStateFile() });
+  await first.copied();
+  const [target, second] = [{ url: `${table.url}/0` }, { stateFile: newStateFile(), deletesExtra: true }];
+  expect(await follow(other, table, second).result).toMatch(/another pika import --follow is running into database 0/);
+  await follow(other, { url: `${table.url}/1` }, { stateFile: newStateFile() }).copied();
+  expect((await importBetween(other.url, table.url)).result).toBe(true);
+  expect(await table.ask("MGET", "first", "second")).toEqual(["1", "1"]);
+
+  const forced = follow(other, target, { ...second, overwritten: target.url });
+  expect(await first.result).toMatch(/has taken over database 0/);
+  await forced.copied();
+  expect([(await finish(second.stateFile)).result, await table.ask("GET", "first")]).toEqual([true, null]);
+});
+
+test("the claim of a killed import refuses nothing", async () => {
+  class HastyClock extends SystemClock {
+    override after(_delayMs: number, run: () => void) {
+      return super.after(0, run);
+    }
+  }
+  const redis = await startRedis();
+  const server = new Server(readAddress("target", redis), new SystemClock());
+  onTestFinished(() => server.close(new Error("the test has ended")));
+  const [killed, keyspaces] = [createDeps(), { targets: [server] }];
+  await new TargetClaim("killed", { ...killed.deps, keyspaces }).start(() => {});
+  killed.stop();
+  const rival = await findRival(undefined, { ...createDeps().deps, clock: new HastyClock(), keyspaces });
+  expect([rival, await redis.ask("DBSIZE")]).toEqual([undefined, 1]);
+});

@@ -1,0 +1,68 @@
+/** A target is taken for idle only if nothing but expiries has changed it. */
+
+import { expect, test } from "vitest";
+import { follow, newStateFile, startTableWithoutLogs, whileWriting } from "../../../support/backup/follow-bench.ts";
+import { startRedis, startTable, type TestEnd } from "../../../support/backup/import-bench.ts";
+
+const KEYS = Array.from({ length: 2000 }, (_, index) => `k${index}`);
+const startSilentRedis = () => startRedis(..."--user default on nopass ~* &* +@all -client".split(" "));
+
+async function plan(url: string): Promise<string> {
+  const source = await startRedis();
+  await source.ask("SET", "new", "1");
+  const run = follow(source, { url }, { stateFile: newStateFile(), deletesExtra: true, isDryRun: true });
+  return [await run.result, ...run.lines].join("\n");
+}
+
+/** No key is written twice during a watch. */
+async function planUnderWrites(target: TestEnd, line: string, path = ""): Promise<string> {
+  const commandOf = (index: number) => line.replace("KEY", `${KEYS[index % KEYS.length]}`).split(" ");
+  await target.send(KEYS.map((_, index) => commandOf(index)));
+  let count = 0;
+  return await whileWriting(
+    () => target.send([commandOf(count++), ["BLPOP", "nothing", "0.01"]]),
+    () => plan(target.url + path),
+  );
+}
+
+test.each([
+  ["a table", startTable, /takes writes from other clients/],
+  ["a table without logs", startTableWithoutLogs, /may take writes from other clients/],
+])("%s that takes HINCRBY over its keys in order is refused", async (_, start, refusal) => {
+  expect(await planUnderWrites(await start(), "HINCRBY KEY f 1")).toMatch(refusal);
+});
+
+test.each([
+  ["all databases", "", /takes writes from other clients/],
+  ["one database", "/0", /may take writes from other clients/],
+])("a key in a second database hides no INCR from an import of %s", async (_, path, refusal) => {
+  const table = await startTable();
+  await table.send([
+    ["SELECT", "1"],
+    ["SET", "other", "1"],
+    ["SELECT", "0"],
+  ]);
+  expect(await planUnderWrites(table, "INCR KEY", path)).toMatch(refusal);
+});
+
+test("a busy Redis that announces nothing is refused by its count of changes", async () => {
+  const redis = await startSilentRedis();
+  const write = () => redis.send(KEYS.map(() => ["INCR", "counter"]));
+  expect(await whileWriting(write, () => plan(redis.url))).toMatch(/it has just counted/);
+});
+
+test("the writers of another database refuse nothing, even if they use the same name", async () => {
+  const table = await startTable();
+  await table.send([
+    ["SELECT", "1"],
+    ["SET", "counter", "1"],
+    ["SELECT", "0"],
+  ]);
+  expect(await planUnderWrites(table, "INCR counter", "/1")).toMatch(/^true.*no writes seen/s);
+});
+
+test("keys that expire in a table without logs are no writes", async () => {
+  const table = await startTableWithoutLogs();
+  await table.send(KEYS.map((key, index) => ["SET", key, "v", "PX", `${10 * (index + 1)}`]));
+  expect(await plan(table.url)).toMatch(/^true.*no writes seen/s);
+});
