@@ -67,7 +67,7 @@ const LAYERS: Readonly<Record<string, readonly string[]>> = {
     "node/storage",
     "node/standalone",
   ],
-  "node/program": [...DATA, "node/options", "node/member", "node/storage", "node/node.ts"],
+  "node/program": [...DATA, "node/scripts", "node/options", "node/member", "node/storage", "node/node.ts"],
   "operator/api": ["node/base", "node/meta"],
   "operator/diagnosis": ["node/base", "node/meta", "operator/api"],
   "operator/manager": ["node/base", "node/meta", "operator/api", "operator/diagnosis"],

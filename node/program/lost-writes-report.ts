@@ -1,7 +1,7 @@
 /**
  * `pika lost-writes FILE...`: says what files of set-aside entries hold (shard/replica/lost-writes.ts, docs/formats/binlog.md).
  * One line an entry: text for people, with long arguments cut, or one JSON object with whole arguments.
- * Invariants: one record is held at a time; what lies before a fault is reported before the fault is.
+ * Invariants: one record and one large value are held at a time; what lies before a fault is reported before the fault is.
  * Refuses, with an OperatingError that names file and offset: a torn tail, a damaged record, a file that is no such file.
  */
 
@@ -23,6 +23,7 @@ import {
 } from "../binlog/entry.ts";
 import { type FileSystem, type LogFile, NodeFileSystem } from "../binlog/file-system.ts";
 import { MAX_BODY_BYTES, RECORD_HEADER_BYTES } from "../binlog/segment.ts";
+import { type LoggedCommand, type Note, RepeatableCommands } from "./repeatable-commands.ts";
 
 /** Bytes of an argument that a line of text shows: a key is whole, a large value does not fill the screen. */
 const SHOWN_BYTES = 128;
@@ -34,6 +35,8 @@ const KEYS_NAME = /-keys-\d+(-\d+)?\.log$/;
 
 export interface LostWritesReport {
   readonly isJson: boolean;
+  /** A path that is missing, or a directory without such files, is no fault. */
+  readonly allowsNone?: boolean;
   readonly line: (text: string) => void;
   /** Default: the machine's. */
   readonly files?: FileSystem;
@@ -47,15 +50,16 @@ export interface LostWritesReport {
 export function reportLostWrites(paths: readonly string[], report: LostWritesReport): void {
   const files = report.files ?? new NodeFileSystem();
   const faults: string[] = [];
+  const repeatable = new RepeatableCommands();
   for (const given of paths) {
     const found = findFiles(given, files);
-    if (found.length === 0)
+    if (found.length === 0 && !report.allowsNone)
       faults.push(`${given}: holds no file of lost writes; a node keeps them in <data directory>/lost-writes`);
     for (const path of found) {
       try {
-        reportFile(path, files, report);
+        reportFile(path, repeatable, { ...report, files });
       } catch (error) {
-        faults.push(explain(path, error));
+        if (!report.allowsNone || codeOf(error) !== "ENOENT") faults.push(explain(path, error));
       }
     }
   }
@@ -83,15 +87,23 @@ function explain(path: string, error: unknown): string {
   return `${path}: does not exist; a node creates <data directory>/lost-writes when it first saves lost writes`;
 }
 
-function reportFile(path: string, files: FileSystem, report: LostWritesReport): void {
-  const file = files.open(path, "read");
+function reportFile(
+  path: string,
+  repeatable: RepeatableCommands,
+  report: LostWritesReport & { readonly files: FileSystem },
+): void {
+  const file = report.files.open(path, "read");
   try {
-    const scratch = { header: new EntryHeader(), argv: new Argv(), isKeys: KEYS_NAME.test(path) };
+    const [header, argv, isKeys] = [new EntryHeader(), new Argv(), KEYS_NAME.test(path)];
     const sizeBytes = file.sizeBytes();
     for (let offset = 0; offset < sizeBytes; ) {
       const body = readBody(file, { path, offset, sizeBytes });
-      if (!isWellFormedEntry(body, scratch)) throw damaged(path, offset, "holds no entry");
-      report.line(report.isJson ? entryAsJson(body, scratch) : entryAsText(body, scratch));
+      if (!isWellFormedEntry(body, { header, argv })) throw damaged(path, offset, "holds no entry");
+      readHeaderOf(body, header);
+      const parts = repeatable.translate(header, commandsOf(body, header, argv));
+      const commands = withSelects(parts.filter((part) => "args" in part));
+      const entry = { header, isKeys, commands, notes: parts.filter((part) => "text" in part) };
+      report.line(report.isJson ? entryAsJson(entry) : entryAsText(entry));
       offset += RECORD_HEADER_BYTES + body.length;
     }
   } finally {
@@ -128,53 +140,63 @@ function damaged(path: string, offset: number, what: string): OperatingError {
   );
 }
 
-interface Scratch {
+interface ShownEntry {
   readonly header: EntryHeader;
-  readonly argv: Argv;
   /** The file has a replica's keys, and not its log entries. */
   readonly isKeys: boolean;
+  readonly commands: readonly (readonly Buffer[])[];
+  readonly notes: readonly Note[];
 }
 
-function entryAsText(body: Buffer, { header, argv, isKeys }: Scratch): string {
-  readHeaderOf(body, header);
+function entryAsText(entry: ShownEntry): string {
+  const { header, isKeys, commands, notes } = entry;
   const { table, slot, term, index } = header;
-  const what =
-    header.kind === KIND_COMMANDS ? commandsOf(body, header.count, argv).map(commandAsText) : [kindOf(header)];
-  return `table ${table} slot ${slot} term ${term} index ${index} ${timeOf(header)} ${isKeys ? "key " : ""}${what.join(" ; ")}`;
+  const parts = [...commands.map(commandAsText), ...notes.map(noteAsText)];
+  const what = parts.length === 0 ? kindOf(entry) : `${isKeys ? "key " : ""}${parts.join(" ; ")}`;
+  return `table ${table} slot ${slot} term ${term} index ${index} ${timeOf(header)} ${what}`;
 }
 
-function entryAsJson(body: Buffer, { header, argv, isKeys }: Scratch): string {
-  readHeaderOf(body, header);
-  const { table, slot, term, index } = header;
-  const commands = header.kind === KIND_COMMANDS ? commandsOf(body, header.count, argv) : [];
-  const shown = commands.map((args) =>
-    args.map((arg) => (isUtf8(arg) ? arg.toString() : { base64: arg.toString("base64") })),
-  );
-  const kind = isKeys ? "key" : kindOf(header);
-  return JSON.stringify({ table, slot, term, index, time: timeOf(header), kind, commands: shown });
+function noteAsText({ text, database, key }: Note): string {
+  return `note: ${key === undefined ? "" : `${quote(key)} in database ${database}: `}${text}`;
 }
 
-/** The argument lists of a well-formed entry, as views of it. A SELECT stands wherever the database changes, from 0 on. */
-function commandsOf(body: Buffer, count: number, argv: Argv): Buffer[][] {
+function entryAsJson(entry: ShownEntry): string {
+  const { table, slot, term, index } = entry.header;
+  const show = (arg: Buffer) => (isUtf8(arg) ? arg.toString() : { base64: arg.toString("base64") });
+  const commands = entry.commands.map((args) => args.map(show));
+  const notes = entry.notes.map((note) => ({ ...note, key: note.key && show(note.key) }));
+  const place = { table, slot, term, index, time: timeOf(entry.header) };
+  return JSON.stringify({ ...place, kind: kindOf(entry), commands, ...(notes.length > 0 && { notes }) });
+}
+
+/** The commands of a well-formed entry, as views of it. */
+function commandsOf(body: Buffer, header: EntryHeader, argv: Argv): LoggedCommand[] {
   const source = { buf: body, view: viewOf(body) };
-  const commands: Buffer[][] = [];
+  const commands: LoggedCommand[] = [];
   let at = ENTRY_HEADER_BYTES;
-  let database = 0;
-  for (let i = 0; i < count; i++) {
+  for (let i = 0; header.kind === KIND_COMMANDS && i < header.count; i++) {
     at = readCommand(source, { at, end: body.length }, argv);
-    if (argv.database !== database) commands.push([Buffer.from("SELECT"), Buffer.from(String(argv.database))]);
-    database = argv.database;
     const args: Buffer[] = [];
     for (let j = 0; j < argv.count; j++) args.push(body.subarray(argv.offsets[2 * j], argv.offsets[2 * j + 1]));
-    commands.push(args);
+    commands.push({ database: argv.database, args });
   }
   return commands;
 }
 
-function kindOf(header: EntryHeader): string {
-  if (header.kind === KIND_COMMANDS) return "commands";
+/** Adds a SELECT wherever the database changes, from 0 on. */
+function withSelects(commands: readonly LoggedCommand[]): (readonly Buffer[])[] {
+  return commands.flatMap(({ database, args }, i) =>
+    database === (commands[i - 1]?.database ?? 0)
+      ? [args]
+      : [[Buffer.from("SELECT"), Buffer.from(`${database}`)], args],
+  );
+}
+
+/** An entry that has only the node's own bookkeeping is shown as a no-op. */
+function kindOf({ header, isKeys, commands, notes }: ShownEntry): string {
+  if (commands.length + notes.length > 0) return isKeys ? "key" : "commands";
   if (header.kind === KIND_RAFT_STATE) return "raft-state";
-  return header.kind === KIND_NOOP ? "noop" : "config";
+  return header.kind === KIND_NOOP || header.kind === KIND_COMMANDS ? "noop" : "config";
 }
 
 function timeOf({ nowMs }: EntryHeader): string {

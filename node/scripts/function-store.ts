@@ -15,7 +15,7 @@ import { refusal } from "./limits.ts";
 import { type ReplyValue, readReplyValue } from "./reply-values.ts";
 
 /** This tag is of Redis's slot 0, and so of slot 0 in every table that hashes. A Range table has the whole internal database there. */
-const LIBRARIES = "{06S}libraries";
+export const LIBRARIES = "{06S}libraries";
 const VERSION = "{06S}libraries:version";
 const OUT_OF_REACH: unique symbol = Symbol("out of reach");
 const READ_VERSION = internal("get", VERSION);

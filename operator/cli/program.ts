@@ -59,7 +59,7 @@ export interface ProgramDeps
   /** Prints the entries of files of lost writes, one a line. Rejects with an OperatingError that names the faulty files. */
   readonly reportLostWrites: (
     paths: readonly string[],
-    report: { readonly isJson: boolean; readonly line: (text: string) => void },
+    report: { readonly isJson: boolean; readonly allowsNone: boolean; readonly line: (text: string) => void },
   ) => Promise<void>;
   /** Starts `pika up` with these arguments in the background, output to the file; its process id. */
   readonly detach: (args: readonly string[], logFile: string) => number;
@@ -242,9 +242,11 @@ function addLostWrites(program: Command, deps: ProgramDeps): void {
         .choices(["text", "json"])
         .default("text"),
     )
-    .action((paths: string[], flags: { readonly output: string }) =>
+    .option("--allow-none", "exit with 0 if the directory is missing or has no lost writes", false)
+    .action((paths: string[], flags: { readonly output: string; readonly allowNone: boolean }) =>
       deps.reportLostWrites(paths, {
         isJson: flags.output === "json",
+        allowsNone: flags.allowNone,
         line: (text) => deps.output.line(text),
       }),
     );

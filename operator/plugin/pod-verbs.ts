@@ -44,6 +44,9 @@ function isRunning(pod: Pod): boolean {
   return pod.status?.containerStatuses?.some(({ name, state }) => name === roleOf(pod) && state?.running) ?? false;
 }
 
+/** From this feature level on, every node knows `--allow-none`. */
+const ALLOW_NONE_LEVEL = 6;
+/** Older nodes report only by this text that they have no lost writes. */
 const NO_LOST_WRITES = /^pika: \/data\/lost-writes: (does not exist|holds no file)/;
 
 /** Returns whether every node could be read. @param options.nodes empty: all. */
@@ -60,18 +63,24 @@ export async function runLostWrites(
       "NoPod",
       `${link.name} has no node pod${unknown ? ` ${unknown}; it has ${names.join(", ") || "none"}` : ""}`,
     );
+  const allowsNone = Number(link.object.status?.featureLevel ?? 1) >= ALLOW_NONE_LEVEL;
   let isComplete = true;
   for (const pod of pods.filter(
     ({ metadata }) => options.nodes.length === 0 || options.nodes.includes(metadata.name),
   )) {
     const { name } = pod.metadata;
-    const onLine = (line: string) => (options.isJson ? `{"node":"${name}",${line.slice(1)}` : `${name} ${line}`);
+    let lineCount = 0;
+    const onLine = (line: string): string => {
+      lineCount++;
+      return options.isJson ? `{"node":"${name}",${line.slice(1)}` : `${name} ${line}`;
+    };
     const args = ["lost-writes", "/data/lost-writes", "--output", options.isJson ? "json" : "text"];
+    if (allowsNone) args.push("--allow-none");
     const { exitCode, stderr } = isRunning(pod)
       ? await runInPod(link, pod, { args, onLine, stdio }).catch(toFailedRun)
       : { exitCode: 1, stderr: `not read, because it is not running (${describePod(pod)})` };
-    const hasNone = NO_LOST_WRITES.test(stderr);
-    if (exitCode !== 0)
+    const hasNone = allowsNone ? exitCode === 0 && lineCount === 0 : NO_LOST_WRITES.test(stderr);
+    if (exitCode !== 0 || hasNone)
       stdio.stderr.write(`${name}: ${hasNone ? "no lost writes" : stderr.replace(/^pika: /, "").trim()}\n`);
     isComplete &&= exitCode === 0 || hasNone;
   }

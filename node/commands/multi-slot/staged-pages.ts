@@ -63,6 +63,16 @@ function readStage(tx: Transaction, argv: Argv, index: number): Buffer {
   return Buffer.from(stage.buf.subarray(stage.payloadStart, stage.payloadEnd));
 }
 
+/** The pages in the last argument of a PUTPAGES, as views with their numbers. */
+export function* readPages(pages: Buffer): Generator<[number, Buffer]> {
+  for (let start = PAGE_HEADER_BYTES; start < pages.length; ) {
+    const end = start + readU48(pages, start - PAGE_HEADER_BYTES + 4);
+    assert(end <= pages.length, "a piece has whole pages");
+    yield [readU32(pages, start - PAGE_HEADER_BYTES), pages.subarray(start, end)];
+    start = end + PAGE_HEADER_BYTES;
+  }
+}
+
 function executePutPages({ argv, reply, tx }: DataContext): void {
   const offset = Number(argv.text(2));
   const at = Number(argv.text(3)) * DESCRIPTOR_BYTES;
@@ -79,14 +89,9 @@ function executePutPages({ argv, reply, tx }: DataContext): void {
   }
   const tree = readU48(descriptors, at);
   const pages = argv.view(4);
-  for (let start = PAGE_HEADER_BYTES; start < pages.length; ) {
-    const number = readU32(pages, start - PAGE_HEADER_BYTES);
-    const end = start + readU48(pages, start - PAGE_HEADER_BYTES + 4);
-    assert(end <= pages.length, "a piece has whole pages");
-    const bytes = pages.subarray(start, end);
+  for (const [number, bytes] of readPages(pages)) {
     if (tx.lendPage !== undefined) tx.lendPage(tree, number, bytes);
     else tx.writePage(tree, number, Buffer.from(bytes));
-    start = end + PAGE_HEADER_BYTES;
   }
   writeU48(descriptors, at + SIZE_OFFSET, treeSizeBytes(descriptors, at) + pages.length);
   stage.write(tx, RECORD_LIST | TREE_FORM, descriptors, 0, descriptors.length);

@@ -167,3 +167,12 @@ test.each([
   files.open("/data/README", "create").write(Buffer.from("# Some headline\n"), { start: 0, end: 16 }, 0);
   expect(String(report(files, [path]).error)).toContain(text);
 });
+
+test("--allow-none accepts a missing or empty directory, but no damaged file", () => {
+  const files = new MemoryFileSystem();
+  files.makeDirectory("/data");
+  files.open("/data/README", "create").write(Buffer.from("text"), { start: 0, end: 4 }, 0);
+  const options = { isJson: false, allowsNone: true, files, line: () => expect.unreachable() };
+  reportLostWrites(["/data", "/data/lost-writes"], options);
+  expect(() => reportLostWrites(["/data/README"], options)).toThrow("no file of lost writes");
+});
