@@ -290,6 +290,13 @@ export class DataPlane implements Service {
     this.#deps.logger.info({ ...this.#report, closedCount: host.closedCount }, "data recovered");
   }
 
+  /** How many entries of the log the replicas have not executed yet. */
+  countUnreplayed(): number {
+    let count = 0;
+    for (const { log, state } of this.#shards?.all() ?? []) count += Math.max(0, log.index - state.index);
+    return count;
+  }
+
   /** Flushes all, syncs and closes; a start under way is given up. Whoever makes turns has stopped. */
   stop(): Promise<void> {
     this.#stopping ??= this.#stop();
@@ -376,7 +383,8 @@ export class DataPlane implements Service {
       fatal,
       refuseForRoom: () => room.refuse(),
       diskReadCount: () => this.engine.diskReadCount,
-      onCommandFailed: (error) => logger.error({ error }, "a command failed, and its client got an error"),
+      onCommandFailed: (error) =>
+        logger.error({ error, isOfCommand: true }, "a command failed, and its client got an error"),
     });
     const shards = new Shards(node);
     const { engine } = this;

@@ -333,6 +333,7 @@ class PikaNode implements RunningNode {
     const sockets = new SocketMemory(this.#limits.memoryLimit, this.#clock);
     // A recovery replays large entries too, so the cache must give way from the start.
     await this.#run(new MemoryGuard(this.#limits.memory, { clock: this.#clock, plane, sockets, sweeper }));
+    this.#wait.showReplay(() => plane.countUnreplayed());
     await this.#wait.until("its data to be recovered", this.#run(plane));
     directory.noteData();
     this.#plane = plane;
@@ -458,7 +459,14 @@ class PikaNode implements RunningNode {
     const { host, httpPort } = this.#options;
     const http = new HttpThread(
       { host, port: httpPort, maxConnections: this.#limits.openFiles.http },
-      { log: this.#log, metrics: this.#metrics, node, waitingFor: () => this.#wait.waitingFor, fatal: this.#fatal },
+      {
+        log: this.#log,
+        metrics: this.#metrics,
+        node,
+        waitingFor: () => this.#wait.waitingFor,
+        isConverting: () => this.#storage?.isConverting === true,
+        fatal: this.#fatal,
+      },
     );
     this.#http = http;
     this.#metrics.observeProcess("pika_node_");

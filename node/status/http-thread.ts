@@ -19,6 +19,8 @@ export interface HttpThreadDeps extends Pick<AdminHttpDeps, "log" | "metrics"> {
   readonly node: string;
   /** Asked while the flag `isReady` is not set. */
   readonly waitingFor: () => string | undefined;
+  /** Whether the database is being converted to another engine. Asked at each beat. */
+  readonly isConverting: () => boolean;
   /** The port was lost and cannot be had again. */
   readonly fatal: (error: unknown) => void;
 }
@@ -60,6 +62,7 @@ export class HttpThread implements Service {
     this.#beats = every(clock, BEAT_MS, () => {
       const nowMs = clock.monotonicMs();
       this.#signs.beat(nowMs);
+      this.#signs.set("isConverting", this.#deps.isConverting());
       this.delays.add(Math.max(0, nowMs - lastMs - BEAT_MS));
       lastMs = nowMs;
     });

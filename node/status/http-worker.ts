@@ -98,6 +98,7 @@ const http = new AdminHttp(options, {
     busyMs: signs.busyMs(clock.monotonicMs()),
     running: findRunning(),
     ...(signs.has("isWritingLog") && { isWritingLog: true }),
+    ...(signs.has("isConverting") && { isConverting: true }),
   }),
 });
 http.start().then(

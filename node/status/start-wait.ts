@@ -7,6 +7,7 @@ import { OperatingError } from "../base/errors.ts";
 export class StartWait {
   readonly #signal: AbortSignal | undefined;
   #waitingFor: (() => string) | undefined = () => "its start";
+  #countUnreplayed: (() => number) | undefined;
 
   /** @param signal ends the start. */
   constructor(signal: AbortSignal | undefined) {
@@ -19,7 +20,14 @@ export class StartWait {
 
   /** What the node waits for, to follow "waiting for"; undefined once it is ready. */
   get waitingFor(): string | undefined {
-    return this.#waitingFor?.();
+    const what = this.#waitingFor?.();
+    const count = this.#countUnreplayed?.() ?? 0;
+    return what && count > 0 ? `${what} (log entries left to replay: ${count})` : what;
+  }
+
+  /** Adds the replay's progress to all further waits of the start, because a replica with peers replays only once it has a role. */
+  showReplay(countUnreplayed: () => number): void {
+    this.#countUnreplayed = countUnreplayed;
   }
 
   /**
@@ -49,5 +57,6 @@ export class StartWait {
   /** The node stops. */
   reopen(): void {
     this.#waitingFor = () => "its stop";
+    this.#countUnreplayed = undefined;
   }
 }

@@ -7,9 +7,17 @@ export const BEAT_MS = 100;
 /** A long turn explains a node's silence for a moment after its end, too. */
 const REMEMBERED_MS = 1000;
 
-const CELLS = { isReady: 0, isPeering: 1, beatMs: 2, longTurnMs: 3, longTurnEndMs: 4, isWritingLog: 5 } as const;
+const CELLS = {
+  isReady: 0,
+  isPeering: 1,
+  beatMs: 2,
+  longTurnMs: 3,
+  longTurnEndMs: 4,
+  isWritingLog: 5,
+  isConverting: 6,
+} as const;
 type Cell = keyof typeof CELLS;
-export type Flag = "isReady" | "isPeering" | "isWritingLog";
+export type Flag = "isReady" | "isPeering" | "isWritingLog" | "isConverting";
 
 export class VitalSigns {
   readonly memory: SharedArrayBuffer;

@@ -83,6 +83,10 @@ export class NodeStorage {
     return this.#choice.progress ?? "its database";
   }
 
+  get isConverting(): boolean {
+    return this.#choice.progress !== undefined;
+  }
+
   /** To be used after `prepare`. */
   get store(): NodeStore {
     const { directory } = this.#deps;

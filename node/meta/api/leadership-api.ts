@@ -81,4 +81,6 @@ export const pulseSchema = z.object({
   running: runningCommandSchema.optional().catch(undefined),
   /** Present while the thread is in a write or a sync of the binlog. */
   isWritingLog: z.boolean().optional(),
+  /** Present while the database is converted to another engine. Since 0.6.0. */
+  isConverting: z.boolean().optional(),
 });

@@ -42,8 +42,3 @@ export class LocalEngines {
 export function needsRestart({ load }: NodeReply, wanted: StorageEngine): boolean {
   return (engineOf(load) ?? wanted) !== wanted || (load?.storage?.requested ?? "RocksDB") !== wanted;
 }
-
-/** @param waitingFor the text of a node's /readyz. */
-export function isConverting(waitingFor: string): boolean {
-  return /conver(t|sion)|\d ?%/i.test(waitingFor);
-}

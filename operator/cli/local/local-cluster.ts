@@ -18,7 +18,7 @@ import { findEngineBlockers } from "../../diagnosis/rules/engines.ts";
 import type { ManagerClient } from "../../manager/api/client.ts";
 import { describeMoves, isAtRest, MOVES_POLL_MS, Standstill } from "../steps/move-wait.ts";
 import { putOrDefer, withoutDeferredTables } from "./deferred-fields.ts";
-import { isConverting, LocalEngines, needsRestart } from "./engines.ts";
+import { LocalEngines, needsRestart } from "./engines.ts";
 import type { QuotaHolds } from "./held-quotas.ts";
 import { longestApplyMs, Patience, POLL_MS, type Progress, STALLED_MS, STARTING } from "./patience.ts";
 import type { LocalNode, LocalPlan } from "./plan.ts";
@@ -54,6 +54,8 @@ export interface LocalClusterDeps extends ScalingDeps {
   readonly specify: (plan: LocalPlan) => readonly ProcessSpec[];
   /** What a node's start waits for; undefined once it is ready. */
   readonly askReadiness: (node: LocalNode) => Promise<string | undefined>;
+  /** Whether a node converts its database to another engine. */
+  readonly askConverting: (node: LocalNode) => Promise<boolean>;
 }
 
 /** A status makes the manager look at every slot, so the pause after one grows with their number, up to a limit. */
@@ -145,14 +147,14 @@ export class LocalCluster {
 
   /** Also abandons a conversion that the plan no longer wants. The node then starts with the engine that it had. */
   async #startProcesses(plan: LocalPlan): Promise<void> {
-    const { supervisor, askReadiness } = this.#deps;
+    const { supervisor, askConverting } = this.#deps;
     const nodes = [...plan.nodes, ...plan.leaving];
     const starting = nodes.map(processOf).filter((name) => !supervisor.names().includes(name));
     const outdated = this.#engines.adopt(plan.engine, starting);
     for (const name of starting) this.#checksClients.set(name, checksClients(plan));
     this.#ensure(plan);
     for (const node of nodes.filter((one) => outdated.includes(processOf(one)))) {
-      if (isConverting((await askReadiness(node)) ?? "")) await this.#restart(plan, node);
+      if (await askConverting(node)) await this.#restart(plan, node);
     }
   }
 
@@ -224,7 +226,7 @@ export class LocalCluster {
   async #readinessOf(patience: Patience, node: LocalNode): Promise<string | undefined> {
     const text = await this.#deps.askReadiness(node);
     if (text === undefined) return undefined;
-    if (isConverting(text)) patience.noteConversion();
+    if (await this.#deps.askConverting(node)) patience.noteConversion();
     return `${node.name}: ${text}`;
   }
 

@@ -1,7 +1,9 @@
 /** Asks a local node what its start waits for. The managers cannot know that before the node has registered. */
 
+import { decodeJson } from "../../../node/base/decode.ts";
 import { hostPort } from "../../../node/base/network/host-port.ts";
 import type { HttpClient } from "../../../node/base/network/http-client.ts";
+import { pulseSchema } from "../../../node/meta/api/leadership-api.ts";
 
 const TIMEOUT_MS = 2000;
 
@@ -14,4 +16,12 @@ export async function askReadiness(http: HttpClient, host: string, port: number)
   } catch {
     return "waiting for its process";
   }
+}
+
+/** Whether the node reports that it converts its database to another engine. Never rejects. */
+export async function askConverting(http: HttpClient, host: string, port: number): Promise<boolean> {
+  const url = `http://${hostPort(host, port)}/pulse`;
+  const reply = await http.send({ method: "GET", url, timeoutMs: TIMEOUT_MS }).catch(() => undefined);
+  const pulse = decodeJson(pulseSchema, reply?.body.toString("utf8") ?? "");
+  return pulse.ok && pulse.value.isConverting === true;
 }

@@ -27,7 +27,7 @@ import { type Progress, STORE_DEADLINE_MS } from "./patience.ts";
 import { type LocalPlan, type LocalPlanOptions, planLocalCluster } from "./plan.ts";
 import { refuseBusyPorts } from "./ports.ts";
 import { managerUrls, specifyProcesses } from "./processes.ts";
-import { askReadiness } from "./readiness.ts";
+import { askConverting, askReadiness } from "./readiness.ts";
 import { writeBindings, writeCertificate } from "./secrets.ts";
 import { type ClusterRecord, quote, StateDirectory } from "./state-directory.ts";
 import { type Launch, type ProcessSpec, Supervisor } from "./supervisor.ts";
@@ -190,6 +190,7 @@ class UpRun {
       hashPassword: deps.hashPassword,
       specify: (wanted) => this.#specify(wanted),
       askReadiness: ({ httpPort }) => askReadiness(this.#http, plan.host, httpPort),
+      askConverting: ({ httpPort }) => askConverting(this.#http, plan.host, httpPort),
       removeData: (name) => state.removeDataOf(name),
     });
     const say = (line: string) => deps.output.line(line);

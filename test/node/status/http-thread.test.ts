@@ -1,17 +1,21 @@
 import { execFileSync } from "node:child_process";
 import { expect, onTestFinished, test } from "vitest";
+import { SystemClock } from "../../../node/base/clock.ts";
 import { silentLogger } from "../../../node/base/log.ts";
+import { HttpClient } from "../../../node/base/network/http-client.ts";
 import { commandNamed } from "../../../node/commands/registry.ts";
 import { pulseSchema } from "../../../node/meta/api/leadership-api.ts";
 import { HttpThread } from "../../../node/status/http-thread.ts";
 import { BEAT_MS, VitalSigns } from "../../../node/status/vital-signs.ts";
+import { askConverting } from "../../../operator/cli/local/readiness.ts";
 import { nodeIdOf } from "../../support/topology-arbitrary.ts";
+import { waitFor } from "../../support/wait-for.ts";
 
 const node = nodeIdOf(1);
 
-async function start(text: () => Promise<string>) {
+async function start(text: () => Promise<string>, isConverting = () => false) {
   const metrics = { contentType: "text/plain", text };
-  const deps = { node, metrics, log: silentLogger, waitingFor: () => "a test", fatal: () => {} };
+  const deps = { node, metrics, log: silentLogger, waitingFor: () => "a test", isConverting, fatal: () => {} };
   const thread = new HttpThread({ host: "127.0.0.1", port: 0 }, deps);
   onTestFinished(() => thread.stop());
   await thread.start();
@@ -52,4 +56,17 @@ test("a long turn is told for a second after its end", () => {
   expect([signs.busyMs(5000), signs.busyMs(9000)]).toEqual([0, 4000]);
   for (let nowMs = 9000; nowMs < 10_000; nowMs += BEAT_MS) signs.beat(nowMs);
   expect([signs.turnMs(9999), signs.busyMs(9999), signs.busyMs(10_000)]).toEqual([0, 4000, 0]);
+});
+
+test("`pika up` learns of a conversion from the pulse, whatever /readyz says", async () => {
+  let isConverting = false;
+  const { thread } = await start(
+    async () => "",
+    () => isConverting,
+  );
+  const http = new HttpClient(new SystemClock());
+  onTestFinished(() => http.close());
+  expect(await askConverting(http, "127.0.0.1", thread.port)).toBe(false);
+  isConverting = true;
+  await waitFor(() => askConverting(http, "127.0.0.1", thread.port));
 });

@@ -28,3 +28,18 @@ test("a stop ends the wait, before and while it lasts; the work's own failure is
   await expect(waited).rejects.toMatchObject({ code: "Stopping" });
   await expect(wait.until("something", new Promise(() => {}))).rejects.toMatchObject({ code: "Stopping" });
 });
+
+test("every wait of the start shows how much of the log is left to replay", async () => {
+  const wait = new StartWait(undefined);
+  let count = 900;
+  wait.showReplay(() => count);
+  await wait.until("its replicas", Promise.resolve());
+  expect(wait.waitingFor).toBe("its replicas (log entries left to replay: 900)");
+  count = 0;
+  expect(wait.waitingFor).toBe("its replicas");
+  count = 1;
+  wait.finish();
+  expect(wait.waitingFor).toBeUndefined();
+  wait.reopen();
+  expect(wait.waitingFor).toBe("its stop");
+});

@@ -29,7 +29,10 @@ test("waits while the flusher is behind", async () => {
   await waitFor(() => asked.mock.calls.length > 0);
   await settle();
   expect([asked.mock.calls.length, plane.report.replayedCount]).toEqual([1, 0]);
+  expect(plane.countUnreplayed()).toBeGreaterThan(0);
+  expect(plane.countUnreplayed()).toBeLessThan(3000);
   clock.advance(50);
   await starting;
+  expect(plane.countUnreplayed()).toBe(0);
   expect(plane.report.replayedCount).toBe(3000);
 });

@@ -38,6 +38,7 @@ class ScriptedCluster {
     hashPassword: (password) => password,
     removeData: () => expect.unreachable(),
     specify: ({ nodes }) => nodes.map(({ index }) => ({ name: `node-${index}`, group: 1, args: [] })),
+    askConverting: async ({ index }) => !this.#isReady(index),
     askReadiness: async ({ index }) => (this.#isReady(index) ? undefined : "waiting for its database (40 %)"),
     manager: {
       cluster: async () => ({ generation: 0 }),

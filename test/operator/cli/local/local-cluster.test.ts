@@ -53,6 +53,7 @@ function setUp(manager: Partial<ManagerPort>, clock = new VirtualClock(), tables
     supervisor,
     clock,
     hashPassword: (password) => `hash of ${password}`,
+    askConverting: () => expect.unreachable(),
     askReadiness: () => expect.unreachable(),
     removeData: () => expect.unreachable(),
     specify: () => [{ name: "node-0", group: 1, args: [] }],
