@@ -12,6 +12,7 @@ import {
   type BackupReportReply,
   type WantedBackup,
 } from "../../node/meta/api/backup-api.ts";
+import { MAX_FEATURE_LEVEL } from "../../node/meta/protocol-version.ts";
 import type { Topology } from "../../node/meta/topology/topology.ts";
 import { Gate } from "../../node/replication/gate.ts";
 import { PruneMemory } from "../archive/core/prune-memory.ts";
@@ -140,6 +141,7 @@ export class Archiver {
       problem: this.#pruning.problem ?? problem,
       backups,
       check,
+      maxFeatureLevel: MAX_FEATURE_LEVEL,
       uploadedBytes: this.uploadedBytes,
       ...(this.#pruneMemory.isLocked && { isRetentionLocked: true }),
     };

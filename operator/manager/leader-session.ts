@@ -190,10 +190,7 @@ export class LeaderSession {
       guard: (committed, next) => this.consensus.guard(committed, next),
       onState: (state) => this.#publish(state),
     });
-    this.#level = new LevelRaiser({
-      managerLevels: deps.managerLevels,
-      isHealthy: (state) => this.storeFault === undefined && this.unheard.length === 0 && this.#isWhole(state),
-    });
+    this.#level = this.#makeLevelRaiser(deps);
     this.found = new FoundTopologies({
       clock: deps.clock,
       logger: deps.logger,
@@ -237,6 +234,14 @@ export class LeaderSession {
       loaded: () => this.#loaded,
       requestPlan: () => this.#pacer.request(),
       isPlanningCheap: () => this.#restMs < TICK_MS,
+    });
+  }
+
+  #makeLevelRaiser(deps: SessionDeps): LevelRaiser {
+    return new LevelRaiser({
+      archiverLevel: () => this.backups.archiverLevel,
+      managerLevels: deps.managerLevels,
+      isHealthy: (state) => this.storeFault === undefined && this.unheard.length === 0 && this.#isWhole(state),
     });
   }
 

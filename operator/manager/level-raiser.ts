@@ -19,6 +19,8 @@ const HEALTHY_BEFORE_RAISE_MS = 10 * 60 * 1000;
 export interface LevelRaiserDeps {
   /** The highest level that each registered manager knows. */
   readonly managerLevels: () => readonly number[];
+  /** The same for the archivers. An older one would label new data with its own level, and older releases would accept them. */
+  readonly archiverLevel: () => number;
   /** Whether all that the cluster should have is there; asked only while the level could rise. */
   readonly isHealthy: (state: ClusterState) => boolean;
 }
@@ -33,9 +35,9 @@ export class LevelRaiser {
 
   /** The state with the level that it has now. @param nowMs on the monotonic clock. */
   raise(state: ClusterState, nowMs: number): ClusterState {
-    const level = reachableLevel(state, this.#deps.managerLevels());
+    const level = Math.min(reachableLevel(state, this.#deps.managerLevels()), this.#deps.archiverLevel());
     if (level > state.settings.featureLevel && isNew(state)) return withLevel(state, level);
-    if (level === state.settings.featureLevel || !this.#deps.isHealthy(state)) {
+    if (level <= state.settings.featureLevel || !this.#deps.isHealthy(state)) {
       this.#healthySinceMs = undefined;
       return state;
     }

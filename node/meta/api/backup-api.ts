@@ -92,6 +92,8 @@ export const backupReportSchema = z.object({
   check: backupCheckSchema.optional(),
   /** The bucket's lock keeps objects that are older than the retention. Managers before 0.4.0 ignore it. */
   isRetentionLocked: z.literal(true).optional(),
+  /** The highest feature level that the archiver knows. Since 0.6.0. */
+  maxFeatureLevel: z.int().min(1).optional(),
   /** Since the process started. */
   uploadedBytes: countSchema,
 });

@@ -20,7 +20,7 @@ import {
 import type { TableId } from "../../../node/meta/ids.ts";
 import type { ClusterState, TableRecord } from "../core/cluster-state.ts";
 import { lacksMoment } from "./core/backup-moments.ts";
-import { describeBackup, RESUME_MS, SILENT_MS } from "./core/backup-status.ts";
+import { describeBackup, levelOfArchivers, RESUME_MS, SILENT_MS } from "./core/backup-status.ts";
 import { isDesiredCurrent, markTables, restoreStateOf } from "./core/marks.ts";
 import { findBlocker, listBackups, settleBackups } from "./core/named-backups.ts";
 
@@ -112,6 +112,11 @@ export class BackupBook {
     }
     if (tables.length > 0 || known.size === 0) return {};
     return { reported: [...known].map(([id, untilMs]) => ({ id, untilMs })) };
+  }
+
+  /** The highest feature level that the archivers know. A silent one counts until another has taken its place. */
+  get archiverLevel(): number {
+    return levelOfArchivers([...this.#running, ...this.#archivers.slice(0, 1)].map(({ report }) => report));
   }
 
   noteHeldDeclared(): void {

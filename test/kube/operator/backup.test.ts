@@ -5,6 +5,7 @@
 
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { type BackupReport, type RestoreStep, restoreStepReplySchema } from "../../../node/meta/api/backup-api.ts";
+import { MAX_FEATURE_LEVEL } from "../../../node/meta/protocol-version.ts";
 import type { Transport } from "../../../operator/kube/transport.ts";
 import type { ManagerClient } from "../../../operator/manager/api/client.ts";
 import { hasHelm } from "../../chart/helm.ts";
@@ -117,6 +118,7 @@ describe.runIf(hasControlPlane() && hasHelm())("backup and restore", { timeout: 
         tables,
         backups: [],
         uploadedBytes: 0,
+        maxFeatureLevel: MAX_FEATURE_LEVEL,
         ...more,
       });
     };

@@ -12,7 +12,7 @@ function lateCluster(maxFeatureLevel: number) {
   return withTable(state, "orders");
 }
 
-const raiser = () => new LevelRaiser({ managerLevels: () => [2], isHealthy: () => false });
+const raiser = () => new LevelRaiser({ managerLevels: () => [2], archiverLevel: () => 2, isHealthy: () => false });
 
 test("a new cluster waits for all its nodes, unless a table needs the level", () => {
   expect(raiser().raise(lateCluster(2), 0).settings.featureLevel).toBe(1);
@@ -24,4 +24,17 @@ test("a new cluster waits for all its nodes, unless a table needs the level", ()
 test("no table raises it above what the nodes know", () => {
   const state = withTable(lateCluster(1), "default", { leaders: "Together" });
   expect(raiser().raise(state, 0).settings.featureLevel).toBe(1);
+});
+
+test("the level waits for an older archiver", () => {
+  let archiverLevel = 1;
+  const waiting = new LevelRaiser({
+    managerLevels: () => [2],
+    archiverLevel: () => archiverLevel,
+    isHealthy: () => true,
+  });
+  const levelAt = (hour: number) => waiting.raise(lateCluster(2), hour * 3_600_000).settings.featureLevel;
+  expect([levelAt(0), levelAt(1)]).toEqual([1, 1]);
+  archiverLevel = 2;
+  expect([levelAt(2), levelAt(3)]).toEqual([1, 2]);
 });

@@ -9,6 +9,7 @@ import {
   type TableBackup,
 } from "../../../node/meta/api/backup-api.ts";
 import { statusReplySchema, type TableSpec, tableReplySchema } from "../../../node/meta/api/manager-api.ts";
+import { MAX_FEATURE_LEVEL } from "../../../node/meta/protocol-version.ts";
 import type { RestoreSource } from "../../../node/meta/tables/restore-source.ts";
 import { answerStatus, answerTable, type Question } from "../../../operator/manager/api/answers.ts";
 import { answerBackups } from "../../../operator/manager/api/backup-steps.ts";
@@ -80,7 +81,14 @@ export class ScriptedBackup {
   }
 
   async report(over: Partial<BackupReport> = {}) {
-    const body = { run: "a".repeat(16), url: "s3://b/p", tables: [this.archived()], backups: [], uploadedBytes: 0 };
+    const body = {
+      run: "a".repeat(16),
+      url: "s3://b/p",
+      tables: [this.archived()],
+      backups: [],
+      uploadedBytes: 0,
+      maxFeatureLevel: MAX_FEATURE_LEVEL,
+    };
     return backupReportReplySchema.parse(await this.play.post("/v1/backup/report", { ...body, ...over }));
   }
 

@@ -16,6 +16,7 @@ import {
   type TableBackup,
 } from "../../../../node/meta/api/backup-api.ts";
 import type { TableId } from "../../../../node/meta/ids.ts";
+import { MAX_FEATURE_LEVEL } from "../../../../node/meta/protocol-version.ts";
 import { MAX_ARCHIVE_LEAD_MS } from "../../../../node/meta/reports/clock-report.ts";
 import type { ClusterState, TableRecord } from "../../core/cluster-state.ts";
 import { findLevelProblem } from "./named-backups.ts";
@@ -35,6 +36,8 @@ export const RESUME_MS = 120_000;
 const RESUME_REASONS: ReadonlySet<string> = new Set(["ArchiveBehind", "FallingBehind", "LeaderUnreachable"]);
 /** A table whose window begins so soon after it was opened has been archived all its life. */
 const YOUNG_MS = 10 * 60 * 1000;
+/** Archivers up to 0.5.0 report no feature level. */
+const UNREPORTED_LEVEL = 5;
 const MAX_NOTES = 20;
 const MAX_LISTED_NAMES = 5;
 
@@ -85,6 +88,11 @@ export function describeBackup(state: ClusterState, view: BackupView): BackupSta
     tables,
     notes: [...findings.map(({ message }) => message), ...listRemarks(tables, view)].slice(0, MAX_NOTES),
   };
+}
+
+/** The highest feature level that this manager and all these archivers know. */
+export function levelOfArchivers(reports: readonly BackupReport[]): number {
+  return Math.min(MAX_FEATURE_LEVEL, ...reports.map(({ maxFeatureLevel }) => maxFeatureLevel ?? UNREPORTED_LEVEL));
 }
 
 /** The spans between a table's windows, oldest first. */
@@ -213,6 +221,9 @@ function listRemarks(tables: readonly TableBackup[], { live, isHeldKnown }: Back
     const failing = live.flatMap(({ problem }) => problem ?? []);
     if (failing.length < live.length) remarks.push(...failing.map(({ message }) => `one archiver fails: ${message}`));
   }
+  const level = levelOfArchivers(live);
+  if (level < MAX_FEATURE_LEVEL)
+    remarks.push(`an archiver runs an older release: upgrade it, because feature level ${level + 1} needs that`);
   if (!isHeldKnown && live.length > 0)
     remarks.push("retention is paused until the operator has declared the cluster's PikaBackups");
   if (live.some(({ isRetentionLocked }) => isRetentionLocked))

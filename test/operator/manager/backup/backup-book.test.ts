@@ -206,3 +206,14 @@ test("the metrics show the window and the health", async () => {
     expect(lines).toContain(`pika_manager_backup_${line}`);
   }
 });
+
+test("an archiver of 0.5.0 holds the feature level at 5, also while it is silent, until a newer one replaces it", async () => {
+  const cluster = await ScriptedBackup.start({});
+  const { backups } = cluster.play.session;
+  await cluster.report({ maxFeatureLevel: undefined });
+  expect(cluster.status.backup?.notes).toEqual([expect.stringContaining("feature level 6 needs")]);
+  await cluster.skip(SILENT_MS);
+  expect(backups.archiverLevel).toBe(5);
+  await cluster.report({ run: SECOND_RUN });
+  expect(backups.archiverLevel).toBeGreaterThan(5);
+});

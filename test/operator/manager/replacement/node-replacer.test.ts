@@ -236,7 +236,7 @@ test("the field is refused below feature level 4, and a new cluster rises for it
   expect(putCluster(old, request)).toMatchObject({
     fault: { neededLevel: 4, path: "spec.failover.replaceAfterSeconds" },
   });
-  const raiser = new LevelRaiser({ managerLevels: () => [4], isHealthy: () => true });
+  const raiser = new LevelRaiser({ managerLevels: () => [4], archiverLevel: () => 4, isHealthy: () => true });
   const levels = [old, emptyState(old.clusterId)].map(
     (state) => raiser.raiseForCluster(state, request).settings.featureLevel,
   );
