@@ -90,7 +90,9 @@ export async function closeGate(lane: Lane): Promise<boolean> {
     await lane.call(target.entry, ["PKRESTORE", "BEGIN"]);
   } catch (error) {
     if (NO_GATE.test(errorReplyOf(error))) return false;
-    throw codeOf(error) === "Refused" && errorReplyOf(error).includes("has keys") ? notEmptyError(target) : error;
+    // The managers' refusals share the code ERR, so the table itself is asked whether it has keys.
+    const isRefused = codeOf(error) === "Refused" && errorReplyOf(error).startsWith("ERR ");
+    throw isRefused && (await countKeys(lane)).all > 0 ? notEmptyError(target) : error;
   }
   target.isGated = true;
   lane.disconnect();

@@ -10,6 +10,7 @@ import { connect, isIP, type Socket } from "node:net";
 import { connect as connectTls } from "node:tls";
 import { type BackoffOptions, backoffMs } from "../base/backoff.ts";
 import type { Clock, Timer } from "../base/clock.ts";
+import { codeOf } from "../base/errors.ts";
 import type { Service } from "../base/lifecycle.ts";
 import type { Logger } from "../base/log.ts";
 import type { TlsSource } from "../base/tls/credentials.ts";
@@ -81,7 +82,7 @@ interface Peer {
 
 /** Nodes that start at the same time listen by then; so long their ports may be closed, or their names unknown. */
 const START_MS = 15_000;
-const NOT_THERE_YET = /ECONNREFUSED|ENOTFOUND|EAI_AGAIN/;
+const NOT_THERE_YET: readonly unknown[] = ["ECONNREFUSED", "ENOTFOUND", "EAI_AGAIN"];
 
 const DEFAULT_BACKOFF: BackoffOptions = { initialMs: 50, maxMs: 2000 };
 const CONNECT_MS = 3000;
@@ -182,15 +183,15 @@ export class PeerPool implements Service {
     peer.timer = undefined;
     const socket = this.#connect(host, port);
     peer.socket = socket;
-    const fail = (reason: string) => {
+    const fail = (reason: string, code?: string) => {
       if (peer.socket !== socket) return;
       peer.socket = undefined;
       peer.timer?.cancel();
       socket.destroy();
-      this.#failed(peer, reason);
+      this.#failed(peer, reason, code);
     };
     peer.timer = clock.after(CONNECT_MS, () => fail("the connection attempt timed out"));
-    socket.on("error", (error) => fail(explainFailure(error)));
+    socket.on("error", (error) => fail(explainFailure(error), codeOf(error)));
     socket.once(this.#deps.tls === undefined ? "connect" : "secureConnect", () => {
       if (peer.socket !== socket) return;
       peer.timer?.cancel();
@@ -250,19 +251,19 @@ export class PeerPool implements Service {
     link.start();
   }
 
-  #failed(peer: Peer, reason: string): void {
+  #failed(peer: Peer, reason: string, code?: string): void {
     peer.wasTried = true;
     if (!this.#isRunning || this.#peers.get(peer.node.id) !== peer) return;
     peer.lastFailure = reason;
-    this.#logFailure(peer, reason);
+    this.#logFailure(peer, reason, code);
     const waitMs = backoffMs(this.#options.backoff ?? DEFAULT_BACKOFF, peer.attempts++, this.#deps.random());
     peer.timer = this.#deps.clock.after(waitMs, () => this.#dial(peer));
   }
 
   /** Once for each reason. In the first seconds a node that does not listen yet is waited for. */
-  #logFailure(peer: Peer, reason: string): void {
+  #logFailure(peer: Peer, reason: string, code: string | undefined): void {
     const { clock, logger } = this.#deps;
-    const isAwaited = NOT_THERE_YET.test(reason) && clock.monotonicMs() < this.#startedMs + START_MS;
+    const isAwaited = NOT_THERE_YET.includes(code) && clock.monotonicMs() < this.#startedMs + START_MS;
     const text = isAwaited ? "waiting for a peer" : "no link to peer";
     const logged = isAwaited ? text : reason;
     if (peer.logged === logged) return;

@@ -37,6 +37,12 @@ export function isDataFault(reason: unknown): boolean {
 /** What managers say where nobody else has all that the node has. */
 const LAST_COPY = "HoldsReplicas";
 
+interface Refusal {
+  /** Absent if no manager has answered. */
+  readonly code?: string;
+  readonly text: string;
+}
+
 export interface ReplaceDeps {
   readonly clock: Clock;
   readonly logger: Logger;
@@ -64,9 +70,11 @@ export async function askToBeReplaced(options: NodeOptions, deps: ReplaceDeps): 
   const call = { cluster: identity.cluster, timeoutMs: CALL_TIMEOUT_MS, signal, damage };
   try {
     for (;;) {
-      const refusal = await retireOnce(link, identity.node, call).catch(messageOf);
-      if (refusal === undefined || signal.aborted || clock.monotonicMs() >= untilMs) return refusal;
-      if (deps.wasRefused && refusal.startsWith(`${LAST_COPY}:`)) return refusal;
+      const refusal = await retireOnce(link, identity.node, call).catch(
+        (error: unknown): Refusal => ({ text: messageOf(error) }),
+      );
+      if (refusal === undefined || signal.aborted || clock.monotonicMs() >= untilMs) return refusal?.text;
+      if (deps.wasRefused && refusal.code === LAST_COPY) return refusal.text;
       await delay(clock, ASK_EVERY_MS, signal).catch(() => undefined);
     }
   } finally {
@@ -79,10 +87,10 @@ async function retireOnce(
   link: ManagerLink,
   node: string,
   { damage, ...call }: Pick<ManagerCall, "cluster" | "timeoutMs" | "signal"> & { readonly damage: string },
-): Promise<string | undefined> {
+): Promise<Refusal | undefined> {
   const status = readReply(await link.call({ ...call, method: "GET", path: "/v1/status" }), statusReplySchema);
   link.learn(status.managers, status.leader.url);
   const body = { expectedEpoch: status.epoch, isForced: true, damage };
   const refusal = readRefusal(await link.call({ ...call, method: "POST", path: `/v1/nodes/${node}/retire`, body }));
-  return refusal && `${refusal.code}: ${refusal.message}`;
+  return refusal && { code: refusal.code, text: `${refusal.code}: ${refusal.message}` };
 }

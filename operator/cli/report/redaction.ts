@@ -79,7 +79,8 @@ export function redactLogLine(text: string): string {
   // The operator's `key` names a resource.
   const names = "controller" in line ? CLIENT_FIELDS : [...CLIENT_FIELDS, "key"];
   const hidden = names.filter((name) => name in line).map((name) => [name, REDACTED]);
-  const isOfCommand = typeof line.msg === "string" && line.msg.includes("command failed");
+  // Releases up to 0.5.0 mark such a line only by its message.
+  const isOfCommand = line.isOfCommand === true || String(line.msg).includes("command failed");
   return JSON.stringify(
     redactData({ ...line, ...Object.fromEntries(hidden), ...(isOfCommand && { error: framesOf(line.error) }) }),
   );

@@ -31,6 +31,7 @@ test.each([
   '{"user":"PLANTED","key":"PLANTED","msg":"kept"}',
   '{"controller":"cluster","key":"shop/kept","error":{"message":"GET https://u:PLANTED@host"},"msg":"failed"}',
   '{"error":{"message":"PLANTED","stack":"Error: PLANTED\\n    at kept (a.ts:1:2)"},"msg":"a command failed"}',
+  '{"error":{"message":"PLANTED","stack":"Error: PLANTED\\n    at kept (a.ts:1:2)"},"isOfCommand":true,"msg":"any"}',
   `pika: kept: "PLANTED": ERR no such key 'PLANTED'`,
   '{"msg":"cut","text":"PLANTED',
 ])("the log line %s is redacted", (line) => {
