@@ -1,5 +1,5 @@
 /**
- * Long commands whose client has given up. A client library that times out closes its connection and sends the command again
+ * Long writes whose client has given up. A client library that times out closes its connection and sends the command again
  * on another. Executing every repeat would add a STORE's scores several times, and keep the node busy long after the client has gone.
  *
  * A close looks like the half-close of a client that still reads, and a write that is followed by a close must be executed. So an
@@ -7,8 +7,7 @@
  *
  * Invariants
  * 1. Of the two, one gets the reply and the other the error REPEATED. A write is executed once.
- * 2. A repeated write takes the abandoned one over, with its progress. A repeated read starts afresh, because the abandoned one
- *    may show older data.
+ * 2. A repeated write takes the abandoned one over, with its progress. Reads have other rules (abandoned-reads.ts).
  * 3. A write is taken over only while it runs in steps on this node, or is queued for that. So it takes effect after its repeat has
  *    arrived. A peer may have executed it already, and identical small writes from different clients are common.
  */
@@ -32,10 +31,10 @@ export class AbandonedCalls<Open extends { readonly call: SlotCall; readonly isI
     return this.#calls.size > 0;
   }
 
-  /** Only commands that may run in steps are kept. */
+  /** Only writes that may run in steps are kept. */
   add(open: Open): void {
     const { call } = open;
-    if (call.kind !== "command" || steppingOf(call.command) === undefined) return;
+    if (call.kind !== "command" || !call.isWrite || steppingOf(call.command) === undefined) return;
     if (this.#calls.size < MAX_ABANDONED) this.#calls.add(open);
   }
 
@@ -45,10 +44,8 @@ export class AbandonedCalls<Open extends { readonly call: SlotCall; readonly isI
 
   /** The abandoned call that this one repeats, if any. */
   findRepeated(call: SlotCall): Open | undefined {
-    if (call.kind !== "command") return undefined;
-    return this.#calls
-      .values()
-      .find((open) => (open.isInSteps || !call.isWrite) && isSame(open.call as CommandCall, call));
+    if (call.kind !== "command" || !call.isWrite) return undefined;
+    return this.#calls.values().find((open) => open.isInSteps && isSame(open.call as CommandCall, call));
   }
 }
 

@@ -17,8 +17,10 @@ import type { KeyChanges } from "../shard/changes/key-changes.ts";
 import type { Executors } from "../shard/executor.ts";
 import { readOnlyText } from "../shard/read-only-text.ts";
 import { AbandonedCalls } from "./abandoned-calls.ts";
+import { AbandonedReads } from "./abandoned-reads.ts";
 import { BlockedCalls } from "./blocking/blocked.ts";
 import { Lookouts } from "./blocking/lookouts.ts";
+import { SocketPoll } from "./blocking/socket-poll.ts";
 import { SpreadWait, type SpreadWaitDeps } from "./blocking/spread-wait.ts";
 import { Bus } from "./bus.ts";
 import { findDeposed } from "./core/takeovers.ts";
@@ -62,6 +64,7 @@ export interface CallsDeps {
 export class Calls implements Service {
   readonly tables = new Tables();
   readonly bus = new Bus();
+  readonly sockets = new SocketPoll();
   readonly routes: Routes;
   readonly local: LocalSlots;
   readonly lease: Executors["lease"];
@@ -92,8 +95,6 @@ export class Calls implements Service {
     const { account = new TimeAccount(clock) } = executors;
     account.useForeground(turn);
     const backlog = new Backlog(turn, account, clock);
-    const blocked = new BlockedCalls(clock, executors);
-    executors.serveBlockedBy?.(() => blocked.serve());
     const scripting = new Scripting({
       clock,
       log,
@@ -106,6 +107,8 @@ export class Calls implements Service {
       attempt: (call, pace, reply) => local.attempt(call, pace, reply),
       ask: (call) => this.ask(call),
     });
+    const blocked = new BlockedCalls(clock, executors, scripting.holds);
+    executors.serveBlockedBy?.(() => blocked.serve());
     const ofScripts = { holds: scripting.holds, scripts: scripting.runner };
     const local: LocalSlots = new LocalSlots({
       self,
@@ -121,7 +124,6 @@ export class Calls implements Service {
     });
     const longRuns = new LongRuns({ clock, backlog, blocked, holds: scripting.holds, rests: account.rests });
     const asker = new Asker(clock, turn, () => routes.brokenLinkCount++);
-    const watchLimit = new WatchLimit(this.tables);
     const world = {
       clock,
       log,
@@ -134,8 +136,10 @@ export class Calls implements Service {
       scripting,
       asker,
       held,
-      watchLimit,
+      watchLimit: new WatchLimit(this.tables),
       abandoned: new AbandonedCalls<OpenCall>(),
+      abandonedReads: new AbandonedReads(clock),
+      sockets: this.sockets,
       writeDelayMs,
     };
     this.#deps = deps;

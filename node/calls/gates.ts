@@ -3,6 +3,7 @@
 import type { RefusalReply } from "../resp/memory-shortage.ts";
 import type { Executors } from "../shard/executor.ts";
 import type { KeyLock } from "../shard/long-runs/key-locks.ts";
+import type { ReservedKeys } from "./blocking/reserved-keys.ts";
 import { requireCallMemory, UNMEASURED_CALL_BYTES } from "./call-memory.ts";
 import type { RecentWrites } from "./core/recent-writes.ts";
 import type { WriteThrottle } from "./core/write-throttle.ts";
@@ -18,7 +19,15 @@ import { waitsForRoom } from "./table-limits.ts";
 const LIGHT_BYTES = 16 * 1024;
 
 /** Why a call must be tried again later. `passGates` explains each reason. */
-export type GateWait = "held" | "locked" | "fewFollowers" | "turnFull" | "delayed" | "overQuota" | "overShare";
+export type GateWait =
+  | "held"
+  | "locked"
+  | "reserved"
+  | "fewFollowers"
+  | "turnFull"
+  | "delayed"
+  | "overQuota"
+  | "overShare";
 type Stop = GateWait | RefusalReply;
 
 export interface GatePace {
@@ -38,6 +47,7 @@ export interface GateDeps {
   readonly holds: Pick<TableHolds, "isAny" | "check" | "find">;
   /** By how much the next write is to be put off because the database is behind, ms. */
   readonly writeDelayMs: () => number;
+  readonly reserved: ReservedKeys;
   readonly recentWrites: RecentWrites;
 }
 
@@ -54,6 +64,8 @@ export function passGates(call: SlotCall, pace: GatePace, deps: GateDeps): Stop 
     (holds.isAny && stopOf(holds.check(call))) ||
     // A command in steps has one of the call's keys.
     (isWrite && deps.executors.changes.locks.isAny && findLock(call, deps) && "locked") ||
+    // Elements of one of the call's keys are on offer to a blocked pop. That pop waits for a script that has the table.
+    (deps.reserved.isAny && deps.reserved.holds(call) && holds.find(table.id) === undefined && "reserved") ||
     // The slot has fewer followers than its table wants for a write.
     (isWrite && needsFollowers(call) && !deps.held.admits(call) && "fewFollowers") ||
     // Others have used up this turn.

@@ -57,6 +57,7 @@ export class Lane implements CallLane, Pace {
   readonly throttle: WriteThrottle | undefined;
   caller = PATIENT_CALLER;
   origin: CallOrigin | undefined;
+  hasInputEnded = false;
   /** The dependency of the last call that was executed within `call`. A peer's lane keeps none. */
   dependency = NO_DEPENDENCY;
   /** In a peer's lane: the epoch by which its last call was sent. */
@@ -176,6 +177,22 @@ export class Lane implements CallLane, Pace {
   noteInputEnd(silentMs: number): void {
     const open = this.#head;
     if (silentMs >= GIVE_UP_MS && open !== undefined && open === this.#tail) this.world.abandoned.add(open);
+  }
+
+  /** Its client has stopped sending. From now on its reads may share an execution with those of others. */
+  abandonReads(): void {
+    this.hasInputEnded = true;
+    this.onlyCall?.shareRead();
+  }
+
+  get isOfClient(): boolean {
+    return this.#kind === "client";
+  }
+
+  get onlyCall(): OpenCall | undefined {
+    const parked = this.#parked;
+    if (!parked?.size) return this.#head === this.#tail ? this.#head : undefined;
+    return parked.size === 1 && this.#head === undefined ? parked.values().next().value : undefined;
   }
 
   /** Lets waiting calls begin. Never within this call: another command may be half done. */

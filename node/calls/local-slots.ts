@@ -48,7 +48,7 @@ export interface Pace extends GatePace {
   readonly outputLimitBytes?: number;
 }
 
-export interface LocalSlotsDeps extends Omit<GateDeps, "recentWrites"> {
+export interface LocalSlotsDeps extends Omit<GateDeps, "recentWrites" | "reserved"> {
   readonly self: NodeId;
   readonly clock: Clock;
   readonly log: Logger;
@@ -57,18 +57,23 @@ export interface LocalSlotsDeps extends Omit<GateDeps, "recentWrites"> {
 }
 
 export class LocalSlots {
-  /** The origin of the call that is being executed. Blocked calls and the steps of long ones have none. */
-  origin: CallOrigin | undefined;
   /** The output limit of the call that is being executed. */
   outputLimitBytes = Number.POSITIVE_INFINITY;
   readonly readAhead: ReadAhead;
   readonly #deps: LocalSlotsDeps;
   readonly #gateDeps: GateDeps;
+  /** The lane of the call that is being executed. */
+  #pace: Pace | undefined;
 
   constructor(deps: LocalSlotsDeps) {
     this.#deps = deps;
-    this.#gateDeps = { ...deps, recentWrites: new RecentWrites() };
+    this.#gateDeps = { ...deps, reserved: deps.blocked.reserved, recentWrites: new RecentWrites() };
     this.readAhead = new ReadAhead(deps.executors);
+  }
+
+  /** The origin of the call that is being executed. Blocked calls and the steps of long ones have none. */
+  get origin(): CallOrigin | undefined {
+    return this.#pace?.origin;
   }
 
   attempt(call: SlotCall, pace: Pace, reply: ReplyWriter): Attempt {
@@ -80,11 +85,11 @@ export class LocalSlots {
     if (stop !== undefined) return typeof stop === "string" ? stop : refuseOrWait(call, stop, reply);
     const isUntimed = isLight(call) || !pace.takesTurns;
     const outerLimitBytes = this.outputLimitBytes;
-    this.origin = pace.origin;
+    this.#pace = pace;
     reply.isRedis74 = call.table.isRedis74;
     this.outputLimitBytes = reply.outputLimitBytes = pace.outputLimitBytes ?? Number.POSITIVE_INFINITY;
     const attempt = isUntimed ? this.#run(call, executor, reply) : this.#runTimed(call, executor, reply);
-    this.origin = undefined;
+    this.#pace = undefined;
     this.outputLimitBytes = outerLimitBytes;
     reply.outputLimitBytes = Number.POSITIVE_INFINITY;
     if (call.isWrite && attempt === "done" && pace.takesTurns) deps.turn.noteWrite(call.weightBytes);
@@ -131,8 +136,11 @@ export class LocalSlots {
         : this.#runTransactional(call, executor, reply);
     if (outcome === "done") {
       const { blocked } = this.#deps;
-      this.origin = undefined;
-      if (blocked.hasTouched) blocked.serve();
+      if (blocked.hasTouched) {
+        const isOfOwnClient = this.#pace?.mayForward === true;
+        this.#pace = undefined;
+        blocked.serve(isOfOwnClient);
+      }
       return "done";
     }
     reply.rewind(mark);

@@ -24,10 +24,13 @@ import { replyLimit } from "../resp/limits.ts";
 import { OUTPUT_LIMIT_TEXT } from "../resp/reply.ts";
 import { sizeOfPieces } from "../wire/pieces.ts";
 import { type AbandonedCalls, REPEATED } from "./abandoned-calls.ts";
+import { type AbandonedReads, isShareable, type SharedRead, type StoppedRead } from "./abandoned-reads.ts";
 import { type BlockedCalls, type Release, releaseReply } from "./blocking/blocked.ts";
 import { BlockingWait, UNBLOCK_WAIT_MS } from "./blocking/blocking-wait.ts";
 import { noteCall } from "./blocking/note-call.ts";
+import type { PopClient } from "./blocking/offer.ts";
 import { fixStart, startIn, startReply } from "./blocking/read-start.ts";
+import type { SocketPoll } from "./blocking/socket-poll.ts";
 import type { AskedCall } from "./forwarding/asked-runs.ts";
 import type { Asker } from "./forwarding/asker.ts";
 import type { SendWindow } from "./forwarding/send-window.ts";
@@ -56,6 +59,7 @@ import type { Scripting } from "./scripts/scripting.ts";
 import {
   type CommandCall,
   isBlocking,
+  isDataRead,
   LARGE_BYTES,
   mustPrecede,
   needsFollowers,
@@ -81,6 +85,8 @@ export interface CallWorld {
   readonly held: HeldReplies;
   readonly watchLimit: WatchLimit;
   readonly abandoned: AbandonedCalls<OpenCall>;
+  readonly abandonedReads: AbandonedReads;
+  readonly sockets: SocketPoll;
   readonly writeDelayMs: () => number;
 }
 
@@ -92,7 +98,13 @@ export interface CallLane extends Pace {
   readonly mayForward: boolean;
   readonly hasLongRoom: boolean;
   readonly outputLimitBytes: number;
+  readonly isOfClient: boolean;
+  /** Its client has closed or half-closed. */
+  readonly hasInputEnded: boolean;
+  /** Its open call, if it has exactly one. */
+  readonly onlyCall: OpenCall | undefined;
   waitDeadlineMs: number;
+  enqueue(call: SlotCall): OpenCall;
   isOldest(open: OpenCall): boolean;
   /** Whether a peer's call that cannot be served now waits here. */
   holds(call: SlotCall): boolean;
@@ -112,7 +124,7 @@ export interface CallLane extends Pace {
 /** `due`: the attempt is to be made when the call is begun. */
 type FirstAttempt = Attempt | "due" | undefined;
 
-export class OpenCall implements AskedCall {
+export class OpenCall implements AskedCall, SharedRead {
   readonly call: SlotCall;
   state: CallState = "waiting";
   /** The lane's next call. */
@@ -120,6 +132,8 @@ export class OpenCall implements AskedCall {
   /** It was sent, and has to be made again. */
   hasComeBack = false;
   laneNumber = 0;
+  /** 0 unless it is a read that may share its execution. */
+  readNumber = 0;
   /** The epoch by which it was routed last. A task keeps the one that it was made by. */
   epoch: number;
   /** Takes it away from where it is working, parked or sent. */
@@ -173,6 +187,45 @@ export class OpenCall implements AskedCall {
     if (this.#lane.world.abandoned.isAny && this.#replaceAbandoned()) return;
     if (this.#firstAttempt === "due") this.attempt();
     else if (this.#firstAttempt !== undefined) this.#follow(this.#firstAttempt);
+    if (!isShareable(this.call) || !this.#lane.isOfClient || this.#lane.onlyCall !== this) return;
+    this.#numberRead();
+    this.shareRead();
+  }
+
+  get isAbandoned(): boolean {
+    return this.#lane.hasInputEnded && this.#lane.onlyCall === this;
+  }
+
+  /** See abandoned-reads.ts. A tracked read must reach the leader itself, and a client that does not read would delay its group. */
+  shareRead(): void {
+    const lane = this.#lane;
+    if (this.readNumber === 0 || (lane.origin !== undefined && this.call.kind !== "task") || !lane.hasLongRoom) return;
+    lane.world.abandonedReads.note(this);
+  }
+
+  /** A new call takes its place in the lane, so that a late result of the stopped execution reaches nobody. */
+  stop(): StoppedRead {
+    const taker = this.#taker;
+    this.#taker = undefined;
+    this.cancel();
+    const next = this.#lane.enqueue(this.call);
+    next.#taker = taker;
+    next.#become("working");
+    return {
+      answer: (reply) => {
+        if (next.state !== "done") next.#answer(reply);
+      },
+      restart: () => {
+        if (next.state === "done") return undefined;
+        next.#numberRead();
+        next.#become("waiting");
+        return next;
+      },
+    };
+  }
+
+  #numberRead(): void {
+    this.readNumber = this.#lane.world.abandonedReads.nextNumber();
   }
 
   /** As `begin`, for callers that look into the reply. It is empty where the call was handed back. */
@@ -184,6 +237,7 @@ export class OpenCall implements AskedCall {
 
   /** Its turn in the lane has come. */
   attempt(): void {
+    if (this.hasComeBack && this.#awaitPoll()) return;
     if (this.hasComeBack) this.#blocking?.shorten(this.#lane.world.clock.monotonicMs());
     let attempt = "done" as Attempt;
     const bytes = render(this.call.protocol, (reply) => {
@@ -193,11 +247,17 @@ export class OpenCall implements AskedCall {
     else this.#follow(attempt);
   }
 
-  /** Hands it back, unless it was executed. A task that runs here is hurried instead, and gives its own reply. */
+  /** Hands it back, unless it was executed. A task that runs here is hurried, and gives its own reply unless it only reads data. */
   cancel(): void {
+    const { call } = this;
     if (this.state === "done") return;
-    this.recall?.();
-    if (this.call.kind !== "task" || this.state !== "parked") this.#answer(HANDED_BACK);
+    if (this.recall !== undefined) this.recall();
+    else if (this.state === "sent" && isShareable(call) && this.#lane.onlyCall === this) {
+      const { routes, asker } = this.#lane.world;
+      const node = routes.table?.peerOf(call.table.id, call.slot);
+      if (node !== undefined) asker.find(node, call.table.isConsistent)?.cancelReads(this.laneNumber);
+    }
+    if (call.kind !== "task" || this.state !== "parked" || isDataRead(call)) this.#answer(HANDED_BACK);
   }
 
   /** What it waits in, while it is blocked. */
@@ -205,11 +265,15 @@ export class OpenCall implements AskedCall {
     return this.isBlocked && this.call.kind === "command" ? this.call : undefined;
   }
 
-  /** Ends the wait of a blocked call. A peer may have served it meanwhile; then it gets that reply. */
-  unblock(how: Release | "silently"): void {
+  /**
+   * Ends the wait of a blocked call. A peer may have served it meanwhile; then it gets that reply.
+   * `ended`: its client has stopped sending. It gets nil, unless a leader has yet to try it and finds something.
+   */
+  unblock(how: Release | "silently" | "ended"): void {
     const blocking = this.#blocking;
     if (blocking === undefined || !this.isBlocked || blocking.released !== undefined) return;
-    if (how === "timeout") {
+    if (how === "ended") this.decline();
+    if (how === "timeout" || how === "ended") {
       this.#endTime(blocking);
       return;
     }
@@ -226,8 +290,34 @@ export class OpenCall implements AskedCall {
     if (this.state === "parked") blocking.parked?.expire();
     else if (this.state === "sent") {
       blocking.isRecalled = true;
-      this.recall?.();
+      if (blocking.hasInputEnded && blocking.decline !== undefined) blocking.decline();
+      else this.recall?.();
     }
+  }
+
+  onSentAsPop(decline: () => void): void {
+    (this.#blocking as BlockingWait).decline = decline;
+  }
+
+  onOffer(answer: (isWaiting: boolean) => void): void {
+    const blocking = this.#blocking;
+    this.#lane.world.sockets.catchUp(() =>
+      answer(this.state === "sent" && blocking?.released === undefined && !blocking?.hasInputEnded),
+    );
+  }
+
+  /** The client of this blocked pop still waits, so the pop may take what it was offered. */
+  claim(): void {
+    if (this.state === "parked") this.#blocking?.parked?.claim();
+  }
+
+  /** The client of this blocking command has stopped sending. */
+  decline(): void {
+    if (this.#blocking === undefined) return;
+    this.#blocking.hasInputEnded = true;
+    if (this.state !== "parked") return;
+    this.recall?.();
+    this.onTimeout();
   }
 
   /** A timeout is a read: it says that the keys are empty. */
@@ -250,7 +340,9 @@ export class OpenCall implements AskedCall {
     const { call } = this;
     const lane = this.#lane;
     const { turn, routes, local, held } = lane.world;
-    const answer = settlerOf(this.#taker as ReplyTaker, reply, lane.mayForward);
+    const taker =
+      this.readNumber === 0 ? (this.#taker as ReplyTaker) : { answer: (safe: Reply) => this.#deliver(safe) };
+    const answer = settlerOf(taker, reply, lane.mayForward);
     const settle: Settle = announced === undefined ? answer : (error) => void announced.then(() => answer(error));
     if (call.isWrite) lane.noteWrite(routes.epoch);
     this.#noteServed();
@@ -289,8 +381,9 @@ export class OpenCall implements AskedCall {
     this.#noteReply(end - start);
     this.#become("done");
     const taker = this.#taker as ReplyTaker;
-    if (taker.answerRange !== undefined) taker.answerRange(buf, start, end);
-    else taker.answer([Buffer.from(buf.subarray(start, end))]);
+    const isShared = this.readNumber !== 0 && this.#lane.world.abandonedReads.isRunner(this);
+    if (taker.answerRange !== undefined && !isShared) taker.answerRange(buf, start, end);
+    else this.#deliver([Buffer.from(buf.subarray(start, end))]);
   }
 
   onLongReply(reply: Reply): void {
@@ -340,11 +433,6 @@ export class OpenCall implements AskedCall {
     const former = lane.mayForward && lane.isOldest(this) ? abandoned.findRepeated(this.call) : undefined;
     if (former === undefined) return false;
     abandoned.delete(former);
-    if (!this.call.isWrite) {
-      former.recall?.();
-      former.#answer([errorReply(REPEATED)]);
-      return false;
-    }
     const formerTaker = former.#taker as ReplyTaker;
     this.#become("working");
     this.#runner = former.#runner;
@@ -374,6 +462,7 @@ export class OpenCall implements AskedCall {
       world.backlog.addSmall(lane.suspend(), world.backlog.shares.of(this.call.table.id));
     else if (attempt === "held") world.scripting.holds.wait(this.call.table.id, lane.suspend());
     else if (attempt === "locked") void world.local.awaitLock(this.call).then(lane.suspend());
+    else if (attempt === "reserved") world.blocked.reserved.wait(this.call, lane.suspend());
     else if (attempt === "overQuota") this.call.table.limits?.whenRoom(lane.suspend());
     else if (attempt === "overflow") this.fail(OUTPUT_LIMIT_TEXT);
     else if (attempt === "turnFull") world.turn.join({ onTurnEnd: lane.suspend() });
@@ -403,7 +492,10 @@ export class OpenCall implements AskedCall {
     const { asker, routes } = lane.world;
     const peer = asker.find(node, this.call.table.isConsistent);
     if (peer?.hasRoomFor(this.call)) {
-      if (this.#blocking !== undefined) this.#blocking.sentTo = node;
+      if (this.#blocking !== undefined) {
+        this.#blocking.sentTo = node;
+        this.#blocking.decline = undefined;
+      }
       this.epoch = routes.epoch;
       this.laneNumber = lane.wireNumber();
       this.#wasSentFirst = lane.window.count === 0;
@@ -439,6 +531,15 @@ export class OpenCall implements AskedCall {
     this.recall = undefined;
     if (this.#blocking !== undefined && this.#lane.world.routes.hasFailover) this.#taker?.hangUp?.(why);
     if (this.state !== "done") this.fail(outcomeUnknownText(why));
+  }
+
+  /** A pop's client may have closed while this node was stalled, and the next leader would pop without asking. */
+  #awaitPoll(): boolean {
+    const blocking = this.#blocking;
+    if (blocking === undefined || !this.call.isWrite) return false;
+    blocking.isPolled = !blocking.isPolled;
+    if (blocking.isPolled) this.#lane.world.sockets.catchUp(this.#lane.suspend());
+    return blocking.isPolled;
   }
 
   /** False where it has waited long enough, or is a blocked command that is being served. */
@@ -495,11 +596,22 @@ export class OpenCall implements AskedCall {
       if (resolved !== undefined) fixStart(call, resolved);
       this.#become("parked");
       const notes = call.command.reading?.takeNotes?.() ?? [];
-      blocking.parked = blocked.add({ executor: local.executorOf(call), call, timeoutMs }, this);
+      blocking.parked = blocked.add(
+        { executor: local.executorOf(call), call, timeoutMs, client: this.#findPopClient() },
+        this,
+      );
       this.recall = blocking.parked.forget;
       for (const note of notes) this.#lane.callBeside(noteCall(call, note));
-      if (this.hasComeBack && clock.monotonicMs() >= blocking.endMs) blocking.parked.expire();
+      if (blocking.hasInputEnded) this.decline();
+      else if (this.hasComeBack && clock.monotonicMs() >= blocking.endMs) blocking.parked.expire();
     }
+  }
+
+  #findPopClient(): PopClient | undefined {
+    const { mayForward, world } = this.#lane;
+    if (!mayForward) return this.#taker?.popClient;
+    if (!this.call.isWrite || world.sockets.pollThreads === undefined) return undefined;
+    return { node: world.sockets, isLocal: true, ask: () => world.sockets.catchUp(() => this.claim()) };
   }
 
   /** Whether the reply only reported where the read starts. It is asked again from there. */
@@ -533,8 +645,8 @@ export class OpenCall implements AskedCall {
     this.recall = task.hurry;
     if (this.call.isWrite) this.#lane.noteWrite(this.epoch);
     void task.reply.then(
-      (bytes) => this.#answer([bytes]),
-      (error: unknown) => this.fail(failureText(error, this.#lane.world.log)),
+      (bytes) => this.state === "parked" && this.#answer([bytes]),
+      (error: unknown) => this.state === "parked" && this.fail(failureText(error, this.#lane.world.log)),
     );
   }
 
@@ -563,6 +675,11 @@ export class OpenCall implements AskedCall {
 
   #answer(reply: Reply): void {
     this.#become("done");
+    this.#deliver(reply);
+  }
+
+  #deliver(reply: Reply): void {
+    if (this.readNumber !== 0) this.#lane.world.abandonedReads.onReply(this, reply);
     this.#taker?.answer(reply);
   }
 

@@ -74,6 +74,8 @@ export interface Task {
   /** What the node is sent if it is a peer. */
   readonly argv: Argv;
   readonly isWrite: boolean;
+  /** The data command that it runs, if any. */
+  readonly dataCommand?: DataCommand | undefined;
   /** It only runs the parts of a quick command. */
   readonly isQuick?: boolean;
   /** What the node does if it is this one: it writes the reply, or begins what will give it. */
@@ -120,8 +122,8 @@ export function watchCall(
 }
 
 export function taskCall({ table, slot, protocol }: CallTarget, task: Task): TaskCall {
-  const { node, argv, isWrite, isQuick = false, run } = task;
-  return { kind: "task", table, slot, protocol, isWrite, weightBytes: weigh(argv), node, argv, isQuick, run };
+  const { node, argv, isWrite, isQuick = false, run, dataCommand } = task;
+  return { kind: "task", table, slot, protocol, isWrite, weightBytes: weigh(argv), node, argv, isQuick, run, dataCommand };
 }
 
 /** Whether its work is in proportion to its weight. */
@@ -135,6 +137,11 @@ export function isQuick(call: SlotCall): boolean {
 /** Whether the call may wait for data as long as its client wants. */
 export function isBlocking(call: SlotCall): boolean {
   return call.kind === "command" && mayBlock(call.command, call.argv);
+}
+
+/** Whether the call runs a data command that changes nothing, so that it can be dropped at any point. */
+export function isDataRead(call: SlotCall): boolean {
+  return !call.isWrite && (call.kind === "command" || (call.kind === "task" && call.dataCommand !== undefined));
 }
 
 /** Whether its reply waits for followers. A task leaves that to its parts. */

@@ -216,16 +216,18 @@ export class ClientServer implements Service {
     });
   }
 
-  #createSockets({ ioThreads = 0, openFiles }: ClientServerOptions, { log, node }: ClientServerDeps): SocketHost {
+  #createSockets({ ioThreads = 0, openFiles }: ClientServerOptions, { log, node, calls }: ClientServerDeps): SocketHost {
     const onHandshakeFailed = (address: string, why: string) => {
       this.#failedHandshakes++;
       log.debug({ address, why }, "a client's handshake of TLS failed");
     };
     if (ioThreads === 0) return new LocalSockets(this.tls, onHandshakeFailed);
-    return new ThreadSockets(
+    const sockets = new ThreadSockets(
       { threadCount: ioThreads, maxSockets: (openFiles?.clients ?? Number.POSITIVE_INFINITY) + SURPLUS_SOCKETS },
       { tls: this.tls, onHandshakeFailed, fatal: node.fatal },
     );
+    calls.sockets.pollThreads = (done) => sockets.catchUp(done);
+    return sockets;
   }
 
   /** What the commands of connections may see and do. */

@@ -5,6 +5,7 @@
  */
 
 import { busMessageCodec, rawCodec } from "./bus/bus.ts";
+import { cancelReadsCodec, popAnswerCodec } from "./forwarding/closed-clients.ts";
 import { forwardCodec } from "./forwarding/forward.ts";
 import { forwardReplyCodec } from "./forwarding/forward-reply.ts";
 import { forwardRunCodec, forwardRunReplyCodec } from "./forwarding/forward-run.ts";
@@ -98,6 +99,9 @@ export const MESSAGES = {
   laneWatch: { type: 0x19, sentBy: "dialer", codec: laneWatchCodec },
   watchMade: { type: 0x1a, sentBy: "acceptor", codec: watchMadeCodec },
   outputLimit: { type: 0x1b, sentBy: "dialer", codec: outputLimitCodec },
+  popOffer: { type: 0x1c, sentBy: "acceptor", codec: emptyCodec },
+  popAnswer: { type: 0x1d, sentBy: "dialer", codec: popAnswerCodec },
+  cancelReads: { type: 0x1e, sentBy: "dialer", codec: cancelReadsCodec },
   binlogSyncOpen: { type: 0x20, sentBy: "dialer", codec: binlogSyncOpenCodec },
   binlogSync: { type: 0x21, sentBy: "acceptor", codec: binlogSyncCodec },
   binlogSyncAck: { type: 0x22, sentBy: "dialer", codec: binlogSyncAckCodec },

@@ -29,6 +29,7 @@ const HISTORY = [
       "HeartbeatReply has the sender's clock; Stopping, FinalPositions, FinalPositionsKept; HistoryAsk, HistoryAnswer; ArchiveHold, ArchiveEnding, ArchiveRelease; the messages of replicators",
   },
   { version: 9, change: "StandbyRetime, StandbyRetimed" },
+  { version: 10, change: "PopOffer, PopAnswer; CancelReads" },
 ] as const;
 
 /** From this version on forwarded commands name their lanes. */
@@ -71,6 +72,9 @@ export const STANDBY_VERSION: number = HISTORY[7].version;
 
 /** From this version on a standby's leader counts, shifts and drops expiries. */
 export const RETIMING_VERSION: number = HISTORY[8].version;
+
+/** From this version on a leader offers elements to a peer's blocked pop, and cancels a lane's reads on request. */
+export const CLOSED_CLIENTS_VERSION: number = HISTORY[9].version;
 
 /** The oldest version that this program still speaks. */
 export const OLDEST_PROTOCOL_VERSION: number = HISTORY[2].version;

@@ -302,7 +302,9 @@ export const LIMIT_SOURCES: Record<string, readonly (string | number | typeof ME
 
   // When a client times out
   "is *abandoned*": ["abandoned-calls: GIVE_UP_MS"],
-  "abandoned commands": ["MAX_ABANDONED"],
+  "abandoned writes": ["MAX_ABANDONED"],
+  "repeats keep coming": ["MAX_SHARED_WAIT_MS"],
+  "are not shared": ["slot-call: LARGE_BYTES"],
 
   // Work in the background
   "trimming that keeps": ["1 / RENEWED_MIN_RATIO", "RENEWED_MIN_BYTES"],

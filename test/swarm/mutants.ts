@@ -21,7 +21,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
   "merge-identical-writes": {
     what: "a write takes over an identical small write that another client has abandoned",
     fix: "62e84635",
-    patches: [{ file: "node/calls/abandoned-calls.ts", edits: [["(open.isInSteps || !call.isWrite) && ", ""]] }],
+    patches: [{ file: "node/calls/abandoned-calls.ts", edits: [["open.isInSteps && ", ""]] }],
     foundBy: /another connection has repeated/,
   },
   "drop-commands-behind-pop": {

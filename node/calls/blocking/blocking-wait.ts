@@ -19,6 +19,12 @@ export class BlockingWait {
   released: Reply | undefined;
   /** It was recalled from a leader that may still serve it, to be sent again with a shorter timeout. */
   isRecalled = false;
+  /** Its client has stopped sending. It takes what is there when it is tried, and waits for nothing. */
+  hasInputEnded = false;
+  /** The clients' sockets were polled for its next attempt. */
+  isPolled = false;
+  /** Reports `hasInputEnded` to the peer that has it. Undefined if that peer makes no offers. */
+  decline: (() => void) | undefined;
   /** Its place among this node's waiters, while it is parked. */
   parked: BlockedWait | undefined;
   readonly #call: CommandCall;

@@ -7,7 +7,7 @@
  * 1. A pop has at most one command in flight that takes something, and that is never given up without its answer.
  * 2. A timeout or CLIENT UNBLOCK ends the wait only once that command has found nothing. It never cuts the first look short.
  * 3. It replies to a timeout only after the leaders of all keys have said once more that they have nothing.
- * 4. What a pop has taken for a client that left meanwhile is put back.
+ * 4. A client that closed before an element came takes nothing. If it closes while its pop is in flight, the element is put back.
  */
 
 import type { Argv } from "../../base/argv.ts";
@@ -45,7 +45,7 @@ const TOO_MANY_KEYS = `ERR a command over several slots can wait for at most ${M
 const TOO_MANY_LOOKOUTS = `ERR the clients of this node already wait for this table's share of ${MAX_LOOKOUTS} keys in commands over several slots: wait for fewer keys, or give them one {hash tag}`;
 const NO_REPLY: Buffer = Buffer.alloc(0);
 
-type Release = Parameters<OpenCall["unblock"]>[0];
+type Release = Exclude<Parameters<OpenCall["unblock"]>[0], "ended">;
 
 interface SlotKey extends KeyPart {
   readonly slot: number;
@@ -96,8 +96,11 @@ export class SpreadWait {
   }
 
   /** Ends the wait. What is being taken just now is its reply all the same. */
-  unblock(how: Release): void {
+  unblock(given: Release | "ended"): void {
     if (!this.isBlocked) return;
+    // A client that has stopped sending gets what the first look finds, and nothing that comes later.
+    const ending = this.#lookLast === undefined ? "timeout" : "silently";
+    const how = given === "ended" ? ending : given;
     // A second timeout must not cancel the pop of the last look.
     if (this.#released !== undefined && how !== "silently") return;
     this.#released = how;
@@ -254,10 +257,15 @@ export class SpreadWait {
     else this.#wait();
   }
 
-  /** Nil where the key had nothing, or the client has left. */
+  /** Nil where the key had nothing, or the element was put back. Empty if the wait ended before the pop was sent. */
   async #take(split: KeyByKey, key: SlotKey): Promise<Buffer> {
     const { world, onWritten, hangUp } = this.#deps;
     const isWoken = this.#state === "woken";
+    if (isWoken && this.#what.command.isWrite) {
+      const released = this.#released;
+      await new Promise<void>((resolve) => world.sockets.catchUp(resolve));
+      if (this.#released !== released) return NO_REPLY;
+    }
     const taking = beginAlone(world, this.#callOf(key, split.take(key, isWoken)), hangUp);
     this.#taking = taking.open;
     const reply = await taking.reply;

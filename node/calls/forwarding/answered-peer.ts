@@ -18,6 +18,8 @@ import type { ForwardRun } from "../../wire/forwarding/forward-run.ts";
 import type { LaneWatch, Watch as WatchMessage } from "../../wire/forwarding/watch.ts";
 import { sizeOfPieces } from "../../wire/pieces.ts";
 import { protocolError } from "../../wire/protocol-error.ts";
+import { CLOSED_CLIENTS_VERSION } from "../../wire/protocol-version.ts";
+import type { OfferedNode, PopClient } from "../blocking/offer.ts";
 import type { CallWorld, OpenCall } from "../open-call.ts";
 import { dependencyOf, NO_DEPENDENCY } from "../replies/dependencies.ts";
 import { joined, type Reply, render, settledForPeer } from "../replies/replies.ts";
@@ -52,7 +54,8 @@ interface KeptWatch {
   readonly sizeBytes: number;
 }
 
-export class AnsweredPeer {
+export class AnsweredPeer implements OfferedNode {
+  lateCount = 0;
   readonly lanes: PeerLanes;
   readonly #link: PeerLink;
   readonly #deps: AnsweredPeerDeps;
@@ -92,7 +95,7 @@ export class AnsweredPeer {
       if (open === undefined) {
         replies.add(i, start, reply.length);
         if (typeof requested === "object") world.turn.dependencies.add(start, reply.length, dependencyOf(requested));
-      } else this.#await(key, open, replies.senderOf(i));
+      } else this.#await({ id, key }, open, replies.senderOf(i));
     }
     world.turn.isWriting = false;
     world.turn.join(replies);
@@ -117,6 +120,12 @@ export class AnsweredPeer {
 
   onCancel(id: number): void {
     this.#alone.get(id)?.cancel();
+  }
+
+  onPopAnswer(id: number, isWaiting: boolean): void {
+    const open = this.#alone.get(id);
+    if (isWaiting) open?.claim();
+    else open?.decline();
   }
 
   onWatch(id: number, message: WatchMessage): void {
@@ -187,7 +196,7 @@ export class AnsweredPeer {
     });
     if (open !== undefined) {
       this.#alone.set(id, open);
-      this.#await(key, open, (reply) => {
+      this.#await({ id, key }, open, (reply) => {
         this.#alone.delete(id);
         send(reply);
       });
@@ -207,13 +216,20 @@ export class AnsweredPeer {
     return open;
   }
 
-  #await(key: number, open: OpenCall, send: (reply: Reply) => void): void {
+  #popClientOf(id: number, { call }: OpenCall): PopClient | undefined {
+    const link = this.#link;
+    if (!call.isWrite || !isBlocking(call) || link.version < CLOSED_CLIENTS_VERSION) return undefined;
+    return { node: this, isLocal: false, ask: () => link.send("popOffer", id, {}) };
+  }
+
+  #await({ id, key }: { id: number; key: number }, open: OpenCall, send: (reply: Reply) => void): void {
     const { call } = open;
     // A peer with lanes bounds its large calls itself. What may wait for ever must not keep the link from being read.
     const isCounted = call.kind !== "task" && !isBlocking(call) && (key < 0 || call.weightBytes <= LARGE_BYTES);
     let weightBytes = isCounted ? call.weightBytes : 0;
     this.#countOpen(1, weightBytes);
     open.begin({
+      popClient: this.#popClientOf(id, open),
       // The acknowledgements that its reply may wait for come over this link, too.
       onExecuted: () => {
         this.#countOpen(0, -weightBytes);

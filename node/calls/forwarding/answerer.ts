@@ -2,6 +2,7 @@
 
 import type { TableId } from "../../meta/ids.ts";
 import type { PeerLink, PeerLinkEvents } from "../../peers/peer-link.ts";
+import type { CancelReads, PopAnswer } from "../../wire/forwarding/closed-clients.ts";
 import type { Forward } from "../../wire/forwarding/forward.ts";
 import type { ForwardRun } from "../../wire/forwarding/forward-run.ts";
 import type { OutputLimit } from "../../wire/forwarding/output-limit.ts";
@@ -30,6 +31,9 @@ export class Answerer implements PeerLinkEvents {
     forwardRun: (link: PeerLink, id: number, message: ForwardRun) =>
       this.#forTable(message.table, () => this.#peers.get(link)?.onRun(id, message)),
     cancel: (link: PeerLink, id: number) => this.#peers.get(link)?.onCancel(id),
+    cancelReads: (link: PeerLink, _id: number, { lane }: CancelReads) => this.#peers.get(link)?.lanes.cancelReads(lane),
+    popAnswer: (link: PeerLink, id: number, { isWaiting }: PopAnswer) =>
+      this.#peers.get(link)?.onPopAnswer(id, isWaiting),
     watch: (link: PeerLink, id: number, message: Watch) => this.#peers.get(link)?.onWatch(id, message),
     laneWatch: (link: PeerLink, id: number, message: LaneWatch) => this.#peers.get(link)?.onLaneWatch(id, message),
     unwatch: (link: PeerLink, _id: number, { watchId }: Unwatch) => this.#peers.get(link)?.takeWatch(watchId)?.end(),

@@ -11,10 +11,15 @@ import type { ForwardReply } from "../../wire/forwarding/forward-reply.ts";
 import type { ForwardRunReply } from "../../wire/forwarding/forward-run.ts";
 import type { WatchMade } from "../../wire/forwarding/watch.ts";
 import { MAX_MESSAGE_BYTES } from "../../wire/frame.ts";
-import { LANES_VERSION, OUTPUT_LIMIT_VERSION, WATCH_MARKS_VERSION } from "../../wire/protocol-version.ts";
+import {
+  CLOSED_CLIENTS_VERSION,
+  LANES_VERSION,
+  OUTPUT_LIMIT_VERSION,
+  WATCH_MARKS_VERSION,
+} from "../../wire/protocol-version.ts";
 import { outcomeUnknownText } from "../replies/refusals.ts";
 import { render } from "../replies/replies.ts";
-import { LARGE_BYTES, LED_SLOTS, type SlotCall } from "../slot-call.ts";
+import { isBlocking, LARGE_BYTES, LED_SLOTS, type SlotCall } from "../slot-call.ts";
 import { AbandonedCall, type AskedCall, AskedRuns } from "./asked-runs.ts";
 import { ForwardRoom, isLarge } from "./forward-room.ts";
 
@@ -111,6 +116,22 @@ export class AskedPeer {
     else asked.onRefused();
   }
 
+  onOffer(id: number): void {
+    const asked = this.#alone.get(id);
+    const answer = (isWaiting: boolean): void => {
+      if (this.#alone.has(id)) this.link.send("popAnswer", id, { isWaiting });
+    };
+    if (asked?.onOffer === undefined) answer(false);
+    else asked.onOffer(answer);
+  }
+
+  /** Asks the peer to hand back the reads of a lane. A command in a run has no id by which it could be cancelled. */
+  cancelReads(lane: number): void {
+    if (this.link.version < CLOSED_CLIENTS_VERSION) return;
+    this.#runs.send();
+    this.link.send("cancelReads", 0, { lane });
+  }
+
   onRunReply(id: number, reply: ForwardRunReply): void {
     this.#runs.onReply(id, reply);
     this.#answerGoodbye();
@@ -171,6 +192,8 @@ export class AskedPeer {
     else {
       link.send("forward", id, message);
       asked.recall = () => link.send("cancel", id, {});
+      if (call.isWrite && isBlocking(call) && link.version >= CLOSED_CLIENTS_VERSION)
+        asked.onSentAsPop?.(() => link.send("popAnswer", id, { isWaiting: false }));
     }
   }
 

@@ -26,9 +26,13 @@ export interface AskedCall {
   readonly laneNumber: number;
   /** Is set where the peer can be asked to hand the call back. */
   recall: (() => void) | undefined;
+  /** For a blocking pop at a peer that makes offers: gets the function that reports that its client has stopped sending. */
+  onSentAsPop?(decline: () => void): void;
   /** The reply is `buf[start, end)`, valid during this call. */
   onReply(buf: Buffer, start: number, end: number): void;
   onLongReply(reply: Reply): void;
+  /** The peer offers elements to this blocked pop. `answer` must be called once, with whether the client still waits. */
+  onOffer?(answer: (isWaiting: boolean) => void): void;
   /** It was not executed. */
   onRefused(): void;
   /** The link broke before the answer. */

@@ -46,6 +46,7 @@ export class Asker implements PeerLinkEvents {
       this.#peerOf(link)?.onRunReply(id, reply),
     watchReply: (link: PeerLink, id: number, reply: WatchReply) => this.#peerOf(link)?.onWatchReply(id, reply),
     watchMade: (link: PeerLink, id: number, reply: WatchMade) => this.#peerOf(link)?.onWatchReply(id, reply),
+    popOffer: (link: PeerLink, id: number) => this.#peerOf(link)?.onOffer(id),
     goodbye: (link: PeerLink) => this.#peerOf(link)?.onGoodbye(),
   };
 

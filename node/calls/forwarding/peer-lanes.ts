@@ -13,7 +13,7 @@ import type { ReplyWriter } from "../../resp/reply.ts";
 import { FIRST_TRACKED_LANE } from "../../wire/bus/tracking.ts";
 import { Lane } from "../lane.ts";
 import type { CallWorld, OpenCall } from "../open-call.ts";
-import { LARGE_BYTES, type SlotCall } from "../slot-call.ts";
+import { isDataRead, LARGE_BYTES, type SlotCall } from "../slot-call.ts";
 import { REPLY_WINDOW_BYTES } from "./send-window.ts";
 
 /** Smaller replies are not counted: a whole window of them is small. */
@@ -85,6 +85,10 @@ export class PeerLanes {
   /** Hands back all that is not executed yet. */
   cancel(): void {
     for (const lane of [...this.#busy.values()]) lane.cancel();
+  }
+
+  cancelReads(key: number): void {
+    this.#busy.get(key)?.cancel(({ call }) => isDataRead(call));
   }
 
   #hasRoom(isLargeExpected: boolean): boolean {

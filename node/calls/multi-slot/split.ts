@@ -18,7 +18,6 @@ import type { NodeId } from "../../meta/ids.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
 import type { Protocol, ReplyWriter } from "../../resp/reply.ts";
 import { isErrorReply, isNilReply, lineEnd } from "../../resp/reply-scan.ts";
-import type { RouteTable } from "../core/route.ts";
 import type { CallWorld } from "../open-call.ts";
 import { errorReply, execAbortText } from "../replies/refusals.ts";
 import { render } from "../replies/replies.ts";
@@ -38,6 +37,7 @@ import { KeyRangeWalk } from "./key-range-walk.ts";
 import { OrderedWalk } from "./ordered-walk.ts";
 import { Parts } from "./parts.ts";
 import { askRandomKey } from "./random-key.ts";
+import { STOPPED, WalkCalls } from "./walk-calls.ts";
 
 /** Slots that are visited without letting others run in between. */
 const SLOTS_A_SLICE = 128;
@@ -74,7 +74,9 @@ export class SplitCalls {
         return new OrderedWalk(this.#world, this.#cursors, what).overTable(scan, () => this.#walkRecords(what, scan));
       if (command.isWalk) return this.#walkTable(what, reply);
       if (command.isWrite && table.isTogether) return { reply: this.#runAsOne(what) };
-      return fanOut?.over === "cursor" ? this.#scan(what, reply) : { reply: this.#runOnLeaders(what) };
+      return fanOut?.over === "cursor"
+        ? this.#scan(what, reply)
+        : this.#start(what, (calls) => this.#runOnLeaders(what, calls));
     });
   }
 
@@ -93,17 +95,23 @@ export class SplitCalls {
     return taskOf(what, node, (reply) => {
       const slots = table?.slotsOf(what.table.id, node) ?? [];
       if (what.command.isWalk) return this.#beginWalk(what, reply)?.overSlots(slots);
-      return { reply: this.#runOnSlots(what, slots) };
+      return this.#start(what, (calls) => this.#runOnSlots(what, slots, calls));
     });
+  }
+
+  /** A read stops when its task is hurried. A write goes on to its last slot. */
+  #start({ table, command }: TableCommand, makeReply: (calls: WalkCalls) => Promise<Buffer>): RunningTask {
+    const calls = new WalkCalls(this.#world, table.id);
+    return command.isWrite ? { reply: makeReply(calls) } : calls.run(() => makeReply(calls));
   }
 
   /** Answers without the ordered index. */
   #walkRecords(what: TableCommand, { kind, search }: OrderedScan): RunningTask {
     if (kind === "scan") {
       const join = new ScanJoin(what.argv, what.table.slots, new Set(slotsOfSearch(what.table, search)));
-      return { reply: this.#scanOn(what, join) };
+      return this.#start(what, (calls) => this.#scanOn(what, join, calls));
     }
-    if (kind === "keys") return { reply: this.#runOnLeaders(what) };
+    if (kind === "keys") return this.#start(what, (calls) => this.#runOnLeaders(what, calls));
     let task: RunningTask | undefined;
     const error = render(what.protocol, (reply) => {
       task = this.#walkTable(what, reply);
@@ -154,31 +162,34 @@ export class SplitCalls {
     return Buffer.from(reply.toString().replace(execAbortText(""), ""));
   }
 
-  async #runOnLeaders(what: TableCommand): Promise<Buffer> {
+  async #runOnLeaders(what: TableCommand, calls: WalkCalls): Promise<Buffer> {
     const { id, isConsistent } = what.table;
-    if (isConsistent) return await this.#runOnSlots(what, allSlotsOf(what));
+    if (isConsistent) return await this.#runOnSlots(what, allSlotsOf(what), calls);
     const routes = this.#world.routes.table;
     if (routes === undefined || routes.hasLeaderless(id)) return errorReply(ERRORS.slotNotServed);
-    return this.#join(what, await Promise.all(routes.leaders(id).map((node) => this.#askLeader(what, node, routes))));
+    // A peer is asked once for all that it leads. If it goes by another topology, these slots are called one by one.
+    const askLeader = async (node: NodeId): Promise<Buffer> => {
+      const [reply = STOPPED] = await calls.ask([this.callOfLeader(what, node)]);
+      return reply === STOPPED ? this.#runOnSlots(what, routes.slotsOf(id, node), calls) : reply;
+    };
+    return this.#join(what, await Promise.all(routes.leaders(id).map(askLeader)));
   }
 
-  /** A peer is asked once for all that it leads. If it goes by another topology, these slots are called one by one. */
-  async #askLeader(what: TableCommand, node: NodeId, routes: RouteTable): Promise<Buffer> {
-    const [reply] = await new Parts(this.#world).ask([this.callOfLeader(what, node)]);
-    return reply?.length ? reply : this.#runOnSlots(what, routes.slotsOf(what.table.id, node));
-  }
-
-  async #runOnSlots(what: TableCommand, slots: readonly number[]): Promise<Buffer> {
+  async #runOnSlots(what: TableCommand, slots: readonly number[], calls: WalkCalls): Promise<Buffer> {
     const { table, protocol, command, argv } = what;
     const { fanOut } = command;
     if (fanOut?.over === "leaders" && fanOut.join === "anyValue") return await this.#runOnAnySlot(what, slots);
     const parts = new Parts(this.#world);
     const replies: Buffer[] = [];
     // KEYS reads whole slots: one at a time, so that only one slot's records are in memory.
-    const sliceSize = fanOut?.over === "leaders" && fanOut.join === "arrays" ? 1 : SLOTS_A_SLICE;
+    const readsAll = fanOut?.over === "leaders" && fanOut.join === "arrays";
+    const sliceSize = readsAll ? 1 : SLOTS_A_SLICE;
     for (let from = 0; from < slots.length; from += sliceSize) {
-      const slice = slots.slice(from, from + sliceSize);
-      replies.push(...(await parts.ask(slice.map((slot) => commandCall({ table, slot, protocol }, command, argv)))));
+      if (calls.isStopped) return STOPPED;
+      const slice = slots
+        .slice(from, from + sliceSize)
+        .map((slot) => commandCall({ table, slot, protocol }, command, argv));
+      replies.push(...(await (readsAll ? calls.askInTurn(slice, parts) : calls.ask(slice, parts))));
     }
     return this.#join(what, replies);
   }
@@ -221,18 +232,23 @@ export class SplitCalls {
     const parts = new Parts(this.#world);
     const first = join.isDone ? [] : parts.run([questionOf(what, join)]);
     if (first instanceof Promise) {
-      const added = first.then(([answer]) => join.add(answer as Buffer));
-      return { reply: added.then(() => this.#scanOn(what, join, parts)) };
+      const asked = { reply: first.then(([answer]) => (answer?.length ? answer : STOPPED)), hurry: () => parts.cancel() };
+      return this.#start(what, async (calls) => {
+        join.add(await calls.follow(() => asked));
+        return await this.#scanOn(what, join, calls);
+      });
     }
     for (const answer of first) join.add(answer);
     // That answer is safe to send only with this turn's replies, so a call that needs more slots asks for it again.
-    if (!join.isDone) return { reply: this.#scanOn(what, new ScanJoin(what.argv, what.table.slots)) };
+    if (!join.isDone)
+      return this.#start(what, (calls) => this.#scanOn(what, new ScanJoin(what.argv, what.table.slots), calls));
     join.write(reply);
     return undefined;
   }
 
-  async #scanOn(what: TableCommand, join: ScanJoin, parts = new Parts(this.#world)): Promise<Buffer> {
-    while (!join.isDone) join.add((await parts.ask([questionOf(what, join)]))[0] as Buffer);
+  async #scanOn(what: TableCommand, join: ScanJoin, calls: WalkCalls): Promise<Buffer> {
+    const parts = new Parts(this.#world);
+    while (!join.isDone) join.add((await calls.ask([questionOf(what, join)], parts))[0] as Buffer);
     return render(what.protocol, (reply) => join.write(reply));
   }
 }
@@ -248,5 +264,8 @@ function allSlotsOf({ table }: TableCommand): number[] {
 
 function taskOf({ table, protocol, command, argv }: TableCommand, node: NodeId, run: Task["run"]): TaskCall {
   const isQuick = command.isQuick && command.fanOut?.over === "keys";
-  return taskCall({ table, slot: LED_SLOTS, protocol }, { node, argv, isWrite: command.isWrite, isQuick, run });
+  return taskCall(
+    { table, slot: LED_SLOTS, protocol },
+    { node, argv, isWrite: command.isWrite, isQuick, run, dataCommand: command },
+  );
 }

@@ -17,7 +17,10 @@ import { errorReply } from "../replies/refusals.ts";
 import { type CallTarget, commandCall, type RunningTask, type SlotCall } from "../slot-call.ts";
 import { Parts } from "./parts.ts";
 
-/** The reply of a walk whose client has gone, or whose node is leaving. No client reads it. */
+/**
+ * The reply of a walk whose client has gone, or whose node is leaving. No client reads it. A peer hands such a walk back, and only
+ * one before protocol 10 sends this text.
+ */
 export const STOPPED = errorReply("TRYAGAIN the scan was stopped");
 /** Values that are read without letting others run in between. */
 const STEP_VALUES = 128;

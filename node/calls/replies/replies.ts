@@ -2,6 +2,7 @@
 
 import { copyOfRange } from "../../base/bytes/bytes.ts";
 import { type Protocol, ReplyWriter } from "../../resp/reply.ts";
+import type { PopClient } from "../blocking/offer.ts";
 import { errorReply, STALE_READ, UNCOMMITTED_READ } from "./refusals.ts";
 
 /** The RESP bytes of one reply, in pieces that nobody changes. A long reply is never joined on its way to a client. */
@@ -17,6 +18,8 @@ export interface ReplyTaker {
   answerRange?(buf: Buffer, start: number, end: number): void;
   /** The call was executed here, and its reply is still to come. */
   onExecuted?(): void;
+  /** Set for a blocking pop of a peer that answers offers. */
+  readonly popClient?: PopClient | undefined;
   /** Closes the connection of a client, which then gets no reply. */
   hangUp?(why: string): void;
 }

@@ -4,6 +4,7 @@
  */
 
 import type { Clock, Timer } from "../../base/clock.ts";
+import { isDataRead } from "../../calls/slot-call.ts";
 import { isNilReply } from "../../resp/reply-scan.ts";
 import type { Client } from "../client.ts";
 import type { PendingReply } from "../state/reply-queue.ts";
@@ -39,7 +40,7 @@ export class Ending {
   readonly #parts: ConnectionParts;
   readonly #clock: Clock;
   /** How the blocking command is being ended. */
-  #leaving: "timeout" | "silently" | undefined;
+  #leaving: "ended" | "silently" | undefined;
   /** Set once the socket is closed while commands are left: it ends them in any case. */
   #orphanTimer: Timer | undefined;
   #endTimer: Timer | undefined;
@@ -73,6 +74,7 @@ export class Ending {
 
   onSocketEnd(): void {
     this.#noteGivenUp();
+    this.#connection.session.lane.abandonReads();
     this.endInput();
   }
 
@@ -92,7 +94,7 @@ export class Ending {
     this.#releaseLater();
     output.discard();
     this.endInput();
-    connection.session.lane.cancel(({ call }) => call.kind === "command" && !call.isWrite);
+    connection.session.lane.cancel(({ call }) => isDataRead(call));
   }
 
   /**
@@ -102,9 +104,9 @@ export class Ending {
   leaveBlocked(): void {
     const { blocking, isClosed } = this.#connection;
     if (!blocking?.isBlocked || isClosed || this.#leaving === "silently") return;
-    // A leader can hand back a command that it has not tried yet. A timeout makes it try, which matters if more commands follow.
+    // A leader can hand back a command that it has not tried yet. With `ended` it tries once, which matters if more commands follow.
     const hasMore = this.#parts.source.decoder.bufferedBytes > 0;
-    const how = hasMore && this.#orphanTimer === undefined && !this.isDraining ? "timeout" : "silently";
+    const how = hasMore && this.#orphanTimer === undefined && !this.isDraining ? "ended" : "silently";
     if (how === this.#leaving) return;
     this.#leaving = how;
     blocking.unblock(how);

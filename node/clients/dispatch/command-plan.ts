@@ -1,12 +1,9 @@
 /** A command on this node: its record, and its counters (INFO commandstats). There is one for each command. */
 
 import { rowOfKind } from "../../calls/command-counts.ts";
-import type { Command } from "../../commands/table/command.ts";
+import { type Command, mayServeBlocked } from "../../commands/table/command.ts";
 import { LatencyHistogram } from "../admin/latency-histogram.ts";
 import type { Session } from "../commands/session.ts";
-
-/** The groups of commands whose keys a client can block on. */
-const AWAITED_GROUPS: readonly string[] = ["list", "sorted-set", "stream"];
 
 export class CommandPlan {
   readonly command: Command<Session>;
@@ -23,10 +20,7 @@ export class CommandPlan {
   constructor(command: Command<Session>) {
     this.command = command;
     this.countsRow = rowOfKind(command.scope !== "data" ? "other" : command.isWrite ? "write" : "read");
-    this.mayServeBlocked =
-      command.scope === "data"
-        ? (command.isProgram && command.isWrite) || (command.isLimited && AWAITED_GROUPS.includes(command.group))
-        : command.isExec;
+    this.mayServeBlocked = command.scope === "data" ? mayServeBlocked(command) : command.isExec;
   }
 
   resetStatistics(): void {

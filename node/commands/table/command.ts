@@ -287,6 +287,14 @@ export function isPlainWrite({ isWrite, traits }: DataCommand): boolean {
   return isWrite && !traits.includes("script");
 }
 
+/** The groups of commands whose keys a client can block on. */
+const AWAITED_GROUPS: readonly CommandGroup[] = ["list", "sorted-set", "stream"];
+
+/** Whether the command can add an element that a blocked client waits for. */
+export function mayServeBlocked(command: DataCommand): boolean {
+  return (command.isProgram && command.isWrite) || (command.isLimited && AWAITED_GROUPS.includes(command.group));
+}
+
 /** Whether the command may wait for data with these arguments. XREAD does so only with BLOCK. */
 export function mayBlock(command: DataCommand, argv: Argv): boolean {
   return command.isBlocking && (command.reading?.asksToWait(argv) ?? true);

@@ -123,12 +123,12 @@ describe.each([0, 1])("at node %i", (node) => {
     await expectScore(2);
   });
 
-  test("a read is given up as soon as it is repeated", async () => {
+  test("a read gets the reply of its repeat", async () => {
     const { send, goOn } = await start(node);
     const read = command("ZINTERCARD", "2", "{b}today", "{b}today");
     const [first, second] = [await send(read, GIVE_UP_MS), await send(read)];
-    await first.expect(`-${REPEATED}\r\n`);
     goOn();
+    await first.expect(STORED);
     await second.expect(STORED);
   });
 });

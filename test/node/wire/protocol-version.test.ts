@@ -16,5 +16,5 @@ it("chooses the newest version that both speak, or none", () => {
 });
 
 it("still speaks the version that it was first released with", () => {
-  expect([OLDEST_PROTOCOL_VERSION, NEWEST_PROTOCOL_VERSION]).toEqual([3, 9]);
+  expect([OLDEST_PROTOCOL_VERSION, NEWEST_PROTOCOL_VERSION]).toEqual([3, 10]);
 });

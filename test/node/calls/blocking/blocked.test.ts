@@ -155,7 +155,7 @@ it("a client that waits for data goes on waiting while its slot has no leader, a
 });
 
 it("CLIENT UNBLOCK takes nothing away that a peer has served already", async () => {
-  const own = await start({ nodeCount: 2 });
+  const own = await start({ nodeCount: 2, links: { version: 9 } });
   const [pusher, asker, client] = [await own.client(0), await own.client(1), await own.client(1)];
   client.send(command("BLPOP", "l", 0));
   await waitFor(() => own.links.arrived.length === 1);

@@ -214,9 +214,9 @@ it("a further WATCH at a peer misses no change of the keys before it", async () 
 it("an element that a peer has popped reaches a client that has stopped sending meanwhile", async () => {
   const { links, client, atLeader, own } = await start();
   const release = links.hold("answers");
-  client.send(command("BLPOP", "l", 0));
-  await waitFor(() => links.arrived.length === 1);
   await atLeader.send(command("RPUSH", "l", 1)).expect(":1\r\n");
+  client.send(command("BLPOP", "l", 0));
+  await waitFor(async () => (await atLeader.ask("LLEN", "l")) === 0);
   client.socket.end();
   await (await own.client(1)).send(command("PING")).expect("+PONG\r\n");
   release();

@@ -89,8 +89,8 @@ describe("the handshake", () => {
 
   it("opens both sides when everything fits", () => {
     const { a, b, said } = talk(dialer(), acceptor());
-    expect(a).toEqual({ kind: "open", peer: B, version: 9 });
-    expect(b).toEqual({ kind: "open", peer: A, version: 9 });
+    expect(a).toEqual({ kind: "open", peer: B, version: 10 });
+    expect(b).toEqual({ kind: "open", peer: A, version: 10 });
     expect(said.map(({ type }) => type)).toEqual([1, 2, 3, 4]);
   });
 

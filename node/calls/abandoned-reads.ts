@@ -1,0 +1,145 @@
+/**
+ * Identical reads of connections that have stopped sending share one execution. A client that times out closes and sends its
+ * read again, so executing each would keep the node busy long after the clients have gone. None may be dropped either, because
+ * a close looks like the half-close of a client that still reads.
+ *
+ * The newest read of a group is its runner. The others are stopped, and get the runner's reply.
+ *
+ * Invariants
+ * 1. A read gets only the reply of an execution that began after it did, so no reply is stale.
+ * 2. The read of a connection that is still open is never stopped, but it may be a runner.
+ * 3. A group that has waited for MAX_SHARED_WAIT_MS keeps its runner, so endless repeats starve nobody. One such group runs at a time.
+ *    So closed connections have at most two executions of a read.
+ */
+
+import { assert } from "../base/assert.ts";
+import { type Clock, nextTurn } from "../base/clock.ts";
+import { sizeOfPieces } from "../wire/pieces.ts";
+import type { Reply } from "./replies/replies.ts";
+import { isBlocking, LARGE_BYTES, type SlotCall } from "./slot-call.ts";
+
+export const MAX_SHARED_WAIT_MS = 10_000;
+
+export interface SharedRead {
+  readonly call: SlotCall;
+  readonly outputLimitBytes: number;
+  /** From `nextNumber`, when its execution began. */
+  readonly readNumber: number;
+  /** Whether its client has stopped sending, and waits for no other call. */
+  readonly isAbandoned: boolean;
+  /** Ends its execution, and keeps its place in the lane. */
+  stop(): StoppedRead;
+}
+
+export interface StoppedRead {
+  /** Does nothing if its connection is gone. */
+  answer(reply: Reply): void;
+  /** Executes it after all. Undefined if its connection is gone. */
+  restart(): SharedRead | undefined;
+}
+
+interface Group {
+  readonly name: string;
+  readonly sinceMs: number;
+  /** At most one for each connection. */
+  readonly stopped: StoppedRead[];
+  runner: SharedRead;
+}
+
+/** Whether the call is a read whose work may grow with the data, and whose reply depends only on its arguments and the data. */
+export function isShareable(call: SlotCall): boolean {
+  if (call.isWrite || (call.kind !== "command" && call.kind !== "task")) return false;
+  const command = call.kind === "task" ? call.dataCommand : call.command;
+  return command?.isQuick === false && !command.isRandom && !isBlocking(call) && call.weightBytes <= LARGE_BYTES;
+}
+
+export class AbandonedReads {
+  readonly #clock: Clock;
+  /** The groups whose runner a newer read replaces, by name. */
+  readonly #joinable = new Map<string, Group>();
+  /** The groups that keep their runner, by name. */
+  readonly #finishing = new Map<string, Group>();
+  readonly #byRunner = new Map<SharedRead, Group>();
+  #lastNumber = 0;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  nextNumber(): number {
+    return ++this.#lastNumber;
+  }
+
+  /** To be called when a shareable read has begun, and again when its client stops sending. */
+  note(read: SharedRead): void {
+    if ((this.#joinable.size === 0 && !read.isAbandoned) || this.#byRunner.has(read)) return;
+    const name = nameOf(read);
+    this.#finishIfOverdue(name);
+    const group = this.#joinable.get(name);
+    const newer = [this.#finishing.get(name), group].find((one) => one && one.runner.readNumber > read.readNumber);
+    if (newer !== undefined) {
+      if (read.isAbandoned) newer.stopped.push(read.stop());
+    } else if (group !== undefined) {
+      const former = group.runner;
+      if (!former.isAbandoned && !read.isAbandoned) return;
+      this.#setRunner(group, read);
+      if (former.isAbandoned) group.stopped.push(former.stop());
+    } else if (read.isAbandoned) {
+      const created: Group = { name, sinceMs: this.#clock.monotonicMs(), stopped: [], runner: read };
+      this.#joinable.set(name, created);
+      this.#byRunner.set(read, created);
+    }
+  }
+
+  /** A shareable read has its reply. That is empty if the read was cancelled, and another of its group then runs instead. */
+  onReply(read: SharedRead, reply: Reply): void {
+    const group = this.#byRunner.get(read);
+    if (group === undefined) return;
+    while (reply.length === 0 && group.stopped.length > 0) {
+      const next = group.stopped.pop()?.restart();
+      if (next === undefined) continue;
+      this.#setRunner(group, next);
+      return;
+    }
+    this.#byRunner.delete(read);
+    (this.#joinable.get(group.name) === group ? this.#joinable : this.#finishing).delete(group.name);
+    void deliver(group.stopped, reply);
+  }
+
+  isRunner(read: SharedRead): boolean {
+    return this.#byRunner.has(read);
+  }
+
+  #finishIfOverdue(name: string): void {
+    const group = this.#joinable.get(name);
+    if (group === undefined || this.#finishing.has(name)) return;
+    if (this.#clock.monotonicMs() - group.sinceMs < MAX_SHARED_WAIT_MS) return;
+    this.#joinable.delete(name);
+    this.#finishing.set(name, group);
+  }
+
+  #setRunner(group: Group, read: SharedRead): void {
+    assert(read.readNumber > group.runner.readNumber, "a shared read is replaced only by a newer one");
+    this.#byRunner.delete(group.runner);
+    this.#byRunner.set(read, group);
+    group.runner = read;
+  }
+}
+
+/** A reply counts as its client's memory until the socket turns out to be closed, so large ones are spread over several turns. */
+async function deliver(reads: readonly StoppedRead[], reply: Reply): Promise<void> {
+  const countPerTurn = Math.ceil(LARGE_BYTES / Math.max(1, sizeOfPieces(reply)));
+  for (const [i, read] of reads.entries()) {
+    if (i % countPerTurn === 0) await nextTurn();
+    read.answer(reply);
+  }
+}
+
+function nameOf({ call, outputLimitBytes }: SharedRead): string {
+  assert(call.kind === "command" || call.kind === "task", "a shared read has arguments");
+  const { table, protocol, argv } = call;
+  let name = `${table.id} ${argv.database} ${protocol} ${outputLimitBytes}`;
+  for (let i = 0; i < argv.count; i++)
+    name += ` ${argv.lengthOf(i)} ${argv.buf.toString("latin1", argv.start(i), argv.end(i))}`;
+  return name;
+}

@@ -1,0 +1,15 @@
+/** Lets a pop wait until this node has seen every close that has reached its clients' sockets. */
+
+import type { OfferedNode } from "./offer.ts";
+
+export class SocketPoll implements OfferedNode {
+  lateCount = 0;
+  /** Set if the sockets are on I/O threads. */
+  pollThreads: ((done: () => void) => void) | undefined;
+
+  catchUp(done: () => void): void {
+    if (this.pollThreads !== undefined) this.pollThreads(done);
+    // The first callback may run before the event loop has polled again.
+    else setImmediate(() => setImmediate(done));
+  }
+}

@@ -1,0 +1,130 @@
+/** Clients send the same read and close. The read misses in one slot until the test lets it go on, and executions are counted. */
+
+import { describe, expect, onTestFinished, test, vi } from "vitest";
+import { present } from "../../../node/base/assert.ts";
+import { MAX_SHARED_WAIT_MS } from "../../../node/calls/abandoned-reads.ts";
+import { tableId } from "../../../node/meta/ids.ts";
+import type { RespClient } from "../../support/clients/resp-client.ts";
+import { VirtualClock } from "../../support/clocks/virtual-clock.ts";
+import { openHarness } from "../../support/nodes/open-nodes.ts";
+import { waitFor } from "../../support/wait-for.ts";
+
+/** Node 0 leads the key b, and node 1 the key c. Only the slot of b is slow. */
+async function start(node: number, read: string, version = 10) {
+  const clock = new VirtualClock();
+  const harness = await openHarness({
+    nodeCount: 2,
+    clock,
+    links: { version },
+    tables: [{ name: "default", slots: 4 }],
+  });
+  onTestFinished(() => void vi.restoreAllMocks());
+  const other = await harness.client(node, "RPUSH b 1", "SET c 1");
+  const [expected] = await other.askAll([read]);
+  const slot = present(harness.executors.find(tableId(1), 0), "the slot of b");
+  const execute = slot.execute.bind(slot);
+  const gate = Promise.withResolvers<void>();
+  let [isSlow, executionCount] = [true, 0];
+  vi.spyOn(slot, "loaded").mockReturnValue(gate.promise);
+  vi.spyOn(slot, "execute").mockImplementation((command, argv, reply) => {
+    const isCounted = read.toLowerCase().startsWith(command.name);
+    if (isCounted && isSlow) return "miss";
+    if (isCounted) executionCount++;
+    return execute(command, argv, reply);
+  });
+  const connectionOf = (id: number) =>
+    [...harness.node(node).server.clients.all()].find(({ session }) => session.id === id);
+
+  async function send(...lines: string[]) {
+    const client: RespClient = await harness.client(node);
+    const id = Number(await client.ask("CLIENT", "ID"));
+    const replies = client.pipeline(...(lines.length > 0 ? lines : [read]));
+    await waitFor(() => connectionOf(id)?.queue.isEmpty === false);
+    const end = async (): Promise<void> => {
+      client.socket.end();
+      await waitFor(() => connectionOf(id)?.session.lane.hasInputEnded);
+    };
+    return { id, client, replies, end };
+  }
+  async function abandon(...lines: string[]) {
+    const sent = await send(...lines);
+    await sent.end();
+    return sent;
+  }
+  /** Returns the clients' replies, and how often the slow slot has executed the read. */
+  async function finish(clients: readonly { replies: Promise<unknown[]> }[]) {
+    await other.ask("LLEN", "b");
+    isSlow = false;
+    gate.resolve();
+    const replies = (await Promise.all(clients.map((one) => one.replies))).flat();
+    await waitFor(() => harness.node(node).calls.asker.inFlightCount === 0);
+    return { replies, executionCount };
+  }
+  return { clock, other, expected, send, abandon, finish, connectionOf };
+}
+
+describe.each([0, 1])("at node %i", (node) => {
+  describe.each(["KEYS *", "SCAN 0 COUNT 1000", "LRANGE b 0 -1"])("%s", (read) => {
+    test("closed connections share one execution, in whichever order they close, and all get the reply", async () => {
+      const { expected, send, abandon, finish } = await start(node, read);
+      const clients = [await send(), await send(), await send()];
+      for (const at of [1, 0, 2]) await clients[at]?.end();
+      clients.push(await abandon(), await abandon());
+      expect(await finish(clients)).toEqual({ replies: clients.map(() => expected), executionCount: 1 });
+    });
+
+    test("a retry replaces the abandoned read, and open connections keep their own executions", async () => {
+      const { expected, send, abandon, finish } = await start(node, read);
+      const clients = [await abandon(), await send(), await send()];
+      expect(await finish(clients)).toEqual({ replies: clients.map(() => expected), executionCount: 2 });
+    });
+
+    test("another read of the group runs if the runner's connection is reset or killed", async () => {
+      const { other, expected, send, abandon, finish, connectionOf } = await start(node, read);
+      const clients = [await abandon(), await abandon()];
+      const [killed, reset] = [await abandon(), await send()];
+      reset.client.socket.resetAndDestroy();
+      await waitFor(() => connectionOf(reset.id) === undefined);
+      await other.ask("CLIENT", "KILL", "ID", killed.id);
+      expect(await finish(clients)).toEqual({ replies: [expected, expected], executionCount: 1 });
+    });
+  });
+
+  test("a shared reply has every write that was acknowledged before its read was sent", async () => {
+    const { other, abandon, finish } = await start(node, "KEYS *");
+    await abandon();
+    await other.ask("SET", "{c}later", 1);
+    expect((await finish([await abandon()])).replies[0]).toContain("{c}later");
+  });
+
+  test("reads with other arguments or another database are not merged", async () => {
+    const { abandon, finish } = await start(node, "KEYS b");
+    const clients = [await abandon(), await abandon("KEYS c"), await abandon("SELECT 1", "KEYS b")];
+    expect((await finish(clients)).replies).toEqual([["b"], ["c"], "OK", []]);
+  });
+
+  test("a write behind an abandoned read is executed after it", async () => {
+    const { abandon, finish } = await start(node, "LRANGE b 0 -1");
+    const first = await abandon("LRANGE b 0 -1", "RPUSH b 2");
+    await abandon();
+    expect((await finish([first])).replies).toEqual([["1"], 2]);
+  });
+});
+
+test("under endless repeats, one execution goes on to its end, and one more serves the rest", async () => {
+  const { clock, expected, abandon, finish } = await start(0, "LRANGE b 0 -1");
+  const clients = [];
+  for (let i = 0; i < 5; i++) {
+    clients.push(await abandon());
+    clock.advance(MAX_SHARED_WAIT_MS);
+  }
+  expect(await finish(clients)).toEqual({ replies: clients.map(() => expected), executionCount: 2 });
+});
+
+test("a leader of protocol 9 executes each forwarded read, and each client gets one reply", async () => {
+  const { expected, abandon, finish } = await start(1, "LRANGE b 0 -1", 9);
+  expect(await finish([await abandon(), await abandon()])).toEqual({
+    replies: [expected, expected],
+    executionCount: 2,
+  });
+});

@@ -1,0 +1,264 @@
+/** Blocked pops whose clients the leader cannot see. Node 0 leads the keys a and b, and timers run only when a test says so. */
+
+import { describe, expect, onTestFinished, test, vi } from "vitest";
+import { nextTurn } from "../../../../node/base/clock.ts";
+import { OFFER_MS } from "../../../../node/calls/blocking/offer.ts";
+import type { Hold } from "../../../../node/calls/scripts/table-holds.ts";
+import { RespClient } from "../../../support/clients/resp-client.ts";
+import { block, keepsJob, QUEUE_KINDS } from "../../../support/clients/stopping-workers.ts";
+import type { HarnessLinkOptions } from "../../../support/nodes/harness-links.ts";
+import { MovingSlots } from "../../../support/nodes/moving-slots.ts";
+import { openHarness, openNodes } from "../../../support/nodes/open-nodes.ts";
+import { seeds } from "../../../support/random-budget.ts";
+import { RandomSource } from "../../../support/random-commands/family.ts";
+import { waitFor } from "../../../support/wait-for.ts";
+
+async function start(links: HarnessLinkOptions = {}) {
+  const slots = await new MovingSlots(links).start();
+  const { harness } = slots;
+  onTestFinished(() => harness.stop());
+  const neighbours = await Promise.all([0, 1, 2].map((node) => harness.client(node)));
+  const wait = async (node: number, pop = "BLPOP b 0") => {
+    const clients = { worker: await harness.client(node), neighbour: neighbours[node] as RespClient };
+    const { id, replies } = await block(clients, pop, "b");
+    return { ...clients, id, reply: replies.then(([first]) => first, String) };
+  };
+  return { slots, harness, wait, producer: await harness.client(0) };
+}
+
+describe.each(QUEUE_KINDS)("$pop", (kind) => {
+  test.each(["", "; QUIT"])(
+    "takes no job if the push reaches the leader before the close (pipeline%s)",
+    async (rest) => {
+      const { slots, harness, wait, producer } = await start();
+      const run = (line: string) => producer.askAll([line.replaceAll("@", "b")]);
+      await run(kind.create ?? "PING");
+      const stopped = await wait(1, kind.pop + rest);
+      const release = harness.links.hold("requests");
+      stopped.worker.socket.end();
+      await run(kind.push);
+      release();
+      await stopped.worker.closed();
+      expect(`${await run(kind.take)}`).toContain("job");
+
+      const next = await wait(1, kind.pop);
+      await run(kind.push);
+      expect(`${await next.reply}`).toContain("job");
+      expect(await run(kind.take)).toEqual([null]);
+      expect(slots.node(0).calls.blocked.reserved.isAny).toBe(false);
+    },
+  );
+});
+
+test("no job goes to a worker that has closed on an I/O thread, wherever it and the producer are", async () => {
+  const tables = [{ name: "default", slots: 4 }];
+  const harness = await openHarness({ nodeCount: 2, tables, server: { ioThreads: 2 } });
+  for (const nodes of ["00", "01", "10", "11"]) {
+    const [at, from] = [...nodes].map(Number);
+    const others = { neighbour: await harness.client(at), producer: await harness.client(from) };
+    for (const kind of QUEUE_KINDS)
+      expect(await keepsJob({ ...others, worker: await harness.client(at) }, kind, "b"), kind.pop).toBe(true);
+  }
+});
+
+test.each([
+  ["at the leader, after a forwarded push", 0, "BLPOP b 0"],
+  ["at another node", 1, "BLPOP b 0"],
+  ["over several slots", 1, "XREADGROUP GROUP g w BLOCK 0 STREAMS b c > >"],
+])("a pop waits for a poll of the I/O threads %s", async (_name, node, pop) => {
+  const { slots, harness, wait, producer } = await start();
+  const isStream = pop.startsWith("X");
+  const polls: (() => void)[] = [];
+  slots.node(node).calls.sockets.pollThreads = (done) => polls.push(done);
+  if (isStream) await producer.askAll(["XGROUP CREATE b g $ MKSTREAM", "XGROUP CREATE c g $ MKSTREAM"]);
+  const { worker } = await wait(node, pop);
+  await harness.client(2, isStream ? "XADD b 1 name job" : "RPUSH b job");
+  await waitFor(() => polls.length > 0);
+  worker.socket.end();
+  await slots.settle();
+  for (const done of polls) done();
+  await worker.closed();
+  expect(`${await producer.askAll([isStream ? "XREADGROUP GROUP g o STREAMS b >" : "LPOP b"])}`).toContain("job");
+});
+
+test.each([9, 10])("protocol %i serves the waiters of all nodes in order, before the next command", async (version) => {
+  const { wait, producer } = await start({ version });
+  const waiters = [await wait(1), await wait(0), await wait(2, "BLMPOP 0 1 b LEFT COUNT 2"), await wait(1)];
+  expect(await producer.askAll(["RPUSH b 1 2 3 4 5 6", "LPOP b", "EXISTS b"])).toEqual([6, "6", 0]);
+  expect((await Promise.all(waiters.map(({ reply }) => reply))).map(String)).toEqual(["b,1", "b,2", "b,3,4", "b,5"]);
+});
+
+test("a consistent table keeps the job of a closed worker, and serves one that stays", async () => {
+  const nodes = await openNodes({ slots: 4, isConsistent: true });
+  const leader = await nodes.elected();
+  const { port } = nodes.node(nodes.node(0) === leader ? 1 : 0);
+  const clients = { worker: new RespClient(port), neighbour: new RespClient(port), producer: new RespClient(leader.port) };
+  onTestFinished(() => {
+    for (const client of Object.values(clients)) client.close();
+  });
+  for (const kind of QUEUE_KINDS)
+    expect(await keepsJob({ ...clients, worker: new RespClient(port) }, kind, "b"), kind.pop).toBe(true);
+  const { replies } = await block(clients, "BRPOP a b 0", "b");
+  expect(await clients.producer.askAll(["RPUSH b x", "LLEN b"])).toEqual([1, 0]);
+  expect(await replies).toEqual([["b", "x"]]);
+});
+
+test("CLIENT UNBLOCK behind a claim loses no job", async () => {
+  const { slots, harness, wait, producer } = await start();
+  const { id, neighbour, reply } = await wait(1);
+  const release = harness.links.hold("requests");
+  await producer.ask("RPUSH", "b", "x");
+  await slots.settle();
+  await neighbour.ask("CLIENT", "UNBLOCK", id);
+  release();
+  expect([await reply, await producer.ask("LLEN", "b")]).toEqual([["b", "x"], 0]);
+});
+
+test("the next command sees the end of a chain of moves", async () => {
+  const { wait, producer } = await start();
+  await wait(1, "BLMOVE b {b}2 LEFT LEFT 0");
+  await wait(2, "BLMOVE {b}2 {b}3 LEFT LEFT 0");
+  expect(await producer.askAll(["RPUSH b x", "LLEN {b}2", "LPOP {b}3"])).toEqual([1, 0, "x"]);
+});
+
+test("a stalled node delays a queue once, and its workers keep their places", async () => {
+  const { slots, harness, wait, producer } = await start();
+  const [closed, first, second, local] = [await wait(1), await wait(1), await wait(1), await wait(0)];
+  const release = harness.links.hold("answers");
+  await producer.ask("RPUSH", "b", 1);
+  await slots.clock.advanceAsync(OFFER_MS);
+  expect(await local.reply).toEqual(["b", "1"]);
+  closed.worker.close();
+  expect(await producer.askAll(["RPUSH b 2 3", "LLEN b"])).toEqual([2, 2]);
+  release();
+  expect(`${[await first.reply, await second.reply]}`).toBe("b,2,b,3");
+});
+
+test("an answer for a job that is gone does not claim a later one", async () => {
+  const { slots, harness, wait, producer } = await start();
+  const { worker } = await wait(1);
+  const release = harness.links.hold("requests");
+  await producer.askAll(["RPUSH b 1"]);
+  await slots.settle();
+  await slots.clock.advanceAsync(OFFER_MS);
+  await producer.askAll(["LPOP b", "RPUSH b 2"]);
+  const releaseAnswers = harness.links.hold("answers");
+  release();
+  await slots.settle();
+  worker.socket.end();
+  releaseAnswers();
+  await worker.closed();
+  expect(await producer.ask("LPOP", "b")).toBe("2");
+});
+
+describe("while an offer is unanswered", () => {
+  async function offer(pop = "BLPOP b 0") {
+    const started = await start();
+    const [first, second] = [await started.wait(1, pop), await started.wait(2, pop)];
+    const release = started.harness.links.hold("answers");
+    await started.producer.ask("RPUSH", "b", "x");
+    return { ...started, first, second, release };
+  }
+
+  test("a timeout waits for the answer", async () => {
+    const { slots, first, second, release } = await offer("BLPOP b 0.01");
+    await slots.clock.advanceAsync(10);
+    release();
+    expect([await first.reply, await second.reply]).toEqual([["b", "x"], null]);
+  });
+
+  test.each(["KILL ID @", "UNBLOCK @ ERROR"])(
+    "CLIENT %s passes the job on, even to an overdue waiter",
+    async (line) => {
+      const { slots, first, second, release } = await offer("BLPOP b 0.01");
+      await slots.clock.advanceAsync(10);
+      await first.neighbour.askAll([`CLIENT ${line.replace("@", `${first.id}`)}`]);
+      release();
+      expect(await second.reply).toEqual(["b", "x"]);
+    },
+  );
+
+  test("a hand-over keeps the job for the worker that stays", async () => {
+    const { slots, first, second, release } = await offer();
+    slots.move(0, 1);
+    await slots.settle();
+    first.worker.close();
+    release();
+    expect(await second.reply).toEqual(["b", "x"]);
+  });
+
+  test("a broken link leaves the job in its queue", async () => {
+    const { harness, producer } = await offer();
+    harness.links.disconnect();
+    expect(await producer.ask("LPOP", "b")).toBe("x");
+    await harness.links.connect();
+  });
+
+  test("pushes go on, but do not overtake a pop that waits", async () => {
+    const { slots, harness, producer, release } = await offer();
+    await producer.ask("RPUSH", "b", "y");
+    (await harness.client(0)).send("BLPOP {b}other b 0\r\n").socket.end();
+    await slots.settle();
+    const replies = producer.askAll(["RPUSH {b}other z", "LLEN {b}other"]);
+    await slots.settle();
+    release();
+    expect(await replies).toEqual([1, 1]);
+  });
+
+  test("a push to the worker's second key goes to the next worker", async () => {
+    const { producer, first, second, release } = await offer("BLPOP b {b}2 0");
+    await producer.ask("RPUSH", "{b}2", "y");
+    release();
+    expect(`${[await first.reply, await second.reply]}`).toBe("b,x,{b}2,y");
+  });
+
+  test("a long script that begins keeps the pop waiting", async () => {
+    const { slots, first, release } = await offer();
+    const { holds } = slots.node(0).calls.scripting;
+    const [find, waits] = [vi.spyOn(holds, "find").mockReturnValue({} as Hold), vi.spyOn(holds, "wait")];
+    const index = slots.indexOf(0);
+    release();
+    await waitFor(() => waits.mock.calls.length > 0);
+    expect(slots.indexOf(0)).toBe(index);
+    find.mockRestore();
+    await slots.clock.advanceAsync(1);
+    expect(await first.reply).toEqual(["b", "x"]);
+  });
+});
+
+test.each(seeds({ first: 1, count: 3 }))(
+  "each job is delivered once under stops, stalls, timeouts and hand-overs, seed %i",
+  async (seed) => {
+    const { slots, harness, producer } = await start();
+    const random = new RandomSource(seed);
+    const jobs = Array.from({ length: 200 }, (_, i) => `job${i}`);
+    const [left, delivered, workers] = [[...jobs], [] as string[], [] as RespClient[]];
+    const pops = ["BLPOP b {b}2 0", "BRPOP {b}2 b 0.02", "BLMPOP 0 2 b {b}2 LEFT COUNT 3", "BLPOP b {b}2 c 0"];
+    const work = async (worker: RespClient): Promise<void> => {
+      workers.push(worker);
+      while (worker.isOpen && !worker.socket.writableEnded) {
+        const replies = await worker.pipeline(random.pick(pops)).catch(() => []);
+        delivered.push(...(`${replies}`.match(/job\d+/g) ?? []));
+      }
+    };
+    let release: (() => void) | undefined;
+    for (let step = 0; delivered.length < jobs.length && step < 50_000; step++) {
+      if (workers.length < 6) void work(await harness.client(random.integer(0, 2)));
+      if (release !== undefined && random.chance(0.1)) release = void release();
+      slots.clock.advance(random.integer(0, 10));
+      await nextTurn();
+      // The last jobs must arrive without the help of new workers.
+      if (left.length === 0) continue;
+      if (random.chance(0.05)) workers.shift()?.socket.end();
+      if (random.chance(0.03)) release ??= harness.links.hold(random.pick(["requests", "answers"] as const));
+      if (random.chance(0.1))
+        void producer.pipeline(["RPUSH", random.pick(["b", "{b}2"]), ...left.splice(0, random.integer(1, 3))]);
+      if (random.chance(0.01)) {
+        await slots.fence(0);
+        slots.move(0, random.integer(0, 2));
+      }
+    }
+    release?.();
+    expect(delivered.toSorted()).toEqual(jobs.toSorted());
+  },
+);
