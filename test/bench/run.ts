@@ -10,6 +10,7 @@
  * The parts `beyond-memory-keys`, `beyond-memory-30gb` and `beyond-memory-zstd` need the same, and take `--data-scale` too.
  * The first two run only where they are named. They take `--root CHECKOUT`, and `--keep DIRECTORY` to reuse their data in later runs.
  * The part `large-commands` takes `--cases zunionstore,lrem`, and `--root CHECKOUT` to measure another checkout's program.
+ * The part `queues` compares with `--root CHECKOUT`. The part `abandoned-reads` measures that checkout, and takes `--data-scale 10`.
  * The part `kvrocks` needs micromamba, and takes `--cases mset,lpush`.
  * The part `modules` needs micromamba. `--quick` gives it a tenth of its data.
  * The parts `backup` and `standby` need micromamba and 30 GB of disk, and run only where they are named. `backup` takes `--data-scale` too.
@@ -25,6 +26,7 @@ import { benchBeyondMemory } from "./beyond-memory/beyond-memory.ts";
 import { benchCompression } from "./beyond-memory/compression.ts";
 import { LARGE_DATA, TENFOLD_DATA, USUAL_DATA } from "./beyond-memory/data-sets.ts";
 import { benchGrowth, MANY_BYTES, MANY_KEYS } from "./beyond-memory/growth.ts";
+import { benchAbandonedReads } from "./cluster/abandoned-reads.ts";
 import { benchBackup } from "./cluster/backup.ts";
 import { benchConsistent } from "./cluster/consistent.ts";
 import { benchFailover } from "./cluster/failover.ts";
@@ -33,6 +35,7 @@ import { benchForwardedTls } from "./cluster/forwarded-tls.ts";
 import { benchIdleSlots } from "./cluster/idle-slots.ts";
 import { benchBesideKvrocks } from "./cluster/kvrocks.ts";
 import { benchMoves, type MoveOptions } from "./cluster/moves.ts";
+import { benchQueues } from "./cluster/queues.ts";
 import { benchSlowFollower } from "./cluster/slow-follower.ts";
 import { benchStandby } from "./cluster/standby.ts";
 import { judgeBesideRedis } from "./harness/judge-rows.ts";
@@ -69,6 +72,8 @@ const PARTS: Readonly<Record<string, readonly [title: string, run: (options: Ben
   kvrocks: ["Beside Kvrocks", benchBesideKvrocks],
   forwarded: ["Forwarded", benchForwarded],
   "forwarded-tls": ["Forwarded over TLS", benchForwardedTls],
+  queues: ["Workers at a node that does not lead", benchQueues],
+  "abandoned-reads": ["Reads whose clients have gone", benchAbandonedReads],
   neighbours: ["One table beside another", () => benchNeighbours(0)],
   "neighbours-io-threads": ["One table beside another, with an I/O thread", () => benchNeighbours(1)],
   "large-commands": ["Commands over many keys or elements", benchLargeCommands],

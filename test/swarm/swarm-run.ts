@@ -30,6 +30,7 @@ import { UNDISTURBED } from "./checks/promises.ts";
 import { checkSlotCopies } from "./checks/slot-copies.ts";
 import { Standby } from "./checks/standby.ts";
 import { listHitByEdit, listStepErrors, promiseInStep, type StepFacts } from "./checks/step-promise.ts";
+import { stopWorkers } from "./checks/stopped-workers.ts";
 import { Stuck, Verdict } from "./checks/verdict.ts";
 import { Load } from "./clients/load.ts";
 import { readSequences } from "./clients/read-sequence.ts";
@@ -199,11 +200,14 @@ export class SwarmRun {
     await fault.end?.(scene);
     await this.#finishApply(step, await applying);
     await this.#settle();
+    const keepsJobs = this.#options.program.version.localeCompare("0.6.0", "en", { numeric: true }) >= 0;
+    const lostJobs = keepsJobs ? await stopWorkers(scene) : [];
 
     const starved = this.#starvation
       .take()
       .filter(({ name }) => !hit.includes(name) && [...cluster.nodes, ...cluster.managers].includes(name));
     const finalFacts = { ...facts, isStarved: starved.length > 0 };
+    if (!finalFacts.isStarved) this.verdict.fail("lost job", ...lostJobs);
     const exits = (cluster.record?.exits ?? []).filter(({ at }) => at >= startTime);
     const promises = new Map(this.#tables.map((table) => [table, promiseInStep(table, finalFacts)]));
     const starvedMs = Math.min(...starved.map(({ sinceMs }) => sinceMs));
