@@ -123,7 +123,19 @@ export function watchCall(
 
 export function taskCall({ table, slot, protocol }: CallTarget, task: Task): TaskCall {
   const { node, argv, isWrite, isQuick = false, run, dataCommand } = task;
-  return { kind: "task", table, slot, protocol, isWrite, weightBytes: weigh(argv), node, argv, isQuick, run, dataCommand };
+  return {
+    kind: "task",
+    table,
+    slot,
+    protocol,
+    isWrite,
+    weightBytes: weigh(argv),
+    node,
+    argv,
+    isQuick,
+    run,
+    dataCommand,
+  };
 }
 
 /** Whether its work is in proportion to its weight. */

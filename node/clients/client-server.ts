@@ -216,7 +216,10 @@ export class ClientServer implements Service {
     });
   }
 
-  #createSockets({ ioThreads = 0, openFiles }: ClientServerOptions, { log, node, calls }: ClientServerDeps): SocketHost {
+  #createSockets(
+    { ioThreads = 0, openFiles }: ClientServerOptions,
+    { log, node, calls }: ClientServerDeps,
+  ): SocketHost {
     const onHandshakeFailed = (address: string, why: string) => {
       this.#failedHandshakes++;
       log.debug({ address, why }, "a client's handshake of TLS failed");

@@ -232,7 +232,10 @@ export class SplitCalls {
     const parts = new Parts(this.#world);
     const first = join.isDone ? [] : parts.run([questionOf(what, join)]);
     if (first instanceof Promise) {
-      const asked = { reply: first.then(([answer]) => (answer?.length ? answer : STOPPED)), hurry: () => parts.cancel() };
+      const asked = {
+        reply: first.then(([answer]) => (answer?.length ? answer : STOPPED)),
+        hurry: () => parts.cancel(),
+      };
       return this.#start(what, async (calls) => {
         join.add(await calls.follow(() => asked));
         return await this.#scanOn(what, join, calls);

@@ -92,7 +92,11 @@ test("a consistent table keeps the job of a closed worker, and serves one that s
   const nodes = await openNodes({ slots: 4, isConsistent: true });
   const leader = await nodes.elected();
   const { port } = nodes.node(nodes.node(0) === leader ? 1 : 0);
-  const clients = { worker: new RespClient(port), neighbour: new RespClient(port), producer: new RespClient(leader.port) };
+  const clients = {
+    worker: new RespClient(port),
+    neighbour: new RespClient(port),
+    producer: new RespClient(leader.port),
+  };
   onTestFinished(() => {
     for (const client of Object.values(clients)) client.close();
   });

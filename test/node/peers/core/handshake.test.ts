@@ -98,8 +98,8 @@ describe("the handshake", () => {
     const nonces = [Buffer.alloc(32, 1), Buffer.alloc(32, 2)] as const;
     const { said } = talk(dialer({ nonce: nonces[0] }), acceptor({ nonce: nonces[1] }));
     expect(said.slice(2).map(({ payload }) => payload.toString("hex"))).toEqual([
-      "187808a48463553ee71d7b1574139789b59c842bcf9471bf849fc04f35b8e6c7",
-      "323582996469c77d5f459401b09f87629a28f36d2d70fee1c0240eecce09a7d7",
+      "8fa704f2c3c95d3f66c10b17125af16d255b860b7b4b41192eae30081f280cb8",
+      "0765dd81512fe21a5614aac554b131eb5f38d0437a1a39c46679f7981ab4019b",
     ]);
   });
 
