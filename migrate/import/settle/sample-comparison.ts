@@ -46,7 +46,11 @@ export async function compareSample(names: RecentNames, job: ComparedEnds, clock
     // The follower reports the keys that it could not read, so they are no losses here.
     const check = createCheck(ends, job.plan, { ...findings, losses: [] });
     const drawn = (await drawKeys(ends.source, job.plan.source)).map((key) => ({ key, database }));
-    await settleAll([...new Map(drawn.map((name) => [idOf(name), name])).values()].map(check));
+    // The stream settler checks every stream, without reading its entries.
+    const checkUnlessStream = async (name: KeyName) => {
+      if (String(await unlessRefused(ends.source.call(["TYPE", name.key]))) !== "stream") await check(name);
+    };
+    await settleAll([...new Map(drawn.map((name) => [idOf(name), name])).values()].map(checkUnlessStream));
   };
   await settleAll([...job.ends].map(checkRandom));
   const newest = names.listNewest(MAX_KEYS);
