@@ -70,7 +70,10 @@ export class Cutover {
       follower.requestPass({ reason });
       this.#hasFinalPass = true;
     }
-    return { kind: "refused", reason: "each full pass was followed by the need for another (see the import's output)" };
+    const hint = this.#deps.steps.mayMissEvictions
+      ? "the target may be full, and hides its evictions: allow INFO stats there"
+      : "see the import's output";
+    return { kind: "refused", reason: `each full pass was followed by the need for another (${hint})` };
   }
 
   async #runHurried(): Promise<CutoverResult | undefined> {
