@@ -47,6 +47,8 @@ export class MemoryAccount {
   #collectedMs = Number.NEGATIVE_INFINITY;
   /** The most that was free since the last collection. What was allocated since may be garbage by now. */
   #mostFreeBytes = Number.POSITIVE_INFINITY;
+  /** The same, if the cache gave up all that it can, including its dirty and pinned entries. */
+  #reachableBytes = Number.POSITIVE_INFINITY;
   /** The most that the rest of the process has ever left for the cache and for requests. */
   #mostLeftBytes = 0;
   /** The largest recent request. */
@@ -68,11 +70,11 @@ export class MemoryAccount {
   hasRoom(sizeBytes: number): boolean {
     if (sizeBytes > this.#limits.bufferBytes) return false;
     let freeBytes = this.#measureFree();
-    const mayHelp = this.#mayFree(sizeBytes) && this.#couldFit(sizeBytes, this.#mostFreeBytes);
+    const mayHelp = this.#mayFree(sizeBytes) && sizeBytes <= Math.min(this.#reachableBytes, this.capacityBytes);
     const isCollected = sizeBytes > freeBytes && (mayHelp || this.#isCollectionDue);
     if (isCollected) freeBytes = this.#collect();
     if (sizeBytes > this.capacityBytes) return false;
-    if (isCollected) freeBytes = this.#shrinkCache(this.#couldFit(sizeBytes, freeBytes) ? sizeBytes : 0, freeBytes);
+    if (isCollected) freeBytes = this.#shrinkCache(sizeBytes <= this.#reachableBytes ? sizeBytes : 0, freeBytes);
     this.#noteRequest(sizeBytes);
     this.#allowCache(freeBytes);
     return sizeBytes <= freeBytes;
@@ -95,24 +97,20 @@ export class MemoryAccount {
   }
 
   #measureFree(): number {
-    const freeBytes = Math.min(
-      this.#limits.bufferBytes - this.#deps.bufferBytes(),
-      this.#limits.processBytes - this.#deps.processBytes(),
-    );
+    const { cache } = this.#deps;
+    const forBuffersBytes = this.#limits.bufferBytes - this.#deps.bufferBytes();
+    const forProcessBytes = this.#limits.processBytes - this.#deps.processBytes();
+    const freeBytes = Math.min(forBuffersBytes, forProcessBytes);
+    const spareBytes = cache.sizeBytes - cache.keptBytes;
+    const reachableBytes = Math.min(forBuffersBytes + spareBytes, forProcessBytes + FREED_FACTOR * spareBytes);
+    this.#reachableBytes = Math.max(this.#reachableBytes, reachableBytes);
     this.#mostFreeBytes = Math.max(this.#mostFreeBytes, freeBytes);
-    this.#mostLeftBytes = Math.max(this.#mostLeftBytes, freeBytes + this.#deps.cache.sizeBytes);
+    this.#mostLeftBytes = Math.max(this.#mostLeftBytes, freeBytes + cache.sizeBytes);
     return freeBytes;
   }
 
   get #isCollectionDue(): boolean {
     return this.#deps.clock.monotonicMs() - this.#collectedMs >= COLLECT_EVERY_MS;
-  }
-
-  /** Whether a request would fit if the cache gave up all that it can, including its dirty and pinned entries. */
-  #couldFit(sizeBytes: number, freeBytes: number): boolean {
-    const { cache } = this.#deps;
-    const reachableBytes = freeBytes + FREED_FACTOR * (cache.sizeBytes - cache.keptBytes);
-    return sizeBytes <= Math.min(reachableBytes, this.capacityBytes);
   }
 
   #mayFree(sizeBytes: number): boolean {
@@ -139,6 +137,7 @@ export class MemoryAccount {
     this.#deps.collect();
     this.#collectedMs = this.#deps.clock.monotonicMs();
     this.#mostFreeBytes = Number.NEGATIVE_INFINITY;
+    this.#reachableBytes = Number.NEGATIVE_INFINITY;
     return this.#measureFree();
   }
 
