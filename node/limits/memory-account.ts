@@ -4,13 +4,14 @@
  *
  * Invariants
  * 1. A request is refused only if it does not fit after garbage was collected, even with the memory that the cache can give up.
- * 2. The cache does not shrink for garbage, or for a request that would still not fit afterwards.
+ * 2. The cache does not shrink for a request that would still not fit afterwards. For garbage, it gives up only the GarbageReserve.
  * 3. The cache grows back, but for a few seconds not into memory that was requested.
  * 4. Collections that cannot help are at least `COLLECT_EVERY_MS` apart, so that other clients are served in between.
  */
 
 import type { Clock } from "../base/clock.ts";
 import type { ElasticCache } from "../engine/cache/elastic-cache.ts";
+import { GarbageReserve } from "./garbage-reserve.ts";
 
 export interface MemoryAccountDeps {
   /** Bytes of all buffers, with the cache and with garbage. */
@@ -33,6 +34,8 @@ export interface AccountLimits {
 const COLLECT_EVERY_MS = 250;
 /** The cache gives up more than is missing, so that the next request needs no collection. */
 const SLACK = { shareOfBuffers: 1 / 12, mostBytes: 64 * 1024 * 1024 };
+/** The largest GarbageReserve, as a multiple of the slack. */
+const RESERVE_SLACKS = 3;
 /** A collection is worth its time if it may free this share of the slack. */
 const WORTHWHILE_SHARE = 1 / 4;
 /** The time after which the cache may use half of the memory that was requested. */
@@ -44,6 +47,7 @@ export class MemoryAccount {
   readonly #limits: AccountLimits;
   readonly #deps: MemoryAccountDeps;
   readonly #slackBytes: number;
+  readonly #reserve: GarbageReserve;
   #collectedMs = Number.NEGATIVE_INFINITY;
   /** The most that was free since the last collection. What was allocated since may be garbage by now. */
   #mostFreeBytes = Number.POSITIVE_INFINITY;
@@ -58,6 +62,7 @@ export class MemoryAccount {
     this.#limits = limits;
     this.#deps = deps;
     this.#slackBytes = Math.min(SLACK.mostBytes, SLACK.shareOfBuffers * limits.bufferBytes);
+    this.#reserve = new GarbageReserve(RESERVE_SLACKS * this.#slackBytes, deps.clock);
     this.#measureFree();
   }
 
@@ -122,8 +127,9 @@ export class MemoryAccount {
   /** `freeBytes` was measured after a collection. Returns the bytes that are free afterwards. */
   #shrinkCache(sizeBytes: number, freeBytes: number): number {
     const { cache, clock } = this.#deps;
-    const missingBytes = sizeBytes + this.#slackBytes - freeBytes;
-    if (missingBytes <= this.#slackBytes / 2) return freeBytes;
+    const spareBytes = this.#slackBytes + this.#reserve.sizeBytes;
+    const missingBytes = sizeBytes + spareBytes - freeBytes;
+    if (missingBytes <= spareBytes / 2) return freeBytes;
     this.#noteRequest(sizeBytes + this.#slackBytes);
     const beforeBytes = cache.sizeBytes;
     const targetBytes = beforeBytes - missingBytes;
@@ -134,8 +140,12 @@ export class MemoryAccount {
   }
 
   #collect(): number {
+    const { clock, processBytes } = this.#deps;
+    const before = { atMs: clock.monotonicMs(), sizeBytes: processBytes() };
     this.#deps.collect();
-    this.#collectedMs = this.#deps.clock.monotonicMs();
+    this.#collectedMs = clock.monotonicMs();
+    if (before.sizeBytes - processBytes() >= WORTHWHILE_SHARE * this.#slackBytes)
+      this.#reserve.noteCollection(this.#collectedMs - before.atMs);
     this.#mostFreeBytes = Number.NEGATIVE_INFINITY;
     this.#reachableBytes = Number.NEGATIVE_INFINITY;
     return this.#measureFree();
@@ -151,6 +161,6 @@ export class MemoryAccount {
   }
 
   #allowCache(freeBytes: number): void {
-    this.#deps.cache.allow(freeBytes - this.#requestedBytes);
+    this.#deps.cache.allow(freeBytes - this.#requestedBytes - this.#reserve.sizeBytes);
   }
 }

@@ -5,7 +5,7 @@ import { VirtualClock } from "../../support/clocks/virtual-clock.ts";
 const FLOOR_BYTES = 500;
 
 /** Buffers may take 12,000 bytes, so the slack is 1,000. The cache has 8,000, and 2,000 are in use beside it. */
-function setUp() {
+function setUp({ collectionMs = 0 } = {}) {
   const clock = new VirtualClock();
   const state = { cacheBytes: 8000, usedBytes: 2000, garbageBytes: 0, otherBytes: 0, spareBytes: 0, collections: 0 };
   const bufferBytes = () => state.cacheBytes + state.usedBytes + state.garbageBytes;
@@ -17,6 +17,7 @@ function setUp() {
       processBytes: () => bufferBytes() + state.otherBytes,
       collect: () => {
         state.collections++;
+        if (collectionMs > 0) clock.advance(collectionMs);
         state.garbageBytes = 0;
       },
       cache: {
@@ -40,6 +41,25 @@ function setUp() {
   );
   return { clock, state, account };
 }
+
+test("under a stream of garbage, the cache leaves room for fewer collections, and gets it back afterwards", () => {
+  const { clock, state, account } = setUp({ collectionMs: 100 });
+  const run = (stepCount: number, garbageBytes: number) => {
+    for (let step = 0; step < stepCount; step++) {
+      clock.advance(100);
+      state.garbageBytes += garbageBytes;
+      account.balance();
+      state.cacheBytes += Math.min(100, Math.max(0, state.spareBytes));
+    }
+  };
+  run(300, 300);
+  // With the slack alone, the 90,000 bytes of garbage take more than 90 collections.
+  expect(state.collections).toBeLessThan(50);
+  expect(state.cacheBytes).toBeGreaterThanOrEqual(6000);
+  state.garbageBytes = 0;
+  run(600, 0);
+  expect(state.cacheBytes).toBeGreaterThan(9900);
+});
 
 test("a request that fits costs no collection, and garbage goes before the cache", () => {
   const { state, account } = setUp();

@@ -1,0 +1,37 @@
+/**
+ * Memory that the cache leaves free for garbage while the node produces much of it. Close to its limit, a node would otherwise
+ * stop for a full collection after every few megabytes, and spend a third of its time in them.
+ *
+ * The reserve grows with the time that those collections take, and decays without them. So it settles where they take a few
+ * percent of the time.
+ */
+
+import type { Clock } from "../base/clock.ts";
+
+/** Collections that take this long in all make the reserve as large as it gets. */
+const FULL_AFTER_MS = 500;
+const HALF_LIFE_MS = 10_000;
+
+export class GarbageReserve {
+  readonly #maxBytes: number;
+  readonly #clock: Clock;
+  #last = { share: 0, atMs: 0 };
+
+  constructor(maxBytes: number, clock: Clock) {
+    this.#maxBytes = maxBytes;
+    this.#clock = clock;
+  }
+
+  get sizeBytes(): number {
+    return this.#share * this.#maxBytes;
+  }
+
+  /** Counts a forced collection that has just freed memory. */
+  noteCollection(durationMs: number): void {
+    this.#last = { share: Math.min(1, this.#share + durationMs / FULL_AFTER_MS), atMs: this.#clock.monotonicMs() };
+  }
+
+  get #share(): number {
+    return this.#last.share / 2 ** ((this.#clock.monotonicMs() - this.#last.atMs) / HALF_LIFE_MS);
+  }
+}
