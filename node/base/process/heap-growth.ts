@@ -11,6 +11,8 @@ const TUNE_EVERY_MS = 1000;
 /** What the heap and new buffers together may grow by between two full collections: this share of the memory, at most. */
 const GROWTH_SHARE = 1 / 12;
 const MAX_GROWTH_BYTES = 128 * 1024 * 1024;
+/** A larger heap grows by V8's own rule. */
+const LEAST_GROWTH_PERCENT = 50;
 /** With this much memory, garbage and free pages of some hundred megabytes take nothing from a node's cache. */
 const ROOMY_BYTES = 2 * 1024 * 1024 * 1024;
 const REUSED = { largestBytes: 4 * 1024 * 1024, keptBytes: 32 * 1024 * 1024 };
@@ -45,5 +47,5 @@ export function tuneBufferGrowth(clock: Clock, memoryBytes: number): void {
 /** 0 leaves it to V8. */
 function growthPercent(heapBytes: number, memoryBytes: number): number {
   const percent = Math.floor((100 * Math.min(MAX_GROWTH_BYTES, GROWTH_SHARE * memoryBytes)) / heapBytes);
-  return percent < 100 ? 0 : percent;
+  return percent < LEAST_GROWTH_PERCENT ? 0 : percent;
 }

@@ -9,9 +9,10 @@
  */
 
 import { present } from "../../base/assert.ts";
-import { readU48, writeU48 } from "../../base/bytes/bytes.ts";
+import { copyOfRange, readU48, writeU48 } from "../../base/bytes/bytes.ts";
 import type { HashKey } from "../../base/bytes/hash.ts";
 import type { Clock } from "../../base/clock.ts";
+import { noteValues } from "../../base/network/large-reads.ts";
 import { Prng } from "../../base/prng.ts";
 import type { Steps } from "../../base/steps.ts";
 import { type AtCommit, steppingOf } from "../../commands/steps/in-steps.ts";
@@ -30,7 +31,7 @@ import { type PageNumber, type Transaction, type TreeId, View } from "../../engi
 import { ReadOnlyTransaction } from "../../engine/transactions/read-only-transaction.ts";
 import { isStoredPage, TrialTransaction } from "../../engine/transactions/trial-transaction.ts";
 import { FIRST_DRAFT_TREE, type ValueDraft } from "../../engine/transactions/value-draft.ts";
-import { LEAF_MAX_BYTES } from "../../engine/trees/page.ts";
+import { BYTES, LEAF_MAX_BYTES } from "../../engine/trees/page.ts";
 import { DESCRIPTOR_BYTES } from "../../engine/trees/tree-pages.ts";
 import type { ReplyWriter } from "../../resp/reply.ts";
 import type { BatchStep } from "../executor.ts";
@@ -255,13 +256,19 @@ class SlotReader extends ReadOnlyTransaction {
   readPage(tree: TreeId, page: PageNumber, out: View): void {
     if (this.show(this.#pages.get(tree)?.get(page), out)) return;
     const bytes = this.#copyPage(tree, page);
+    this.show(bytes, out);
+    // A string is read in order. Copies of its leaves that were kept would grow old, and wait for a full garbage collection.
+    if (bytes[0] === BYTES) noteValues(bytes.length);
+    else this.#keepPage(tree, page, bytes);
+  }
+
+  #keepPage(tree: TreeId, page: PageNumber, bytes: Buffer): void {
     if (this.#keptBytes >= MAX_KEPT_BYTES) {
       this.#pages.clear();
       this.#keptBytes = 0;
     }
     this.#keptBytes += Math.max(bytes.length, LEAF_MAX_BYTES);
     this.#pages.set(tree, (this.#pages.get(tree) ?? new Map<PageNumber, Buffer>()).set(page, bytes));
-    this.show(bytes, out);
   }
 
   #copyPage(tree: TreeId, page: PageNumber): Buffer {
@@ -269,7 +276,7 @@ class SlotReader extends ReadOnlyTransaction {
     data.begin(this.#stamp);
     try {
       data.tx.readPage(tree, page, view);
-      return Buffer.from(view.buf.subarray(view.start, view.end));
+      return copyOfRange(view.buf, view.start, view.end);
     } finally {
       data.rollback();
     }
