@@ -116,15 +116,18 @@ function sizeOf({ args, clientName }: SlowEntry): number {
 function shorten({ argv, queued = [] }: SlowCommand): Buffer[] {
   const count = argv.count + queued.length;
   const shown = count > MAX_ARGUMENTS ? MAX_ARGUMENTS - 1 : count;
+  const shownAt = redact(argv);
   const args = Array.from({ length: shown }, (_, i) =>
-    i < argv.count ? headOf(shownAt(argv, i)) : headOf(lineOf(queued[i - argv.count] as Argv)),
+    i < argv.count ? headOf(shownAt(i)) : headOf(lineOf(queued[i - argv.count] as Argv)),
   );
   if (shown < count) args.push(Buffer.from(`... (${count - shown} more arguments)`));
   return args;
 }
 
-function shownAt(argv: Argv, index: number): Buffer {
-  return secretsOf(argv)(index) ? Buffer.from(REDACTED) : argv.view(index);
+/** Returns a reader of the arguments that hides passwords. */
+function redact(argv: Argv): (index: number) => Buffer {
+  const isSecret = secretsOf(argv);
+  return (index) => (isSecret(index) ? Buffer.from(REDACTED) : argv.view(index));
 }
 
 function headOf(part: Buffer): Buffer {
@@ -135,8 +138,9 @@ function headOf(part: Buffer): Buffer {
 
 /** As much of a command as may be shown, in one piece. */
 function lineOf(argv: Argv): Buffer {
+  const shownAt = redact(argv);
   const words = Array.from({ length: Math.min(argv.count, MAX_ARGUMENTS) }, (_, i) => {
-    const word = shownAt(argv, i).subarray(0, MAX_ARGUMENT_BYTES);
+    const word = shownAt(i).subarray(0, MAX_ARGUMENT_BYTES);
     return i === 0 ? word : Buffer.concat([SPACE, word]);
   });
   return Buffer.concat(words);

@@ -27,14 +27,16 @@ export function deliverNew(
   const { cursor } = entries;
   const advance = (stamp?.level ?? LAG_LEVEL) >= LAG_LEVEL ? advanceGroup : advanceGroupAtLevel2;
   replyEntries(reply, entries, { from, to });
+  let mayBePending = !isAcknowledged;
   for (let rank = from; rank < to; rank++) {
     if (rank === from) entries.seek(from);
     else cursor.next();
     const id = readId(cursor.key.buf, cursor.key.start);
     advance(stream, group, { id, rank });
     // After XGROUP SETID the entry may be pending already, also for another consumer.
-    if (!isAcknowledged)
-      group.putPending({ id, owner, deliveredMs: tx.nowMs, deliveryCount: 1n }, group.findPending(id));
+    if (rank === from && to - from > 1) mayBePending &&= !group.pending(id).next().done;
+    const before = mayBePending ? group.findPending(id) : undefined;
+    if (!isAcknowledged) group.putPending({ id, owner, deliveredMs: tx.nowMs, deliveryCount: 1n }, before);
   }
   group.store();
 }
