@@ -181,6 +181,8 @@ export class FollowerStream {
     this.#leaveStream();
     this.#channel = undefined;
     this.#isBehindCopy = false;
+    // The next leader may still have the log that this replica needs.
+    this.#awaitsDeletion = false;
     this.#state = "away";
   }
 

@@ -90,6 +90,10 @@ export class MoveProgress {
     return copy && keepsFailing(copy) ? `${copy.failure?.count} times: ${copy.failure?.reason}` : undefined;
   }
 
+  lastFailureOf(replica: Replica): string | undefined {
+    return this.#copyOf(replica)?.failure?.reason;
+  }
+
   measure(state: ClusterState): Measure {
     const measure = { count: 0, missingBytes: 0, missingShare: 0 };
     this.#awaited = new Set();

@@ -167,11 +167,15 @@ export class RunningMoves {
     if (lacksWillingHeir(state, slot)) return undefined;
     const isStalled = stageOf(slot) !== "removing" && this.#deps.progress.idleMs >= AWAY_MS;
     const areAlive = [leaderNodeOf(slot), nodeOf(slot, slot.move?.to)].every((node) => node && view.isAlive(node));
-    if (isStalled && areAlive) return "no progress for five minutes; check the link between the nodes";
+    const learner = slot.replicas.find(({ id, isLearner }) => isLearner && id === slot.move?.to);
+    if (isStalled && areAlive) {
+      // A leader can pause for this long after a failed copy.
+      const reason = learner && this.#deps.progress.lastFailureOf(learner);
+      return `no progress for five minutes; ${reason ? `the last copy failed: ${reason}` : "check the link between the nodes"}`;
+    }
     const handOverCount = this.#departures.get(slot.move?.from)?.handOverTerms.size ?? 0;
     if (stageOf(slot) === "handingOver" && handOverCount >= MAX_FAILURES)
       return `${MAX_FAILURES} times no follower caught up for the hand-over`;
-    const learner = slot.replicas.find(({ id, isLearner }) => isLearner && id === slot.move?.to);
     return learner && this.#deps.progress.failureOf(learner);
   }
 

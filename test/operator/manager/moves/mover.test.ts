@@ -237,6 +237,15 @@ describe("faults", () => {
     ]);
   });
 
+  test("a move that stalls after a failed copy reports the cause of that failure", async () => {
+    const { play } = await amidCopies();
+    play.node(3).copying = { copiedBytes: 0, failure: { count: 2, reason: "raise copyLogBytes" } };
+    await play.pass(310_000);
+    expect(summaryOf(play)?.obstacles).toMatchObject([
+      { reason: "MoveFailed", text: expect.stringContaining("raise copyLogBytes") },
+    ]);
+  });
+
   test("a target that failed is tried again when it has gained room, each time later", async () => {
     const { play } = await amidCopies();
     const isBlocked = () => summaryOf(play)?.obstacles.some(({ reason }) => reason === "MoveFailed");
