@@ -16,7 +16,7 @@ import { assert } from "../base/assert.ts";
 import { type Clock, nextTurn } from "../base/clock.ts";
 import { sizeOfPieces } from "../wire/pieces.ts";
 import type { Reply } from "./replies/replies.ts";
-import { isBlocking, LARGE_BYTES, type SlotCall } from "./slot-call.ts";
+import { isBlocking, LARGE_BYTES, nameOfArguments, type SlotCall } from "./slot-call.ts";
 
 export const MAX_SHARED_WAIT_MS = 10_000;
 
@@ -137,9 +137,5 @@ async function deliver(reads: readonly StoppedRead[], reply: Reply): Promise<voi
 
 function nameOf({ call, outputLimitBytes }: SharedRead): string {
   assert(call.kind === "command" || call.kind === "task", "a shared read has arguments");
-  const { table, protocol, argv } = call;
-  let name = `${table.id} ${argv.database} ${protocol} ${outputLimitBytes}`;
-  for (let i = 0; i < argv.count; i++)
-    name += ` ${argv.lengthOf(i)} ${argv.buf.toString("latin1", argv.start(i), argv.end(i))}`;
-  return name;
+  return `${call.protocol} ${outputLimitBytes} ${nameOfArguments(call)}`;
 }

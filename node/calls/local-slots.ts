@@ -19,6 +19,7 @@ import { findLock, type GateDeps, type GatePace, type GateWait, isLight, passGat
 import { execAbortText, failureText } from "./replies/refusals.ts";
 import type { LogEnd } from "./replies/unconfirmed-groups.ts";
 import { ReadAhead } from "./scheduling/read-ahead.ts";
+import { ScanLoads } from "./scheduling/scan-loads.ts";
 import { stepsOf } from "./scripts/sliced-call.ts";
 import type { RunningTask, SlotCall, TaskCall } from "./slot-call.ts";
 
@@ -61,6 +62,7 @@ export class LocalSlots {
   outputLimitBytes = Number.POSITIVE_INFINITY;
   readonly readAhead: ReadAhead;
   readonly #deps: LocalSlotsDeps;
+  readonly #scanLoads = new ScanLoads();
   readonly #gateDeps: GateDeps;
   /** The lane of the call that is being executed. */
   #pace: Pace | undefined;
@@ -83,7 +85,9 @@ export class LocalSlots {
     if (call.table.isConsistent && executor?.isConsistent === false) return "elsewhere";
     const stop = passGates(call, pace, this.#gateDeps);
     if (stop !== undefined) return typeof stop === "string" ? stop : refuseOrWait(call, stop, reply);
-    const isUntimed = isLight(call) || !pace.takesTurns;
+    const isSmall = isLight(call);
+    if (!isSmall && this.#scanLoads.find(call) !== undefined) return "miss";
+    const isUntimed = isSmall || !pace.takesTurns;
     const outerLimitBytes = this.outputLimitBytes;
     this.#pace = pace;
     reply.isRedis74 = call.table.isRedis74;
@@ -100,6 +104,11 @@ export class LocalSlots {
   /** Resolves when a call that was `locked` may be tried again. Its arguments must stay valid until then. */
   awaitLock(call: SlotCall): Promise<void> {
     return findLock(call, this.#deps)?.wait(stepsOf(call)) ?? Promise.resolve();
+  }
+
+  /** Resolves when a call that has just missed may be tried again. */
+  awaitLoad(call: SlotCall): Promise<void> {
+    return this.#scanLoads.find(call) ?? this.#scanLoads.add(call, this.executorOf(call).loaded());
   }
 
   /** The executor on which the call's attempt has just been made. */

@@ -578,7 +578,7 @@ export class OpenCall implements AskedCall, SharedRead {
   #load(): void {
     this.#become("working");
     const { local } = this.#lane.world;
-    const loaded = local.executorOf(this.call).loaded();
+    const loaded = local.awaitLoad(this.call);
     local.readAhead.noteMiss(this.call);
     void loaded.then(() => {
       if (this.state === "working") this.#become("waiting");

@@ -186,6 +186,14 @@ function keysOf(call: SlotCall): ReadonlySet<string> {
   return keys;
 }
 
+/** A text that is equal for calls with the same table, database and arguments. */
+export function nameOfArguments({ table, argv }: CommandCall | TaskCall): string {
+  let name = `${table.id} ${argv.database}`;
+  for (let i = 0; i < argv.count; i++)
+    name += ` ${argv.lengthOf(i)} ${argv.buf.toString("latin1", argv.start(i), argv.end(i))}`;
+  return name;
+}
+
 function weigh(argv: Argv): number {
   return argv.sizeBytes() + ARGUMENT_BYTES * argv.count;
 }

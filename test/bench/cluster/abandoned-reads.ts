@@ -1,11 +1,11 @@
 /** How long the nodes stay busy after clients that kept timing out on KEYS have left. */
 
 import { randomBytes } from "node:crypto";
+import { once } from "node:events";
 import { RespClient } from "../../support/clients/resp-client.ts";
 import { BenchCluster, type ClusterNode } from "../harness/bench-cluster.ts";
 import { formatJudgement, type Judged } from "../harness/judgement.ts";
-import { pause } from "../harness/server-process.ts";
-import { untilIdle } from "../harness/stall-probe.ts";
+import { cpuSecondsOf, pause } from "../harness/server-process.ts";
 
 interface Options {
   readonly dataScale: number;
@@ -18,6 +18,8 @@ const CLIENT_COUNT = 30;
 const STORM_MS = 10_000;
 const TIMEOUT_MS = 500;
 const GRACE_SECONDS = 3;
+const IDLE_MS = 500;
+const IDLE_SHARE = 0.1;
 const READ = ["KEYS", "job:*"];
 
 async function fill(client: RespClient, keyCount: number): Promise<void> {
@@ -31,6 +33,15 @@ async function secondsOf(run: () => Promise<unknown>): Promise<number> {
   const fromMs = performance.now();
   await run();
   return (performance.now() - fromMs) / 1000;
+}
+
+/** All threads count, because the thread pool does most of a scan. */
+async function untilIdle(nodes: readonly ClusterNode[]): Promise<void> {
+  for (let isIdle = false; !isIdle; ) {
+    const before = nodes.map(({ pid }) => cpuSecondsOf(pid));
+    await pause(IDLE_MS);
+    isIdle = nodes.every(({ pid }, i) => 1000 * (cpuSecondsOf(pid) - (before[i] as number)) < IDLE_SHARE * IDLE_MS);
+  }
 }
 
 async function storm(nodes: readonly ClusterNode[]): Promise<void> {
@@ -57,20 +68,19 @@ export async function benchAbandonedReads({ dataScale, root }: Options): Promise
     const client = await RespClient.connect(leader.port);
     await fill(client, keyCount);
     await untilIdle(cluster.nodes);
+    // Only the first bytes are awaited, so the client's parsing does not count.
+    const oneSeconds = await secondsOf(() => once(client.send(`${READ.join(" ")}\r\n`).socket, "data"));
+    client.close();
+    process.stdout.write(`one KEYS takes ${oneSeconds.toFixed(1)} s\n`);
     const places = { "the leader": [leader], "another node": [other], "both nodes": [leader, other] };
     for (const [place, nodes] of Object.entries(places)) {
       await storm(nodes);
       const value = await secondsOf(() => untilIdle(cluster.nodes));
-      // Only the first bytes are awaited, so the client's parsing does not count.
-      const probe = await RespClient.connect(leader.port);
-      const oneSeconds = await secondsOf(() => probe.send(`${READ.join(" ")}\r\n`).expect("*"));
-      probe.close();
       const limitOf = (count: number): number => Number((GRACE_SECONDS + count * oneSeconds).toFixed(1));
-      const what = `seconds until idle, with clients at ${place}; one KEYS takes ${oneSeconds.toFixed(1)}`;
+      const what = `seconds until idle, with clients at ${place}`;
       process.stdout.write(`${what}: ${value.toFixed(1)}\n`);
       rows.push({ what, value, text: value.toFixed(1), floor: limitOf(2), goal: limitOf(1), isCost: true });
     }
-    client.close();
   } finally {
     await cluster.remove();
   }

@@ -24,10 +24,11 @@ async function start(node: number, read: string, version = 10) {
   const slot = present(harness.executors.find(tableId(1), 0), "the slot of b");
   const execute = slot.execute.bind(slot);
   const gate = Promise.withResolvers<void>();
-  let [isSlow, executionCount] = [true, 0];
+  let [isSlow, executionCount, missCount] = [true, 0, 0];
   vi.spyOn(slot, "loaded").mockReturnValue(gate.promise);
   vi.spyOn(slot, "execute").mockImplementation((command, argv, reply) => {
     const isCounted = read.toLowerCase().startsWith(command.name);
+    if (isCounted && isSlow) missCount++;
     if (isCounted && isSlow) return "miss";
     if (isCounted) executionCount++;
     return execute(command, argv, reply);
@@ -60,7 +61,7 @@ async function start(node: number, read: string, version = 10) {
     await waitFor(() => harness.node(node).calls.asker.inFlightCount === 0);
     return { replies, executionCount };
   }
-  return { clock, other, expected, send, abandon, finish, connectionOf };
+  return { clock, other, expected, send, abandon, finish, connectionOf, countMisses: () => missCount };
 }
 
 describe.each([0, 1])("at node %i", (node) => {
@@ -88,6 +89,12 @@ describe.each([0, 1])("at node %i", (node) => {
       await other.ask("CLIENT", "KILL", "ID", killed.id);
       expect(await finish(clients)).toEqual({ replies: [expected, expected], executionCount: 1 });
     });
+  });
+
+  test.each(["KEYS *", "SCAN 0 COUNT 1000"])("retries of %s start one read of the disk together", async (read) => {
+    const { abandon, finish, countMisses } = await start(node, read);
+    await finish([await abandon(), await abandon(), await abandon()]);
+    expect(countMisses()).toBe(1);
   });
 
   test("a shared reply has every write that was acknowledged before its read was sent", async () => {

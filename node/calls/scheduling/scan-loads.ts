@@ -1,0 +1,32 @@
+/**
+ * Identical scans of a slot read the disk one at a time. Such a read may cover the whole slot, and goes on when its call is
+ * cancelled. So without this, each retry of a KEYS that has timed out would leave one more read on the thread pool.
+ */
+
+import { nameOfArguments, type SlotCall } from "../slot-call.ts";
+
+export class ScanLoads {
+  readonly #inFlight = new Map<string, Promise<void>>();
+
+  /** The read of an identical scan, which the call must wait for. */
+  find(call: SlotCall): Promise<void> | undefined {
+    const name = this.#inFlight.size === 0 ? undefined : nameOfScan(call);
+    return name === undefined ? undefined : this.#inFlight.get(name);
+  }
+
+  /** The call has missed, and has started this read. Returns `loaded`. */
+  add(call: SlotCall, loaded: Promise<void>): Promise<void> {
+    const name = nameOfScan(call);
+    if (name === undefined) return loaded;
+    this.#inFlight.set(name, loaded);
+    void loaded.then(() => this.#inFlight.delete(name));
+    return loaded;
+  }
+}
+
+function nameOfScan(call: SlotCall): string | undefined {
+  if (call.kind !== "command" || call.isWrite) return undefined;
+  const { fanOut, isQuick, isRandom } = call.command;
+  if (fanOut === undefined || fanOut.over === "keys" || isQuick || isRandom) return undefined;
+  return `${call.slot} ${nameOfArguments(call)}`;
+}
