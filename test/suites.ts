@@ -39,7 +39,7 @@ const PROJECTS = {
   kube: matches("test/kube/**"),
   // The cluster of real processes that `make test` runs. It needs no tools.
   local: matches("test/e2e/local-cluster.test.ts"),
-  e2e: matches("test/e2e/**"),
+  e2e: matches("test/e2e/**", "test/administrator/seeds.test.ts"),
   slow: (file: string) => matches(...SLOW)(file) || NEEDS_TOOLS.test(readFileSync(join(ROOT, file), "utf8")),
   quick: () => true,
 } satisfies Record<string, (file: string) => boolean>;

@@ -51,6 +51,7 @@ export const PARTS: Readonly<Record<string, Part>> = {
   upgrades: long("upgrades"),
   "git-install": long("git-install"),
   migration: long("migration"),
+  administrator: (draw) => long("administrator", `ARGS=--count ${times(120, draw)}`)(draw),
   standby: long("standby"),
   "kube-data": long("kube-data"),
   "kube-faults": long("kube-faults"),

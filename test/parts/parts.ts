@@ -46,6 +46,7 @@ const TEST_LONG: Readonly<Record<string, Part>> = {
   shapes: script("shapes/run.ts", 'data beyond the cache, through a failover and a scale-out: ARGS="--megabytes 400"'),
   "ordered-keys": script("swarm/ordered-keys.ts", 'ordered keys beside their model, under faults: ARGS="--minutes 5"'),
   migration: tests(["migration/migration.test.ts"], 'live imports under load and faults: ARGS="-t SWAPDB"'),
+  administrator: script("administrator/run.ts", 'imports, restores and promotions with mistakes: ARGS="--count 40"'),
   standby: tests(["standby/standby.test.ts"], 'standbys in a second cluster, under load and faults: ARGS="-t gap"'),
   upgrades: tests(["releases/older-releases.test.ts"], "clusters of the releases before the newest"),
   "git-install": tests(["packaging/installed-from-git.test.ts"], "the program, installed by npm from a git URL"),

@@ -1,0 +1,108 @@
+/** Plays seeds. Each step is drawn from those that the model allows, so a seed repeats as long as its commands end alike. */
+
+import { present } from "../../node/base/assert.ts";
+import { Dice } from "../swarm/plan/dice.ts";
+import { Violation } from "./invariants.ts";
+import { drawSetup, type Setup } from "./setup.ts";
+import { Site } from "./site.ts";
+import { APPLICATION_STEPS, drawKeys, stopWriter, write } from "./steps/applications.ts";
+import { ARCHIVE_STEPS } from "./steps/archive.ts";
+import { COPY_STEPS } from "./steps/copies.ts";
+import { FOLLOWING_STEPS, finish } from "./steps/following.ts";
+import { World } from "./world.ts";
+
+export interface SeedsOptions {
+  /** The launcher of the program under test. */
+  readonly program: string;
+  /** How many seeds run at once. */
+  readonly jobs: number;
+  /** A command that takes longer fails its seed. */
+  readonly patienceMs: number;
+  readonly onResult?: (result: SeedResult) => void;
+}
+
+export interface SeedResult {
+  readonly seed: number;
+  readonly trace: readonly string[];
+  readonly failure: string | undefined;
+}
+
+const STEPS = { ...APPLICATION_STEPS, ...FOLLOWING_STEPS, ...COPY_STEPS, ...ARCHIVE_STEPS };
+const STEP_COUNT = 12;
+/** These many seeds share a cluster, except for those with a backup. */
+const BATCH_SEEDS = 40;
+
+const diceFor = (seed: number, purpose: string): Dice => new Dice(seed).fork()(purpose);
+const setupOf = (seed: number): Setup => drawSetup(seed, diceFor(seed, "setup"));
+
+export async function playSeeds(seeds: readonly number[], options: SeedsOptions): Promise<SeedResult[]> {
+  const results: SeedResult[] = [];
+  for (let first = 0; first < seeds.length; first += BATCH_SEEDS)
+    results.push(...(await playBatch(seeds.slice(first, first + BATCH_SEEDS), options)));
+  return results;
+}
+
+/** @param flags those of run.ts that chose the program. */
+export function describeResult({ seed, trace, failure }: SeedResult, flags: readonly string[] = []): string {
+  const repeat = `To repeat it: make test-long PART=administrator ARGS="${[...flags, seed].join(" ")}"`;
+  const lines = failure === undefined ? ["passed", ...trace] : ["FAILED", ...trace, failure, repeat];
+  return `seed ${seed}: ${lines.join("\n")}`;
+}
+
+async function playBatch(seeds: readonly number[], options: SeedsOptions): Promise<SeedResult[]> {
+  const sharing = seeds.map(setupOf).filter(({ hasBackup }) => !hasBackup);
+  const shared = sharing.length > 0 ? await Site.start(options.program, sharing) : undefined;
+  const waiting = seeds.values();
+  const results: SeedResult[] = [];
+  const work = async () => {
+    for (const seed of waiting) {
+      const result = await playSeed(seed, setupOf(seed).hasBackup ? undefined : shared, options);
+      options.onResult?.(result);
+      results.push(result);
+    }
+  };
+  await Promise.all(Array.from({ length: options.jobs }, work)).finally(() => shared?.cluster.remove());
+  return results;
+}
+
+async function playSeed(seed: number, shared: Site | undefined, options: SeedsOptions): Promise<SeedResult> {
+  let world: World | undefined;
+  try {
+    world = new World(seed, shared ?? (await Site.start(options.program, [setupOf(seed)])), options.patienceMs);
+    await play(world);
+    return { seed, trace: world.trace, failure: undefined };
+  } catch (error) {
+    const lines = [error instanceof Violation ? error.message : (error as Error).stack];
+    // A command that hangs may have done its harm already.
+    if (!(error instanceof Violation)) await world?.audit().catch((found: Error) => lines.push(found.message));
+    if (world) lines.push("The last command printed:", world.lastOutput.trimEnd().replace(/^/gm, "  | "));
+    return { seed, trace: world?.trace ?? [], failure: lines.join("\n") };
+  } finally {
+    await world?.stop();
+    if (shared === undefined) await world?.site.cluster.remove();
+  }
+}
+
+async function play(world: World): Promise<void> {
+  const { seed } = world;
+  for (const setup of setupOf(seed).places) {
+    const place = await world.addPlace(setup);
+    if (setup.data) await write(world, place, drawKeys(diceFor(seed, setup.name), setup.name, setup.data));
+  }
+  await world.audit();
+  const take = async (step: () => Promise<unknown>) => {
+    world.beginStep();
+    await step();
+    await world.audit();
+  };
+  const stepOf = (name: string) => present(STEPS[name], "a step");
+  while (world.step < STEP_COUNT) {
+    const dice = diceFor(seed, `step ${world.step}`);
+    // A seed that has paid for its own cluster spends most steps on the archive.
+    const shareOf = (name: string) => (world.site.archived.size > 0 && name in FOLLOWING_STEPS ? 0.25 : 1);
+    const name = dice.pickWeighted(Object.keys(STEPS), (one) => shareOf(one) * stepOf(one).weight(world));
+    await take(() => stepOf(name).run(world, dice));
+  }
+  await take(() => Promise.all(world.places.map((place) => stopWriter(world, place))));
+  for (const job of world.running) await take(() => finish(world, job));
+}

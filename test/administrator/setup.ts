@@ -1,0 +1,95 @@
+/** The servers, settings and data that a seed begins with, and the rights that its users can have. */
+
+import type { Dice } from "../swarm/plan/dice.ts";
+
+export interface Rights {
+  /** ACL rules, applied to a user who may do everything. */
+  readonly rules: string;
+  /** The ends of an import at which the manual says that these rights are enough. */
+  readonly enoughFor: readonly ("source" | "target")[];
+  /** Whether the user can certainly see that other clients write. */
+  readonly canWatch: boolean;
+}
+
+const SOME_INFO = ["server", "replication", "keyspace", "cluster", "persistence"].map((name) => `+info|${name}`);
+
+export const RIGHTS = {
+  owner: { rules: "", enoughFor: ["source", "target"], canWatch: true },
+  managed: { rules: "-config -psync -sync -debug -monitor", enoughFor: ["source", "target"], canWatch: true },
+  "no-tracking": { rules: "-client|tracking -@pubsub", enoughFor: ["target"], canWatch: false },
+  harmless: { rules: "-@dangerous +info", enoughFor: [], canWatch: true },
+  "no-info": { rules: "-info -config", enoughFor: [], canWatch: false },
+  "some-info": { rules: `-config -info ${SOME_INFO.join(" ")}`, enoughFor: [], canWatch: false },
+  "some-keys": { rules: "resetkeys ~*[0-7] ~pika-import:*", enoughFor: [], canWatch: false },
+  "no-select": { rules: "-select", enoughFor: [], canWatch: false },
+  "no-delete": { rules: "-del -unlink", enoughFor: [], canWatch: true },
+  reader: { rules: "-@write", enoughFor: [], canWatch: true },
+  disabled: { rules: "off", enoughFor: [], canWatch: false },
+} as const satisfies Record<string, Rights>;
+
+export type User = keyof typeof RIGHTS;
+
+export interface DataShape {
+  readonly keyCount: number;
+  readonly valueBytes: number;
+  /** These keys expire long after the run. */
+  readonly expiringShare: number;
+  readonly hasSecondDatabase: boolean;
+}
+
+export interface PlaceSetup {
+  readonly name: string;
+  readonly kind: "redis" | "table";
+  /** Options of redis-server, or fields of a PikaTable's spec. */
+  readonly settings: Readonly<Record<string, unknown>>;
+  /** The eviction policy of a place that is too small for the larger data. Only copies write to such a place. */
+  readonly limit?: string;
+  readonly data?: DataShape;
+}
+
+export interface Setup {
+  /** Such a seed edits the manifests, so it needs its own cluster. */
+  readonly hasBackup: boolean;
+  readonly places: readonly PlaceSetup[];
+}
+
+const SMALL = { keyCount: 40, valueBytes: 20 };
+/** These data exceed the limit of a small place. */
+const HEAVY = { keyCount: 120, valueBytes: 40_000 };
+/** The largest sample of an import has 2,000 keys. */
+const MANY = { keyCount: 2200, valueBytes: 20 };
+
+const SETTINGS = {
+  redis: [{}, {}, { "notify-keyspace-events": "KA" }, { "hash-max-listpack-entries": 0 }, { hz: 1 }],
+  table: [
+    { slots: 2 },
+    { slots: 4, orderedKeys: true },
+    { slots: 2, leaders: "Together", clientRouting: "Standalone" },
+    { slots: 1, redisVersion: "7.4" },
+    { slots: 2, consistency: "Consistent", replicas: 1 },
+    { distribution: "Range", splitKeys: ["m"] },
+  ],
+};
+
+/** Most data are small, because they would otherwise take most of a seed's time. */
+export function drawSetup(seed: number, dice: Dice): Setup {
+  const hasBackup = dice.chance(0.2);
+  const limit = dice.maybe({ limit: dice.pick(["noeviction", "allkeys-lru", "volatile-random"]) }, 0.25);
+  const isTableLimited = dice.chance(0.5);
+  const fill = (...sizes: (typeof SMALL)[]): { data: DataShape } => ({
+    data: { ...dice.pick(sizes), expiringShare: dice.pick([0, 0.3, 1]), hasSecondDatabase: dice.chance(0.5) },
+  });
+  const draw = (name: string, kind: PlaceSetup["kind"], more: Partial<PlaceSetup>): PlaceSetup => ({
+    name,
+    kind,
+    settings: dice.pick<PlaceSetup["settings"]>(SETTINGS[kind]),
+    ...more,
+  });
+  const places = [
+    draw("old", "redis", limit.limit ? fill(HEAVY, HEAVY, { ...MANY, valueBytes: 800 }) : fill(SMALL, MANY)),
+    draw("other", "redis", limit.limit && !isTableLimited ? limit : dice.maybe(fill(SMALL))),
+    draw(`orders-${seed}`, "table", hasBackup ? fill(SMALL, HEAVY) : fill(SMALL)),
+    draw(`spare-${seed}`, "table", isTableLimited ? limit : {}),
+  ];
+  return { hasBackup, places };
+}

@@ -1,0 +1,69 @@
+/** A cluster under `pika up`, and the manifests that the administrator edits. */
+
+import { mkdirSync, symlinkSync } from "node:fs";
+import { join } from "node:path";
+import { secretText } from "../support/backup/backup-manifests.ts";
+import { findPortBase } from "../support/processes/local-cluster.ts";
+import { LocalProcesses } from "../support/processes/local-processes.ts";
+import { waitFor } from "../support/wait-for.ts";
+import { PASSWORD } from "./place.ts";
+import type { Setup } from "./setup.ts";
+
+export const SMALL_QUOTA = "1Mi";
+const START_MS = 150_000;
+
+export class Site {
+  readonly cluster: LocalProcesses;
+  /** The specs by name. */
+  readonly tables = new Map<string, object>();
+  /** `spec.backup.tables`. The cluster has no backup if this is empty. */
+  readonly archived = new Set<string>();
+  readonly #nodeCount: number;
+
+  private constructor(cluster: LocalProcesses, nodeCount: number) {
+    this.cluster = cluster;
+    this.#nodeCount = nodeCount;
+  }
+
+  /** Starts a cluster with the tables of these seeds. In its directory, the manual's commands work as they are printed. */
+  static async start(program: string, setups: readonly Setup[]): Promise<Site> {
+    const hasBackup = setups.some((setup) => setup.hasBackup);
+    const nodeCount = hasBackup ? 1 : 2;
+    const cluster = new LocalProcesses("demo", await findPortBase(nodeCount));
+    cluster.program = program;
+    mkdirSync(join(cluster.dataDir, "bin"));
+    symlinkSync(program, join(cluster.dataDir, "bin/pika"));
+    symlinkSync(cluster.dataDir, join(cluster.dataDir, ".pika"));
+    const site = new Site(cluster, nodeCount);
+    for (const { name, kind, settings, limit } of setups.flatMap(({ places }) => places)) {
+      if (kind !== "table") continue;
+      site.edit(name, { ...settings, quota: limit && { maxBytes: SMALL_QUOTA, evictionPolicy: limit } });
+      if (hasBackup) site.archived.add(name);
+    }
+    // In the foreground, the cluster also ends when Ctrl-C ends the test.
+    const supervisor = cluster.start(site.write());
+    const isReady = () => cluster.findRecord()?.phase === "ready";
+    await waitFor(() => supervisor.hasEnded || isReady(), { timeoutMs: START_MS }).catch(() => undefined);
+    if (isReady()) return site;
+    await cluster.remove();
+    throw new Error(`pika up did not become ready:\n${supervisor.lastOutput}`);
+  }
+
+  get archiveUrl(): string {
+    return `file://${join(this.cluster.dataDir, "archive")}`;
+  }
+
+  /** Adds the table if it is new. A field that is undefined is removed. */
+  edit(table: string, fields: object): void {
+    const usual = { replicas: this.#nodeCount, passwordSecretRef: { name: "login", key: "password" } };
+    this.tables.set(table, { ...usual, ...this.tables.get(table), ...fields });
+  }
+
+  /** Writes `cluster.yaml`, and returns its path. */
+  write(): string {
+    const backup = this.archived.size > 0 ? { url: this.archiveUrl, tables: [...this.archived] } : undefined;
+    const spec = { nodes: { replicas: this.#nodeCount }, backup };
+    const objects = this.cluster.manifestOf(spec, Object.fromEntries(this.tables));
+    return this.cluster.writeManifest(`${objects}\n${secretText("login", { password: PASSWORD })}`);
+  }
+}
