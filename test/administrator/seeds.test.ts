@@ -4,7 +4,12 @@ import { expect, test } from "vitest";
 import { PIKA } from "../support/processes/program.ts";
 import { describeResult, playSeeds } from "./seeds.ts";
 
-const SEEDS = [1];
+/**
+ * Seed 128 makes a planned switch and restores. Release 0.5.0 fails the others: it resumes into a used table (5), finishes while
+ * the source takes locks (52), resumes from another database (262), and deletes the keys of a live application (315).
+ * A change to the steps or their weights gives these seeds other steps, so choose them again then.
+ */
+const SEEDS = [128, 5, 52, 262, 315];
 
 test("imports, restores and promotions keep their promises to a careless administrator", {
   timeout: 600_000,

@@ -29,11 +29,20 @@ export interface SeedResult {
 
 const STEPS = { ...APPLICATION_STEPS, ...FOLLOWING_STEPS, ...COPY_STEPS, ...ARCHIVE_STEPS };
 const STEP_COUNT = 12;
-/** These many seeds share a cluster, except for those with a backup. */
+/** This many seeds share a cluster, except for those with a backup. */
 const BATCH_SEEDS = 40;
 
 const diceFor = (seed: number, purpose: string): Dice => new Dice(seed).fork()(purpose);
 const setupOf = (seed: number): Setup => drawSetup(seed, diceFor(seed, "setup"));
+
+/** Factors for the weights of steps. With the same weights in all seeds, long sequences of one kind would be rare. */
+function drawEmphasis(seed: number): Readonly<Record<string, number>> {
+  if (setupOf(seed).hasBackup) return Object.fromEntries(Object.keys(FOLLOWING_STEPS).map((name) => [name, 0.25]));
+  return diceFor(seed, "emphasis").maybe(
+    { stop: 6, resume: 1.5, finish: 0.5, follow: 0.5, "start-writer": 0.15 },
+    0.35,
+  );
+}
 
 export async function playSeeds(seeds: readonly number[], options: SeedsOptions): Promise<SeedResult[]> {
   const results: SeedResult[] = [];
@@ -95,12 +104,11 @@ async function play(world: World): Promise<void> {
     await step();
     await world.audit();
   };
+  const emphasis = drawEmphasis(seed);
   const stepOf = (name: string) => present(STEPS[name], "a step");
   while (world.step < STEP_COUNT) {
     const dice = diceFor(seed, `step ${world.step}`);
-    // A seed that has paid for its own cluster spends most steps on the archive.
-    const shareOf = (name: string) => (world.site.archived.size > 0 && name in FOLLOWING_STEPS ? 0.25 : 1);
-    const name = dice.pickWeighted(Object.keys(STEPS), (one) => shareOf(one) * stepOf(one).weight(world));
+    const name = dice.pickWeighted(Object.keys(STEPS), (one) => (emphasis[one] ?? 1) * stepOf(one).weight(world));
     await take(() => stepOf(name).run(world, dice));
   }
   await take(() => Promise.all(world.places.map((place) => stopWriter(world, place))));

@@ -109,7 +109,7 @@ export class World {
     for (const { changed } of this.jobsAt("source", place)) for (const name of names) changed.add(keyOf(name));
   }
 
-  /** Starts a command line in the cluster's directory. Bash replaces itself with the last command, which so gets the signals. */
+  /** Starts a command line in the cluster's directory. Signals reach its last command, which replaces the shell. */
   start(line: string): PikaProcess {
     const { dataDir } = this.site.cluster;
     const environment = {

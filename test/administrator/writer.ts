@@ -5,7 +5,7 @@ import type { RespClient, Words } from "../support/clients/resp-client.ts";
 import { BRIEF } from "./keys.ts";
 
 interface Workload {
-  /** These many rounds run at once before the paced ones, so that their keys exist. */
+  /** This many rounds run at once before the paced ones, so that their keys exist. */
   readonly firstRounds: number;
   /** It changes neither the number of keys nor any key twice in a row. Such workloads are drawn more often. */
   readonly isSubtle?: boolean;

@@ -88,7 +88,9 @@ async function leaveSessions(world: World, dice: Dice): Promise<void> {
 async function startWriter(world: World, dice: Dice): Promise<void> {
   const weightOf = (one: Place) => (one.isTable ? 4 : 1) * (1 + 3 * world.jobsAt("source", one).length);
   const place = drawPlace(dice, listWritable(world), weightOf);
-  const [name, workload] = dice.pick(Object.entries(WORKLOADS).flatMap((row) => (row[1].isSubtle ? [row, row, row] : [row])));
+  const [name, workload] = dice.pick(
+    Object.entries(WORKLOADS).flatMap((row) => (row[1].isSubtle ? [row, row, row] : [row])),
+  );
   const writer = new Writer(await place.connect(), `app${world.step}`, dice.chance(0.8) ? 0 : 3);
   world.note(`an application keeps writing ${name} to database ${writer.database} of ${place.name}`);
   place.writer = writer;

@@ -8,7 +8,15 @@ import { RIGHTS, type User } from "../setup.ts";
 import type { World } from "../world.ts";
 
 /** The databases that the URLs of the source and the target end with. */
-const NAMED_DATABASES: readonly (readonly (number | undefined)[])[] = [[0], [0], [0, 0], [0, 3], [3], [9], [undefined, 3]];
+const NAMED_DATABASES: readonly (readonly (number | undefined)[])[] = [
+  [0],
+  [0],
+  [0, 0],
+  [0, 3],
+  [3],
+  [9],
+  [undefined, 3],
+];
 
 export function drawPlace(dice: Dice, places: readonly Place[], weightOf: (place: Place) => number): Place {
   const byName = new Map(places.map((place) => [place.name, place]));

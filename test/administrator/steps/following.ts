@@ -13,6 +13,9 @@ interface Request extends Pick<Job, "route" | "stateFile" | "deletesExtra"> {
   readonly overwrites: boolean;
 }
 
+/** A stopping import waits this long for its reading of the target (docs/formats/import-state.md). */
+const READING_MS = 5000;
+
 // The manual tells the administrator to watch for these two lines.
 const hasBegun = ({ output }: PikaProcess): boolean => /^full pass \d/m.test(output);
 const isInSync = ({ output }: PikaProcess): boolean => /^in sync/m.test(output);
@@ -110,12 +113,14 @@ export async function stop(world: World, job: Job, signal: NodeJS.Signals): Prom
   const { route, process } = job;
   const { place, user } = route.target;
   const isOrderly = !process.hasEnded && signal !== "SIGKILL";
+  const startMs = performance.now();
   world.note(`the import of ${job.stateFile}`);
   const code = await world.end(process, process.hasEnded ? undefined : signal);
   if (code === 0) throw new Violation("complete", "the import has ended with 0 without finish");
   job.state = "stopped";
   job.stoppedStep = world.step;
-  job.hasReading = isOrderly && route.isSound && route.isWhole && place.isTable && user === "owner";
+  const isInTime = performance.now() - startMs < READING_MS;
+  job.hasReading = isOrderly && isInTime && route.isSound && route.isWhole && place.isTable && user === "owner";
 }
 
 function start(world: World, dice: Dice): Promise<void> {
@@ -172,7 +177,10 @@ export async function finish(world: World, job: Job): Promise<void> {
 }
 
 export const FOLLOWING_STEPS: Readonly<Record<string, Step>> = {
-  follow: { weight: (world) => [listRepeatable(world, "stopped").length > 0 ? 3 : 10, 1][world.running.length] ?? 0, run: start },
+  follow: {
+    weight: (world) => [listRepeatable(world, "stopped").length > 0 ? 3 : 10, 1][world.running.length] ?? 0,
+    run: start,
+  },
   stop: {
     weight: (world) => 3.5 * world.running.length,
     run: (world, dice) => stop(world, dice.pick(world.running), drawSignal(dice)),
