@@ -5,11 +5,11 @@ import { PIKA } from "../support/processes/program.ts";
 import { describeResult, playSeeds } from "./seeds.ts";
 
 /**
- * Seed 128 makes a planned switch and restores. Release 0.5.0 fails the others: it resumes into a used table (5), finishes while
- * the source takes locks (52), resumes from another database (262), and deletes the keys of a live application (315).
+ * Seed 128 makes a planned switch and restores. Release 0.5.0 fails the others: it finishes although the target has lost
+ * keys (2), and lets a second import delete the keys of the first (12).
  * A change to the steps or their weights gives these seeds other steps, so choose them again then.
  */
-const SEEDS = [128, 5, 52, 262, 315];
+const SEEDS = [128, 2, 12];
 
 test("imports, restores and promotions keep their promises to a careless administrator", {
   timeout: 600_000,
