@@ -76,6 +76,9 @@ export const RETIMING_VERSION: number = HISTORY[8].version;
 /** From this version on a leader offers elements to a peer's blocked pop, and cancels a lane's reads on request. */
 export const CLOSED_CLIENTS_VERSION: number = HISTORY[9].version;
 
+/** From this version on an archiver knows feature level 6. */
+export const LONG_RECORDS_VERSION: number = HISTORY[9].version;
+
 /** The oldest version that this program still speaks. */
 export const OLDEST_PROTOCOL_VERSION: number = HISTORY[2].version;
 /** The newest version that this program speaks. */

@@ -68,3 +68,17 @@ test("an answer ends at its byte limit, and leaves the other slots for the next 
   await world.write(8000, { isReplicated: false });
   expect(connect(world, 0).fetch()).toMatchObject([{ state: "more" }]);
 });
+
+test.each([
+  [6, 9, true],
+  [5, 9, false],
+  [6, 10, false],
+])("at feature level %i, a base copy over protocol %i is refused: %s", async (level, version, isRefused) => {
+  const world = await ArchiverWorld.create();
+  world.featureLevel = level;
+  const { source, channel, sent } = connect(world, 0);
+  const link = { ...channel, version };
+  source.handlers.archiveCopy(link, 2, { ...TABLE, slot: 0, leastIndex: 0 });
+  expect(sent.some(({ name }) => name === "snapshotAbort")).toBe(isRefused);
+  source.onClose(link);
+});
