@@ -10,11 +10,14 @@ export interface PreviewQuery extends RestoreChoice, Pick<RestoreRequest, "expir
   readonly measuresSize: boolean;
 }
 
+/** `neededBytes` is between 1 and this many times the size of the restored table. */
+export const MAX_SIZE_OVERESTIMATE = 1.15;
+
 export interface RestorePreview {
   /** The cluster whose table has the moment. */
   readonly clusterId: string;
   readonly timeMs: number;
-  /** The `quota.maxBytes` that the restored table needs. Undefined without `measuresSize`. */
+  /** A `quota.maxBytes` that is enough for the restored table. Undefined without `measuresSize`. */
   readonly neededBytes: number | undefined;
 }
 

@@ -7,7 +7,7 @@ import type { TableReply, TableSpec } from "../../../node/meta/api/manager-api.t
 import type { StandbySpec } from "../../../node/meta/api/standby-api.ts";
 import type { StepPlan } from "../../../node/meta/safety/step-plan.ts";
 import { describeLevelRefusal, findFieldAbove } from "../../manager/core/field-levels.ts";
-import type { RestorePreview } from "./archive-queries.ts";
+import { MAX_SIZE_OVERESTIMATE, type RestorePreview } from "./archive-queries.ts";
 import type { LocalRestore } from "./backup-plan.ts";
 
 export interface ObservedRecreation {
@@ -28,6 +28,13 @@ export interface VictimArchive {
   readonly wasArchived: boolean;
   /** Undefined only if the archive has all of the table's writes. */
   readonly gap: string | undefined;
+}
+
+interface QuotaExcess {
+  /** The excess is larger than the estimate's error. */
+  readonly isCertain: boolean;
+  readonly sizes: string;
+  readonly remedy: string;
 }
 
 const MIB = 1024 * 1024;
@@ -54,7 +61,7 @@ export function planRecreation(observed: ObservedRecreation, archive: VictimArch
     spent: replicaOf && findSpentPromotion(table, replicaOf),
     blocker: findBlocker(observed),
     unarchived: evidence && isPromised ? { evidence, remedy } : undefined,
-    problems: evidence ? [evidence] : [],
+    problems: [evidence ?? [], findQuotaRisk(observed) ?? []].flat(),
   };
 }
 
@@ -74,16 +81,32 @@ function isStandby({ standby }: ObservedRecreation["table"]): boolean {
 }
 
 /** Why the new table could not be created, or would never open. */
-function findBlocker({ table, featureLevel, wanted, preview }: ObservedRecreation): StepPlan["blocker"] {
-  const field = findFieldAbove(featureLevel, wanted);
-  if (field !== undefined)
-    return `table ${table.name} was left as it is, because ${describeLevelRefusal(field).message}`;
+function findBlocker(observed: ObservedRecreation): StepPlan["blocker"] {
+  const refusal = `table ${observed.table.name} was left as it is, because`;
+  const field = findFieldAbove(observed.featureLevel, observed.wanted);
+  if (field !== undefined) return `${refusal} ${describeLevelRefusal(field).message}`;
+  const excess = findQuotaExcess(observed);
+  return excess?.isCertain ? `${refusal} ${excess.sizes}: ${excess.remedy}` : undefined;
+}
+
+/** A warning for data that may fit the quota or not, as those of a full cache. */
+function findQuotaRisk(observed: ObservedRecreation): string | undefined {
+  const excess = findQuotaExcess(observed);
+  if (excess === undefined || excess.isCertain) return undefined;
+  return `${excess.sizes}. If they do not fit, the table stays closed until you ${excess.remedy} and apply that without --recreate`;
+}
+
+/** The eviction policy does not matter, because a table evicts nothing while it is restored. */
+function findQuotaExcess({ wanted, preview }: ObservedRecreation): QuotaExcess | undefined {
   const maxBytes = wanted.quota?.maxBytes;
   if (maxBytes === undefined) return undefined;
   const neededBytes = present(preview.neededBytes, "the size of a restore into a table with a quota");
   if (neededBytes <= maxBytes) return undefined;
-  const sizes = `the restored data need about ${formatBytes(neededBytes)}, and its quota.maxBytes is ${formatBytes(maxBytes)}`;
-  return `table ${table.name} was left as it is, because ${sizes}: raise that to at least ${Math.ceil(neededBytes / MIB)}Mi`;
+  return {
+    isCertain: neededBytes > MAX_SIZE_OVERESTIMATE * maxBytes,
+    sizes: `the restored data need about ${formatBytes(neededBytes)}, and quota.maxBytes is ${formatBytes(maxBytes)}`,
+    remedy: `raise the quota to at least ${Math.ceil(neededBytes / MIB)}Mi`,
+  };
 }
 
 /** A former primary may follow its old source again, but only after a manifest without `replicaOf` has been applied. */

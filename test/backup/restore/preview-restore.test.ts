@@ -5,6 +5,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { previewRestore } from "../../../backup/restore/preview-restore.ts";
 import { SystemClock } from "../../../node/base/clock.ts";
 import type { ExpiryMode } from "../../../node/meta/tables/expiry-modes.ts";
+import { MAX_SIZE_OVERESTIMATE } from "../../../operator/cli/backup/archive-queries.ts";
 import { Output } from "../../../operator/cli/output.ts";
 import { RestoreBench } from "../../support/backup/restore-bench.ts";
 import type { Words } from "../../support/clients/resp-client.ts";
@@ -48,7 +49,7 @@ test.each<[string, Words[], Words[]]>([
   await bench.restore();
   const usedBytes = [...bench.target.plane.replicas.all()].reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
   expect(neededBytes / usedBytes).toBeGreaterThanOrEqual(1);
-  expect(neededBytes / usedBytes).toBeLessThan(1.15);
+  expect(neededBytes / usedBytes).toBeLessThan(MAX_SIZE_OVERESTIMATE);
 });
 
 test("keys that have expired since the moment count only if the restore brings them back", async () => {

@@ -71,8 +71,18 @@ test.each<[string, Changes, VictimArchive]>([
 
 test("not even --overwrite deletes a table whose successor could not open", () => {
   const withQuota = (maxBytes: number) => plan({ wanted: { ...tableSpec(), quota: { maxBytes } } }, LEFT);
-  expect(() => refuseMistake(withQuota(7_999_999), "orders")).toThrow(/quota.maxBytes.*at least 8Mi/);
+  expect(() => refuseMistake(withQuota(6_900_000), "orders")).toThrow(/quota.maxBytes.*at least 8Mi/);
   expect(() => refuseMistake(withQuota(8_000_000), "orders")).not.toThrow();
   const early = plan({ featureLevel: 3, replicaOf: REPLICA_OF });
   expect(() => refuseMistake(early, "orders")).toThrow("replicaOf needs feature level 4");
+});
+
+test.each([
+  [7_000_000, [expect.stringMatching(/stays closed.*at least 8Mi/)]],
+  [7_999_999, [expect.stringContaining("quota.maxBytes")]],
+  [8_000_000, []],
+])("an estimate of 8 MB is not refused with a quota of %i bytes, which the data may fit", (maxBytes, problems) => {
+  const step = plan({ wanted: { ...tableSpec(), quota: { maxBytes } } });
+  expect(judgePlan(step)).toBeUndefined();
+  expect(step.problems).toEqual(problems);
 });
