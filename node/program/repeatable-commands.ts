@@ -39,6 +39,9 @@ interface Stage {
 /** The command often runs in a node's pod, and printing a value takes several times its size of that pod's memory. */
 const MAX_VALUE_BYTES = 16 * 1024 * 1024;
 const REPEAT_SOURCE = "repeat the RENAME, COPY or STORE command that wrote this large value";
+/** Releases up to 0.5.0 also log a DEL for the first load after a flush. As a FUNCTION FLUSH, that would destroy later libraries. */
+const EXACT_FLUSH_LEVEL = 6;
+const MAYBE_FLUSH = "if this write was a FUNCTION RESTORE with FLUSH, send FUNCTION FLUSH first";
 const RELOAD_LIBRARIES = "the replica had function libraries: check FUNCTION LIST, and load any that are missing";
 
 /** The files lack the table's hash seed. A dump that needs it must fail, because another seed would give a wrong value. */
@@ -55,7 +58,7 @@ export class RepeatableCommands {
   #nextPlace = "";
 
   /** Takes the entries in the order of their files. The pieces of a value can span several files. */
-  translate({ table, slot, index }: EntryHeader, commands: readonly LoggedCommand[]): (LoggedCommand | Note)[] {
+  translate({ table, slot, index, level }: EntryHeader, commands: readonly LoggedCommand[]): (LoggedCommand | Note)[] {
     if (this.#nextPlace !== `${table} ${slot} ${index}`) this.#stages.clear();
     this.#nextPlace = `${table} ${slot} ${index + 1}`;
     return commands.flatMap((command, at) => {
@@ -63,9 +66,10 @@ export class RepeatableCommands {
       if (name === "setpages") return this.#finishStage(command);
       if (command.database !== INTERNAL_DATABASE) return command;
       if (name === "putpages") this.#addPiece(command);
-      // The first load into an empty catalog deletes the key too. As a FUNCTION FLUSH, that would destroy later libraries.
-      if (name === "del" && writesLibraries(commands[at + 1])) return [];
-      return writesLibraries(command) ? translateLibraryWrite(name, command) : [];
+      if (!writesLibraries(command)) return [];
+      if (name === "del" && level < EXACT_FLUSH_LEVEL && writesLibraries(commands[at + 1]))
+        return { text: MAYBE_FLUSH };
+      return translateLibraryWrite(name, command);
     });
   }
 

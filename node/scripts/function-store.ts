@@ -62,7 +62,8 @@ export class FunctionStore {
     for (const name of before.libraries.keys()) {
       if (!after.libraries.has(name)) this.#call(run, internal("hdel", LIBRARIES, name));
     }
-    this.#known.set(run.table, after);
+    // EMPTY_CATALOG as `before` means a flush, so the next read must not return it.
+    this.#known.set(run.table, after === EMPTY_CATALOG ? new Catalog([]) : after);
     return true;
   }
 

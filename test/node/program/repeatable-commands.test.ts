@@ -1,7 +1,11 @@
 /** A client repeats what `pika lost-writes` prints of a real node's log, and gets the same data. */
 
 import { expect, onTestFinished, test } from "vitest";
+import { EntryHeader } from "../../../node/binlog/entry.ts";
+import { INTERNAL_DATABASE } from "../../../node/meta/tables/databases.ts";
 import { reportLostWrites } from "../../../node/program/lost-writes-report.ts";
+import { RepeatableCommands } from "../../../node/program/repeatable-commands.ts";
+import { LIBRARIES } from "../../../node/scripts/function-store.ts";
 import { writeLostWrites } from "../../../node/shard/replica/lost-writes.ts";
 import { readTable } from "../../support/clients/common-calls.ts";
 import { RespClient, type Words } from "../../support/clients/resp-client.ts";
@@ -17,6 +21,8 @@ const VALUE = "v".repeat(2000);
 const many = (command: (i: number) => Words): Words[] => Array.from({ length: 400 }, (_, i) => command(i));
 const HASH = many((i) => ["HSET", "next", `f${i}`, VALUE]);
 const RENAME = ["RENAME", "next", "live"];
+const code = (name: string) => `#!lua name=${name}\nredis.register_function('${name}', function() return 1 end)`;
+const load = (name: string) => ["FUNCTION", "LOAD", "REPLACE", code(name)];
 
 async function start(): Promise<{ node: LiveNode; client: RespClient }> {
   const node = await LiveNode.start({ slots: 4, cacheBytes: 32 * 1024 * 1024 });
@@ -82,15 +88,33 @@ test("a value whose first piece was replicated becomes a note with its key", asy
 
 test("writes of function libraries become the FUNCTION commands that made them", async () => {
   const { node, client } = await start();
-  const code = (name: string) => `#!lua name=${name}\nredis.register_function('${name}', function() return 1 end)`;
-  const load = (name: string) => ["FUNCTION", "LOAD", "REPLACE", code(name)];
   const commands = [load("a"), ["FUNCTION", "FLUSH"], load("b"), load("c"), ["FUNCTION", "DELETE", "b"]];
   await client.askAll(commands);
   expect(print(node).flatMap((line) => line.commands)).toEqual(commands);
+});
+
+test("FUNCTION RESTORE with FLUSH keeps its flush", async () => {
+  const { node, client } = await start();
+  await client.ask(...load("a"));
+  const dump = Buffer.from(String(await client.ask("FUNCTION", "DUMP")), "latin1");
+  await client.askAll([load("b"), ["FUNCTION", "RESTORE", dump, "FLUSH"]]);
+  expect(print(node).flatMap((line) => line.commands)).toEqual([
+    load("a"),
+    load("b"),
+    ["FUNCTION", "FLUSH"],
+    load("a"),
+  ]);
 });
 
 test("a hash with expiring fields becomes a note, because reading them needs the table's hash seed", async () => {
   const { node, client } = await start();
   await client.askAll([...HASH, ["HPEXPIREAT", "next", 4e12, "FIELDS", 1, "f7"], RENAME]);
   expect(print(node).flatMap(({ notes }) => notes ?? [])).toMatchObject([{ key: "live" }]);
+});
+
+test("a flush before a load becomes a note below level 6, where a plain load can log the same", () => {
+  const logged = (name: string) => ({ database: INTERNAL_DATABASE, args: [Buffer.from(name), Buffer.from(LIBRARIES)] });
+  const header = Object.assign(new EntryHeader(), { level: 5 });
+  const [first] = new RepeatableCommands().translate(header, [logged("del"), logged("hset")]);
+  expect(first).toEqual({ text: expect.stringContaining("FUNCTION FLUSH") });
 });
