@@ -86,7 +86,7 @@ export function describeBackup(state: ClusterState, view: BackupView): BackupSta
     ...(damageTimes.length > 0 && { lastDamageMs: Math.max(...damageTimes) }),
     archiverCount: view.live.length,
     tables,
-    notes: [...findings.map(({ message }) => message), ...listRemarks(tables, view)].slice(0, MAX_NOTES),
+    notes: [...findings.map(({ message }) => message), ...listRemarks(state, tables, view)].slice(0, MAX_NOTES),
   };
 }
 
@@ -213,7 +213,7 @@ function listNames(names: readonly string[]): string {
 }
 
 /** What people should know although the backup works. */
-function listRemarks(tables: readonly TableBackup[], { live, isHeldKnown }: BackupView): string[] {
+function listRemarks(state: ClusterState, tables: readonly TableBackup[], { live, isHeldKnown }: BackupView): string[] {
   const remarks: string[] = [];
   if (live.length > 1) {
     const urls = [...new Set(live.map(({ url }) => url))].join(" and ");
@@ -222,7 +222,10 @@ function listRemarks(tables: readonly TableBackup[], { live, isHeldKnown }: Back
     if (failing.length < live.length) remarks.push(...failing.map(({ message }) => `one archiver fails: ${message}`));
   }
   const level = levelOfArchivers(live);
-  if (level < MAX_FEATURE_LEVEL)
+  const { featureLevel } = state.settings;
+  if (level < featureLevel)
+    remarks.push(`an archiver is too old for feature level ${featureLevel}, and gets no base copies: upgrade it`);
+  else if (level < MAX_FEATURE_LEVEL)
     remarks.push(`an archiver runs an older release: upgrade it, because feature level ${level + 1} needs that`);
   if (!isHeldKnown && live.length > 0)
     remarks.push("retention is paused until the operator has declared the cluster's PikaBackups");

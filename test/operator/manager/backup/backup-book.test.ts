@@ -211,9 +211,19 @@ test("an archiver of 0.5.0 holds the feature level at 5, also while it is silent
   const cluster = await ScriptedBackup.start({});
   const { backups } = cluster.play.session;
   await cluster.report({ maxFeatureLevel: undefined });
-  expect(cluster.status.backup?.notes).toEqual([expect.stringContaining("feature level 6 needs")]);
   await cluster.skip(SILENT_MS);
   expect(backups.archiverLevel).toBe(5);
   await cluster.report({ run: SECOND_RUN });
   expect(backups.archiverLevel).toBeGreaterThan(5);
+});
+
+test.each([
+  [5, "upgrade it, because feature level 6 needs that"],
+  [6, "too old for feature level 6, and gets no base copies: upgrade it"],
+])("at feature level %i, the status says why an archiver of 0.5.0 must be upgraded", async (featureLevel, text) => {
+  const cluster = await ScriptedBackup.start({});
+  await cluster.report({ maxFeatureLevel: undefined });
+  const { session, state } = cluster.play;
+  const status = session.backups.status({ ...state, settings: { ...state.settings, featureLevel } });
+  expect(status?.notes).toEqual([expect.stringContaining(text)]);
 });
