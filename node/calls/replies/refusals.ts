@@ -59,7 +59,7 @@ export function noTableText(table: string): string {
 export function failureText(error: unknown, log: Logger): string {
   if (codeOf(error) === "CommandRefused") return messageOf(error);
   if (isStoreDamage(error)) return `ERR ${messageOf(error)}`;
-  log.error({ error }, "command failed");
+  log.error({ error, isOfCommand: true }, "command failed");
   return `ERR internal error: ${messageOf(error)}`;
 }
 

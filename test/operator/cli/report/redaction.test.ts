@@ -1,4 +1,6 @@
 import { expect, test } from "vitest";
+import { type LogFields, silentLogger } from "../../../../node/base/log.ts";
+import { failureText } from "../../../../node/calls/replies/refusals.ts";
 import { logPart, MAX_LOG_CHARS } from "../../../../operator/cli/report/log-part.ts";
 import { redactData, redactLogLine } from "../../../../operator/cli/report/redaction.ts";
 
@@ -37,6 +39,13 @@ test.each([
 ])("the log line %s is redacted", (line) => {
   expect(redactLogLine(line)).not.toContain("PLANTED");
   if (line.includes("kept")) expect(redactLogLine(line)).toContain("kept");
+});
+
+test("the error of a failed command is redacted whatever the line's message says", () => {
+  const lines: string[] = [];
+  const error = (fields: LogFields): void => void lines.push(JSON.stringify({ ...fields, msg: "any" }));
+  failureText({ message: "PLANTED" }, { ...silentLogger, error });
+  expect(lines.map(redactLogLine)).toEqual([expect.not.stringContaining("PLANTED")]);
 });
 
 test("a long log keeps its newest lines, and says how many it lost", async () => {
