@@ -13,12 +13,20 @@ type Counts = Omit<LogCounts, "term" | "index">;
 
 const NONE: Counts = { noops: 0, fieldExpiries: 0, evictions: 0 };
 
+/** Consecutive housekeeping entries of one term: those after `indexBefore`, up to `lastIndex`. */
+interface Streak {
+  readonly term: number;
+  readonly indexBefore: number;
+  readonly lastIndex: number;
+}
+
 export class Housekeeping {
   readonly #log: SlotLog;
   #counts = NONE;
   /** The last turn that counted an entry, and the counts before that turn. */
   #turn = -1;
   #countsBeforeTurn = NONE;
+  #streak: Streak | undefined;
 
   constructor(log: SlotLog) {
     this.#log = log;
@@ -26,17 +34,26 @@ export class Housekeeping {
 
   /** Counts the entries after `indexBefore`. A consistent table may have put a no-op before the one that the caller made. */
   count(kind: keyof Counts, indexBefore: number): void {
-    const { index, turn } = this.#log;
+    const { term, index, turn } = this.#log;
     assert(index >= indexBefore, "housekeeping only appends to the log");
     if (index === indexBefore) return;
     if (turn !== this.#turn) this.#countsBeforeTurn = this.#counts;
     this.#turn = turn;
     this.#counts = { ...this.#counts, [kind]: this.#counts[kind] + index - indexBefore };
+    this.#streak = { term, indexBefore: this.skipBack(term, indexBefore), lastIndex: index };
+  }
+
+  /** The index before the housekeeping entries that end at this position. It is `index` itself if none are known. */
+  skipBack(term: number, index: number): number {
+    const streak = this.#streak;
+    return streak?.term === term && index <= streak.lastIndex ? Math.min(index, streak.indexBefore) : index;
   }
 
   /** The slot's last turn could not be logged. Its counts would otherwise hide as many later writes. */
   undoTurn(): void {
-    if (this.#turn === this.#log.turn) this.#counts = this.#countsBeforeTurn;
+    if (this.#turn !== this.#log.turn) return;
+    this.#counts = this.#countsBeforeTurn;
+    this.#streak = undefined;
   }
 
   read(): LogCounts {

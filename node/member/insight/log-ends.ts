@@ -10,6 +10,7 @@
 import type { AnswerOf } from "../../meta/api/insight-relay.ts";
 import type { TableId } from "../../meta/ids.ts";
 import type { ReplicaLog } from "../../shard/replica/replica-log.ts";
+import type { Shards } from "../../shard/shards.ts";
 
 export function listLogEnds(replicas: Iterable<ReplicaLog>, tables: readonly TableId[]): AnswerOf<"positions"> {
   const wanted = new Set(tables);
@@ -18,6 +19,19 @@ export function listLogEnds(replicas: Iterable<ReplicaLog>, tables: readonly Tab
     if (!wanted.has(log.table) || !log.isServing) continue;
     const end = log.commitIndex >= log.last.index ? log.last : log.positionAt(log.commitIndex);
     if (end !== undefined) slots.push([log.table, log.slot, end.term, end.index, Math.floor(log.nowMs)]);
+  }
+  return { kind: "positions", slots };
+}
+
+/**
+ * Lowers each index past the no-ops, expired fields and evictions at the end of its log. The term stays, so only an archive that has
+ * followed this leader reaches the position. The index stays above 0, which would mean an empty slot.
+ */
+export function skipHousekeeping(ends: AnswerOf<"positions">, shards: Shards): AnswerOf<"positions"> {
+  const slots: AnswerOf<"positions">["slots"] = [];
+  for (const [table, slot, term, index, nowMs] of ends.slots) {
+    const lowered = shards.find(table, slot)?.housekeeping.skipBack(term, index) ?? index;
+    slots.push([table, slot, term, index === 0 ? 0 : Math.max(1, lowered), nowMs]);
   }
   return { kind: "positions", slots };
 }

@@ -10,7 +10,7 @@ import type { AnswerOf, NodeAnswer, NodeQuestion } from "../../meta/api/insight-
 import type { ReplicaId, TableId } from "../../meta/ids.ts";
 import { drawKeys } from "./key-draw.ts";
 import { surveyKeys } from "./key-survey.ts";
-import { listLogEnds } from "./log-ends.ts";
+import { listLogEnds, skipHousekeeping } from "./log-ends.ts";
 import { TrafficMeter } from "./traffic-meter.ts";
 
 const MAX_CLIENT_NAME_BYTES = 128;
@@ -54,8 +54,10 @@ export class NodeAnswers {
         return await surveyKeys(world, question.table, signal);
       case "sample":
         return await drawKeys(world, question, signal);
-      case "positions":
-        return listLogEnds(plane.replicas.all(), question.tables);
+      case "positions": {
+        const ends = listLogEnds(plane.replicas.all(), question.tables);
+        return question.skipsHousekeeping ? skipHousekeeping(ends, plane.executors) : ends;
+      }
     }
   };
 

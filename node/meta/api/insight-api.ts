@@ -126,7 +126,7 @@ export const slotsReplySchema = z.object({
 export type SlotsReply = z.infer<typeof slotsReplySchema>;
 
 export const logEndsReplySchema = z.object({
-  /** The last log entry of each slot. null where no serving leader answered, and below feature level 4. */
+  /** The end of each slot's log, without the leader's trailing housekeeping. null where no serving leader answered, and below feature level 4. */
   ends: z.array(z.object({ term: countSchema, index: countSchema }).nullable()),
 });
 export type LogEndsReply = z.infer<typeof logEndsReplySchema>;

@@ -29,7 +29,13 @@ const questionSchema = z.discriminatedUnion("kind", [
   // From the size of the whole table, a node finds its share of the sample.
   z.object({ kind: z.literal("sample"), table: tableIdSchema, tableKeys: countSchema, tableBytes: countSchema }),
   // From feature level 4 on. `round` makes it a new question, so that no earlier answer is taken for it.
-  z.object({ kind: z.literal("positions"), tables: z.array(tableIdSchema).max(MAX_TABLES), round: countSchema }),
+  z.object({
+    kind: z.literal("positions"),
+    tables: z.array(tableIdSchema).max(MAX_TABLES),
+    round: countSchema,
+    /** Leaves out the housekeeping entries at the end of each log. Nodes before 0.6.0 ignore it. */
+    skipsHousekeeping: z.boolean().optional(),
+  }),
 ]);
 export type NodeQuestion = z.infer<typeof questionSchema>;
 export type QuestionOf<Kind extends NodeQuestion["kind"]> = Extract<NodeQuestion, { readonly kind: Kind }>;

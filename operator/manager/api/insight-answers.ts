@@ -116,7 +116,7 @@ export async function answerLogEnds(call: WaitingCall, name: string): Promise<Ap
   if (table === undefined) return noTable(name);
   const nodes = state.settings.featureLevel < BACKUP_POSITIONS_LEVEL ? [] : listHolders(state, table.id);
   const round = session.insight.relay.drawId();
-  const survey = await askNodes(call, { kind: "positions", tables: [table.id], round }, nodes);
+  const survey = await askNodes(call, { kind: "positions", tables: [table.id], round, skipsHousekeeping: true }, nodes);
   if (survey === undefined) return BUSY;
   const known = joinLogEnds(survey.answers.values()).get(table.id);
   const ends = Array.from({ length: table.slots }, (_, slot) => {
