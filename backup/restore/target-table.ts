@@ -1,7 +1,7 @@
 /** The target table of a restore, apart from its keys: its address and clock, its gate (PKRESTORE), and its key counts. */
 
 import { codeOf, OperatingError } from "../../node/base/errors.ts";
-import type { RestoreProgress } from "../../node/meta/api/backup-api.ts";
+import { formatReasonTag, type RestoreProgress, TARGET_NOT_EMPTY } from "../../node/meta/api/backup-api.ts";
 import type { RestoreRequest } from "../../operator/cli/backup/restore-verb.ts";
 import { type Address, readAddress } from "../../operator/redis/address.ts";
 import type { Lane, RoutedServer } from "../../operator/redis/routed-server.ts";
@@ -90,9 +90,10 @@ export async function closeGate(lane: Lane): Promise<boolean> {
     await lane.call(target.entry, ["PKRESTORE", "BEGIN"]);
   } catch (error) {
     if (NO_GATE.test(errorReplyOf(error))) return false;
-    // The managers' refusals share the code ERR, so the table itself is asked whether it has keys.
-    const isRefused = codeOf(error) === "Refused" && errorReplyOf(error).startsWith("ERR ");
-    throw isRefused && (await countKeys(lane)).all > 0 ? notEmptyError(target) : error;
+    const reply = codeOf(error) === "Refused" ? errorReplyOf(error) : "";
+    // Nodes and managers up to 0.5.0 send only the text.
+    const hasKeys = reply.endsWith(formatReasonTag(TARGET_NOT_EMPTY)) || reply.includes("has keys");
+    throw hasKeys ? notEmptyError(target) : error;
   }
   target.isGated = true;
   lane.disconnect();

@@ -472,7 +472,9 @@ export class ManagerAgent implements Service, TopologySource {
     if (refusal === undefined) return readReply(reply, call.schema);
     const text = `a manager refuses ${method} ${path}: ${refusal.code} ${refusal.message}`;
     if (FATAL_CODES.includes(refusal.code)) this.#fail(refusal.code, text);
-    throw new OperatingError(refusal.code, text, { data: { refusal: refusal.message } });
+    throw new OperatingError(refusal.code, text, {
+      data: { refusal: refusal.message, reason: refusal.data.reason ?? null },
+    });
   }
 
   #retiredText(): string {

@@ -26,7 +26,7 @@ test("only the restore uses a table until it ends, and a closed table needs no m
 
   await user.set("k", "v");
   await waitFor(async () => (await cluster.ask((client) => client.table("default"))).keys === 1);
-  expect(await step("BEGIN")).toContain("table default has keys");
+  expect(await step("BEGIN")).toMatch(/^ERR table default has keys.* \[reason=TargetNotEmpty\]$/);
   await user.flushall();
   await waitFor(async () => (await cluster.ask((client) => client.table("default"))).keys === 0);
   const blocked = waiter.blpop("a", "b", "c", 0).catch((error: Error) => error.message);

@@ -14,7 +14,7 @@ import { type Clock, delay } from "../../base/clock.ts";
 import { codeOf, messageOf, OperatingError } from "../../base/errors.ts";
 import { noTableText } from "../../calls/replies/refusals.ts";
 import type { Tables, TableView } from "../../calls/tables.ts";
-import { BACKUP_LEVEL, type RestoreStep, type RestoreStepReply } from "../../meta/api/backup-api.ts";
+import { BACKUP_LEVEL, formatReasonTag, type RestoreStep, type RestoreStepReply } from "../../meta/api/backup-api.ts";
 import type { RestoredSlots } from "../../shard/standby/restored-copy.ts";
 import type { ClientList } from "../admin/client-list.ts";
 import type { SessionRestore } from "../commands/restore-port.ts";
@@ -22,7 +22,7 @@ import type { ClientSession } from "../state/session.ts";
 import type { CommandPlan } from "./command-plan.ts";
 import { CopyGate } from "./copy-gate.ts";
 
-/** Sends a step to the managers. @throws OperatingError with their code, and their message as `data.refusal`. */
+/** Sends a step to the managers. @throws OperatingError with their code, their message as `data.refusal`, and `data.reason`. */
 export type RelayRestoreStep = (step: RestoreStep) => Promise<RestoreStepReply>;
 
 export interface RestoreGateDeps {
@@ -48,6 +48,11 @@ export function usesData({ transaction }: ClientSession, plan: CommandPlan): boo
   return plan.command.isExec
     ? transaction.queued.some((queued) => queued.plan.command.usesData)
     : plan.command.usesData;
+}
+
+function reasonTagOf(error: unknown): string {
+  const reason = error instanceof OperatingError ? error.data.reason : undefined;
+  return typeof reason === "string" ? formatReasonTag(reason) : "";
 }
 
 export class RestoreGate {
@@ -161,7 +166,7 @@ export class RestoreGate {
         if (isApplied) return { state };
       } catch (error) {
         const refusal = error instanceof OperatingError ? error.data.refusal : undefined;
-        if (FINAL_CODES.has(codeOf(error))) return { error: `ERR ${refusal ?? messageOf(error)}` };
+        if (FINAL_CODES.has(codeOf(error))) return { error: `ERR ${refusal ?? messageOf(error)}${reasonTagOf(error)}` };
         reason = String(refusal ?? `no manager answered: ${messageOf(error)}`);
       }
       if (attempt === attempts) return { error: `TRYAGAIN ${reason}` };

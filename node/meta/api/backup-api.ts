@@ -282,3 +282,11 @@ export const restoreStepReplySchema = z.object({
   isDeclared: z.literal(true).optional(),
 });
 export type RestoreStepReply = z.infer<typeof restoreStepReplySchema>;
+
+/** The `reason` with which the managers refuse to close a table that has keys. */
+export const TARGET_NOT_EMPTY = "TargetNotEmpty";
+
+/** Ends an error reply of PKRESTORE whose refusal has a reason. The reply's code is ERR in all releases. */
+export function formatReasonTag(reason: string): string {
+  return ` [reason=${reason}]`;
+}

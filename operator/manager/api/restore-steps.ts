@@ -6,6 +6,7 @@ import {
   type RestoreStep,
   type RestoreStepReply,
   type SeedSource,
+  TARGET_NOT_EMPTY,
 } from "../../../node/meta/api/backup-api.ts";
 import {
   abortRestore,
@@ -21,7 +22,7 @@ import { findTable, memberIds, type TableRecord } from "../core/cluster-state.ts
 import { countSlots } from "../core/status.ts";
 import type { NodeObservation } from "../heartbeats.ts";
 import type { Question } from "./answers.ts";
-import { type ApiReply, answer, fault } from "./api-reply.ts";
+import { type ApiReply, answer, fault, faultOf } from "./api-reply.ts";
 
 type WaitingCall = Question & { readonly signal: AbortSignal };
 
@@ -114,8 +115,11 @@ async function refuseIfFilled(call: WaitingCall, { table }: TableRecord): Promis
   const record = state.tables.get(table.id);
   if (record === undefined || record.table.isRestoring) return undefined;
   const keys = session.loads().get(table.id)?.keys ?? 0;
-  if (isFresh && keys > 0)
-    return fault("RestoreRefused", `table ${table.name} has keys, about ${keys}: restore into a new or empty table`);
+  if (isFresh && keys > 0) {
+    // Restores up to 0.5.0 look for the words "has keys".
+    const message = `table ${table.name} has keys, about ${keys}: restore into a new or empty table`;
+    return faultOf({ code: "RestoreRefused", message, reason: TARGET_NOT_EMPTY });
+  }
   if (isFresh && countSlots(state, record, session.observed).withLeader === table.slots) return undefined;
   return fault("ManagerSettling", `not all slots of table ${table.name} have reported whether they have keys`);
 }

@@ -132,6 +132,17 @@ test("a target with a key in any database is refused and unchanged", async () =>
   }
 });
 
+test.each([
+  ["ERR any wording [reason=TargetNotEmpty]", /^2 TargetNotEmpty/],
+  ["ERR table t has keys, about 6: restore into a new or empty table", /^2 TargetNotEmpty/],
+  ["ERR table t is read-only", /^\d Refused/],
+])("the refusal '%s' decides the exit code, although the node counts no keys", async (reply, failure) => {
+  const script = `return redis.error_reply('${reply}')`;
+  const refuse = `*3\r\n$4\r\nEVAL\r\n$${script.length}\r\n${script}\r\n$1\r\n0\r\n`;
+  bench.filter = (text) => text.replace("*2\r\n$9\r\nPKRESTORE\r\n$5\r\nBEGIN\r\n", () => refuse);
+  expect(await failureOf(bench.restore())).toMatch(failure);
+});
+
 test("a dry run prints the moment, with or without a target, and writes nothing", async () => {
   const { entryCount } = bench.target;
   await bench.restore({ dryRun: true });

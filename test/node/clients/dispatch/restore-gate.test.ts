@@ -160,6 +160,9 @@ test("errors tell a refusal from an absent manager and from a cluster that has n
   expect(await call("PKRESTORE STATE")).toBe("-TRYAGAIN no manager answered: ECONNREFUSED\r\n");
   useManager(() => Promise.reject(new OperatingError("RestoreRefused", "long", { data: { refusal: "it has keys" } })));
   expect(await call("PKRESTORE BEGIN")).toBe("-ERR it has keys\r\n");
+  const data = { refusal: "no", reason: "TargetNotEmpty" };
+  useManager(() => Promise.reject(new OperatingError("RestoreRefused", "long", { data })));
+  expect(await call("PKRESTORE BEGIN")).toBe("-ERR no [reason=TargetNotEmpty]\r\n");
   expect(await call("PKRESTORE END", "{\r\n")).toMatch(/^-ERR invalid progress: is not JSON/);
   expect(await call("PKRESTORE REPORT", '{"doneSlots":-1}')).toMatch(/^-ERR invalid progress, doneSlots: /);
   expect(await call("PKRESTORE REPORT", " ".repeat(20_000))).toMatch(/^-ERR the progress is longer/);

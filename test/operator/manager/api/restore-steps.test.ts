@@ -111,6 +111,7 @@ test("BEGIN counts the keys of the next heartbeats, and ABORT undoes it", async 
   expect(await step(cluster, "end", PROGRESS)).toMatchObject(refusal("RestoreRefused", "has begun"));
   cluster.play.keysPerSlot = 3;
   expect(await step(cluster, "begin")).toMatchObject(refusal("RestoreRefused", "table t has keys, about 6"));
+  expect(await step(cluster, "begin")).toMatchObject({ error: { reason: "TargetNotEmpty" } });
   cluster.play.keysPerSlot = 0;
   expect(await step(cluster, "begin")).toEqual({ state: "restoring", isApplied: true });
   expect([cluster.sent().isRestoring, cluster.sent().isArchived]).toEqual([true, undefined]);
