@@ -1,0 +1,34 @@
+/** Some released error replies have no code of their own. These tests tie the client's patterns to the node's texts. */
+
+import { expect, test } from "vitest";
+import { messageOf } from "../../../node/base/errors.ts";
+import {
+  noTableText,
+  outcomeUnknownText,
+  UNCOMMITTED_WRITE,
+  UNCONFIRMED_WRITE,
+  UNREPLICATED_WRITE,
+} from "../../../node/calls/replies/refusals.ts";
+import { levelTooLowText } from "../../../node/meta/protocol-version.ts";
+import { readAddress } from "../../../operator/redis/address.ts";
+import { toError } from "../../../operator/redis/link.ts";
+import { ErrorReply } from "../../../operator/redis/reply-parser.ts";
+import { explainRefusal } from "../../../operator/redis/writer/field-expiries.ts";
+
+const errorOf = (text: string) => toError(readAddress("target", { url: "redis://127.0.0.1" }), new ErrorReply(text));
+
+test.each([UNCOMMITTED_WRITE, UNCONFIRMED_WRITE, UNREPLICATED_WRITE, outcomeUnknownText("the link broke")])(
+  "the client may retry after: %s",
+  (text) => {
+    expect(errorOf(text).code).toBe("Interrupted");
+  },
+);
+
+test("a missing table counts as a failed login", () => {
+  expect(errorOf(noTableText("orders")).code).toBe("NotLoggedIn");
+});
+
+test("a feature level that is too low means that the target has no field expiries", () => {
+  const refusal = errorOf(levelTooLowText("hpexpireat", 3));
+  expect(messageOf(explainRefusal(["HPEXPIREAT"], refusal))).toMatch(/^its fields have expiries/);
+});
