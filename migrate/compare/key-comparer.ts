@@ -40,6 +40,8 @@ export type KeyVerdict =
   /** The key changed while it was read. */
   | { readonly kind: "changing"; readonly text: string };
 
+type Depth = "value" | "outline";
+
 interface ComparerOptions {
   /** How far two expiries may be apart. */
   readonly expiryToleranceMs?: number;
@@ -81,9 +83,18 @@ export class KeyComparer {
   }
 
   /** Returns the first difference that it finds. Rejects with `Interrupted` and with permanent errors, as a Server does. */
-  async compare(key: Buffer): Promise<KeyVerdict> {
+  compare(key: Buffer): Promise<KeyVerdict> {
+    return this.#judge(key, "value");
+  }
+
+  /** As `compare`, but values of the same type and length pass for equal. */
+  compareOutline(key: Buffer): Promise<KeyVerdict> {
+    return this.#judge(key, "outline");
+  }
+
+  async #judge(key: Buffer, depth: Depth): Promise<KeyVerdict> {
     try {
-      return await this.#compare(key);
+      return await this.#compare(key, depth);
     } catch (error) {
       const code = codeOf(error);
       if (code === "Changed" || /^(WRONGTYPE|NOGROUP|ERR no such key)/.test(errorReplyOf(error)))
@@ -93,8 +104,8 @@ export class KeyComparer {
     }
   }
 
-  async #compare(key: Buffer): Promise<KeyVerdict> {
-    const provenType = await this.#tryShortcuts(key);
+  async #compare(key: Buffer, depth: Depth): Promise<KeyVerdict> {
+    const provenType = depth === "value" ? await this.#tryShortcuts(key) : undefined;
     if (provenType !== undefined) return (await this.#compareExpiries(key, provenType)) ?? { kind: "equal" };
     const { source, target } = await askBoth((side) => this.#readers[side].describe(key));
     if (source === undefined && target === undefined) {
@@ -105,8 +116,9 @@ export class KeyComparer {
     if (source === undefined) return differ("extra", `the ${target.type} is only in the target`);
     const values = { source, target };
     if (source.type !== target.type) return differ("type", `its type is ${contrast(values, ({ type }) => type)}`);
+    const difference = await (depth === "value" ? this.#compareValues(values) : this.#compareLengths(values));
     // The expiries come last, because they also show that the key has not gone during the reads.
-    return (await this.#compareValues(values)) ?? (await this.#compareExpiries(key, source.type)) ?? { kind: "equal" };
+    return difference ?? (await this.#compareExpiries(key, source.type)) ?? { kind: "equal" };
   }
 
   /** Returns the key's type if a cheap check has found the values equal. */
@@ -123,6 +135,15 @@ export class KeyComparer {
     );
     if (!Buffer.isBuffer(source) || !Buffer.isBuffer(target)) return undefined;
     return source.length > 0 && source.length < SHORT_STRING_BYTES && source.equals(target) ? type : undefined;
+  }
+
+  async #compareLengths(values: Both<SourceValue>): Promise<Difference | undefined> {
+    const { type, length } = values.source;
+    // The length of a document or a filter is an estimate.
+    if (type === "document" || type === "filter" || length === values.target.length) return undefined;
+    // The length of a hash may include expired fields.
+    if (type === "hash") return await this.#compareValues(values);
+    return differ("value", `its length is ${contrast(values, (value) => formatNumber(value.length))}`);
   }
 
   async #compareValues(values: Both<SourceValue>): Promise<Difference | undefined> {

@@ -7,7 +7,7 @@ import { findMasters, type Master, type ServerFacts } from "../../operator/redis
 import type { ValueType } from "../../operator/redis/writer/values.ts";
 import { isWorkKey } from "../../operator/redis/writer/work-keys.ts";
 import { type SalvagedPage, scanAroundDamage } from "./damaged-scan.ts";
-import type { Position } from "./journal.ts";
+import { type Position, START_OF_PASS } from "./journal.ts";
 import { PikaKeys, typesToList } from "./pika-keys.ts";
 import type { ScanPace } from "./scan-pace.ts";
 
@@ -106,5 +106,16 @@ export class KeyPages {
       if (this.#facts.product !== "Pika cluster" || codeOf(refusal) !== "Refused") throw refusal;
       return scanAroundDamage(scanFrom, { cursor: Number(cursor), count: pageKeys, refusal });
     });
+  }
+}
+
+/** Returns the first keys of a scan. There are none only if the database is empty, which the counts of some servers do not show. */
+export async function readFirstKeys(
+  read: (position: ScanPosition) => Promise<KeyPage | undefined>,
+): Promise<readonly Buffer[]> {
+  for (let position: ScanPosition = START_OF_PASS; ; ) {
+    const page = await read(position);
+    if (page === undefined || page.keys.length > 0) return page?.keys ?? [];
+    position = page.next;
   }
 }

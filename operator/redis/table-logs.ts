@@ -18,6 +18,8 @@ export type LogReading = z.infer<typeof logReadingSchema>;
 /** The log entries between two readings, in the slots that have kept their term. */
 export interface LogChange {
   readonly writeCount: number;
+  /** Each of these entries removes expired fields of one hash. */
+  readonly fieldExpiryCount: number;
   readonly evictionCount: number;
   /** Whether all slots could be compared. Only then does a count of 0 prove anything. */
   readonly isComplete: boolean;
@@ -41,7 +43,7 @@ export async function readLogs(server: Server, { product }: ServerFacts): Promis
 export function compareLogs(before: LogReading | undefined, now: LogReading | undefined): LogChange | undefined {
   if (before === undefined || now === undefined) return undefined;
   const uncompared = new Map(before.slots.map((row) => [row[0], row]));
-  let [writeCount, evictionCount] = [0, 0];
+  let [writeCount, fieldExpiryCount, evictionCount] = [0, 0, 0];
   for (const row of before.tableId === now.tableId ? now.slots : []) {
     const earlier = uncompared.get(row[0]);
     if (earlier === undefined) continue;
@@ -51,7 +53,13 @@ export function compareLogs(before: LogReading | undefined, now: LogReading | un
     if (terms !== 0 || Math.min(writes, ...growth) < 0) continue;
     uncompared.delete(row[0]);
     writeCount += writes;
+    fieldExpiryCount += fieldExpiries;
     evictionCount += evictions;
   }
-  return { writeCount, evictionCount, isComplete: uncompared.size === 0 && before.slots.length === now.slots.length };
+  return {
+    writeCount,
+    fieldExpiryCount,
+    evictionCount,
+    isComplete: uncompared.size === 0 && before.slots.length === now.slots.length,
+  };
 }

@@ -7,7 +7,6 @@ import { hash } from "node:crypto";
 import { codeOf } from "../../../node/base/errors.ts";
 import type { Command } from "../../../operator/redis/command-socket.ts";
 import type { Reply } from "../../../operator/redis/reply-parser.ts";
-import { stringsOf } from "../../../operator/redis/server.ts";
 import { fromName, type KeyName, toName } from "./core/key-name.ts";
 import { type KeyShape, NO_KEY, showsWrite } from "./core/key-shape.ts";
 import type { ServerKeyspaces, TargetSurvey } from "./server-keyspaces.ts";
@@ -22,12 +21,15 @@ export interface Announcements {
 export interface WatchFacts extends Omit<TargetSurvey, "keyCount"> {
   /** By how much the count of keys has fallen. */
   readonly expiredKeyCount: number;
-  readonly expiredFieldCount: number;
+  /** Undefined if the target shows no such count. */
+  readonly expiredFieldCount: number | undefined;
 }
 
 export interface Judgement {
   readonly written?: KeyName | undefined;
   readonly unexplained?: KeyName | undefined;
+  /** A hash that was either written or lost an expired field, in a target that does not count those. */
+  readonly undecided?: KeyName | undefined;
 }
 
 interface Sighting extends KeyShape {
@@ -40,16 +42,22 @@ type Kind = "written" | "explained" | "gone" | "hash" | "namesake";
 
 const MAX_KEYS = 2000;
 const MAX_DIGESTED_LENGTH = 1000;
-const PROBED_FIELDS = 20;
 
 export class AnnouncedKeys {
   readonly #keyspaces: ServerKeyspaces;
   #announced: Announcements = { keys: new Set(), moreCount: 0 };
   /** What the earlier watches have read. */
   readonly #sightings = new Map<KeyName, Sighting>();
+  /** A name stays in these sets until a later sighting explains it. A quiet watch explains nothing. */
+  readonly #unexplained = new Set<KeyName>();
+  readonly #undecided = new Set<KeyName>();
 
   constructor(keyspaces: ServerKeyspaces) {
     this.#keyspaces = keyspaces;
+  }
+
+  get hasDoubts(): boolean {
+    return this.#unexplained.size + this.#undecided.size > 0;
   }
 
   add(keys: readonly Buffer[]): void {
@@ -73,16 +81,26 @@ export class AnnouncedKeys {
     const namesOf = (...kinds: Kind[]) => judged.filter(({ kind }) => kinds.includes(kind)).map(({ name }) => name);
     const [gone, hashes, namesakes] = [namesOf("gone"), namesOf("hash"), namesOf("namesake")];
     const spareKeyCount = facts.expiredKeyCount - gone.length;
-    const spareFieldCount = Math.max(0, facts.expiredFieldCount);
+    const spareFieldCount = Math.max(0, facts.expiredFieldCount ?? hashes.length);
     const unexplained = [
-      // Only a second sighting shows whether a key that still exists has changed.
-      ...(isFirst ? namesOf("explained", "hash", "namesake") : []),
       ...[...namesakes, ...hashes.slice(spareFieldCount)].slice(
         facts.isAmbiguous ? Math.max(0, spareKeyCount - moreCount) : 0,
       ),
       ...(facts.isWhole && spareKeyCount < 0 ? gone : []),
     ];
-    return { written: namesOf("written")[0], unexplained: unexplained[0] };
+    for (const name of unexplained) this.#unexplained.add(name);
+    if (facts.expiredFieldCount === undefined) for (const name of hashes) this.#undecided.add(name);
+    for (const name of namesOf("explained")) {
+      this.#unexplained.delete(name);
+      this.#undecided.delete(name);
+    }
+    // Only a second sighting shows whether a key that still exists has changed.
+    const seenOnce = isFirst ? namesOf("hash", "namesake") : [];
+    return {
+      written: namesOf("written")[0],
+      unexplained: [...seenOnce, ...this.#unexplained][0],
+      undecided: [...this.#undecided][0],
+    };
   }
 
   /** Returns the most suspicious finding among the imported databases. */
@@ -107,16 +125,7 @@ export class AnnouncedKeys {
     if (now.digest !== undefined && now.digest === before?.digest) return "explained";
     if (now.type !== "hash") return isAmbiguous ? "namesake" : "written";
     if (before !== undefined) return now.length < before.length ? "explained" : "namesake";
-    return (await this.#hasExpiringFields(name)) ? "explained" : "hash";
-  }
-
-  /** For a table, which shows no count of its expired fields. */
-  async #hasExpiringFields(name: KeyName): Promise<boolean> {
-    const { key, database } = fromName(name);
-    if (this.#keyspaces.at(database).plan.target.product !== "Pika cluster") return false;
-    const fields = stringsOf((await this.#ask(database, ["HRANDFIELD", key, PROBED_FIELDS])) ?? []);
-    const times = await this.#ask(database, ["HPTTL", key, "FIELDS", fields.length, ...fields]);
-    return Array.isArray(times) && times.some((leftMs) => leftMs !== -1);
+    return "hash";
   }
 
   /** Undefined if the command is refused, or its reply is large. */

@@ -10,7 +10,7 @@ import { type Check, checkNone, isComplete, PASSED, type Verdict } from "../../.
 import { formatKeys } from "../../../operator/redis/writer/progress.ts";
 import { describeName, type KeyName, toName } from "./core/key-name.ts";
 import type { Follower, FollowerDeps } from "./follower.ts";
-import { compareCounts, compareNames } from "./key-census.ts";
+import { compareCounts, compareNames, HIDDEN_EVICTIONS } from "./key-census.ts";
 import type { FinalOutcome } from "./ports.ts";
 import { type Shapes, SourceWrites } from "./source-writes.ts";
 
@@ -164,12 +164,16 @@ export class Cutover {
     // The verdict already says that an unknown number of keys is missing.
     if (follower.eviction !== undefined || follower.gaps.length > 0) return { census: PASSED };
     const deps = { ...this.#deps, failures: follower.sync.failures };
-    const mismatch = await compareCounts(deps);
+    const counts = await compareCounts(deps);
+    const mismatch = counts?.mismatch;
     const isPassDue = !this.#hasFinalPass && (mismatch ?? follower.suspicion ?? feed.finalPassReason) !== undefined;
-    const reason = mismatch ?? (steps.mayMissEvictions ? "the target does not show whether it evicts keys" : undefined);
+    const reason = mismatch ?? counts?.missingCount ?? (steps.mayMissEvictions ? HIDDEN_EVICTIONS : undefined);
     if (isPassDue || reason === undefined) return { census: PASSED, mismatch };
     report(`${reason}, so each key is looked up`);
-    return { census: await compareNames(deps) };
+    const census = await compareNames(deps);
+    // The names replace a missing count, so a difference in them starts the final pass too.
+    const needsPass = counts !== undefined && !this.#hasFinalPass && census !== PASSED;
+    return { census, mismatch: needsPass ? "the ends may have different keys" : undefined };
   }
 
   /** Watches the keys that were announced more than once for another quiet time. */

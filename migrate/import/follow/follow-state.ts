@@ -25,6 +25,8 @@ const stateSchema = z.object({
   isFinished: z.boolean(),
   /** The import has stopped because the source lost its data. */
   isSourceLost: z.boolean().optional(),
+  /** The import has stopped because it found another import's claim. */
+  isTakenOver: z.boolean().optional(),
 });
 
 export type FollowState = Omit<z.infer<typeof stateSchema>, "kind" | "version">;

@@ -7,6 +7,7 @@ import { formatKeys, formatNumber, Progress } from "../../../operator/redis/writ
 import { describeName, type KeyName } from "./core/key-name.ts";
 import { QUIET_MS } from "./cutover.ts";
 import type { Follower } from "./follower.ts";
+import { HIDDEN_EVICTIONS } from "./key-census.ts";
 import type { Keyspaces } from "./keyspaces.ts";
 import type { ChangeFeed, FinalSteps } from "./ports.ts";
 
@@ -16,7 +17,9 @@ interface StatusDeps {
   readonly follower: Follower;
   readonly feed: Pick<ChangeFeed, "problem" | "finalPassReason" | "silentWriteReason">;
   readonly keyspaces: Pick<Keyspaces, "losses">;
-  readonly steps: Pick<FinalSteps, "expectedMs">;
+  readonly steps: Pick<FinalSteps, "expectedMs" | "mayMissEvictions">;
+  /** A phrase for the user if an end does not count its keys. */
+  readonly missingCount?: string | undefined;
   /** The number of keys in the source, as last seen. */
   readonly countKeys: () => number;
   /** As the user gave it. */
@@ -39,6 +42,7 @@ export class FollowStatus {
   #recent = { keyCount: 0, busyMs: 0 };
   #syncedPassCount = 0;
   #hasWarnedOfPass = false;
+  #hasWarnedOfLookup = false;
   #hasSaidEviction = false;
 
   constructor(deps: StatusDeps) {
@@ -80,9 +84,16 @@ export class FollowStatus {
       this.#hasWarnedOfPass = true;
       output.line(`finish will need a full pass: ${finalPassReason}`);
     }
+    const lookupReason = this.#deps.missingCount ?? (steps.mayMissEvictions ? HIDDEN_EVICTIONS : undefined);
+    if (lookupReason !== undefined && !this.#hasWarnedOfLookup) {
+      this.#hasWarnedOfLookup = true;
+      output.line(`finish will look up every key: ${lookupReason}`);
+    }
+    // The look-up scans both ends, as a pass does.
+    const lookupMs = lookupReason === undefined ? 0 : follower.expectedPassMs;
     const largeMs = delayed.reduce((sum, { durationMs }) => sum + durationMs, 0);
     const roundMs = Math.max(QUIET_MS, backlogMs + largeMs + steps.expectedMs);
-    const pauseMs = finalPassReason === undefined ? roundMs : 2 * roundMs + follower.expectedPassMs;
+    const pauseMs = lookupMs + (finalPassReason === undefined ? roundMs : 2 * roundMs + follower.expectedPassMs);
     const parts = [`${formatNumber(waitingCount)} changed keys waiting`];
     if (delayed.length > 0) parts.push(`${formatNumber(delayed.length)} of them large`);
     if (reasons.size + unnamedCount > 0) parts.push(`${formatKeys(reasons.size + unnamedCount)} failed`);

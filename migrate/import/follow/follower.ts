@@ -68,6 +68,8 @@ export class Follower implements FeedListener {
   readonly work = { keyCount: 0, busyMs: 0 };
   /** While it is set, large keys are not delayed. */
   isHurried = false;
+  /** Whether the feed has announced a key without its database. */
+  hasOmittedDatabase = false;
   /** While it is set, it gets the names from the feed instead of the backlog. */
   hold: ((name: KeyName) => void) | undefined;
   readonly #deps: FollowerDeps;
@@ -100,6 +102,7 @@ export class Follower implements FeedListener {
   }
 
   onKeys(keys: readonly Buffer[], sourceDatabase: number | undefined): void {
+    if (sourceDatabase === undefined) this.hasOmittedDatabase = true;
     for (const database of this.#deps.keyspaces.affectedBy(sourceDatabase)) {
       for (const key of keys) {
         // The source may be the target of another import.

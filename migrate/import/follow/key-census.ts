@@ -21,24 +21,52 @@ export interface CensusDeps extends Pick<FollowerDeps, "clock" | "keyspaces" | "
 const RECOUNTS = 3;
 const RECOUNT_MS = 100;
 
-/** Compares the counts of the keys without an expiry. Returns a phrase for the user unless they agree. */
-export async function compareCounts(deps: CensusDeps): Promise<string | undefined> {
+/** Each field is a phrase for the user. A count that is missing is no evidence of a difference. */
+export interface CountFinding {
+  readonly mismatch?: string;
+  readonly missingCount?: string;
+}
+
+export const HIDDEN_EVICTIONS = "the target does not show whether it evicts keys";
+
+/** Returns a phrase for the user if an end does not count its keys. */
+export async function findMissingCount({
+  keyspaces,
+  patience,
+}: Pick<CensusDeps, "keyspaces" | "patience">): Promise<string | undefined> {
+  const counts = await patience.insist(() => askBoth((side) => keyspaces.at(0).countLasting(side)));
+  const side = SIDES.find((one) => counts[one] === undefined);
+  return side && describeMissingCount(side);
+}
+
+function describeMissingCount(side: Side): string {
+  return `the ${side} shows no count of its keys`;
+}
+
+/** Compares the counts of the keys without an expiry. Returns undefined if they agree. */
+export async function compareCounts(deps: CensusDeps): Promise<CountFinding | undefined> {
   const { clock, keyspaces, signal } = deps;
   for (let recounts = 0; ; recounts++) {
-    const mismatch = (await Promise.all(keyspaces.numbers.map((database) => compareIn(database, deps)))).find(Boolean);
-    if (mismatch === undefined || recounts === RECOUNTS) return mismatch;
+    const findings = await Promise.all(keyspaces.numbers.map((database) => compareIn(database, deps)));
+    const finding = findings.find((one) => one?.mismatch !== undefined) ?? findings.find(Boolean);
+    if (finding === undefined || recounts === RECOUNTS) return finding;
     await delay(clock, RECOUNT_MS, signal);
   }
 }
 
-async function compareIn(database: number, { keyspaces, patience, failures }: CensusDeps): Promise<string | undefined> {
+async function compareIn(
+  database: number,
+  { keyspaces, patience, failures }: CensusDeps,
+): Promise<CountFinding | undefined> {
   const { source, target } = await patience.insist(() => askBoth((side) => keyspaces.at(database).countLasting(side)));
-  if (source === undefined) return "the source shows no count of its keys";
-  if (target === undefined) return "the target shows no count of its keys";
+  if (source === undefined) return { missingCount: describeMissingCount("source") };
+  if (target === undefined) return { missingCount: describeMissingCount("target") };
   const failed = [...failures.reasons.keys()].filter((name) => fromName(name).database === database);
   if (Math.abs(source - target) <= failed.length + failures.unnamedCount) return undefined;
   const where = database === 0 ? "" : ` in database ${database}`;
-  return `the source has ${formatKeys(source)} without an expiry${where}, and the target has ${formatNumber(target)}`;
+  return {
+    mismatch: `the source has ${formatKeys(source)} without an expiry${where}, and the target has ${formatNumber(target)}`,
+  };
 }
 
 /** Looks for every key of each end in the other. It ends at the first key that only one end has. */

@@ -19,7 +19,8 @@ import { Cutover } from "./cutover.ts";
 import { DEFAULT_STATE_FILE, type FollowState, readState, writeState } from "./follow-state.ts";
 import { FollowStatus } from "./follow-status.ts";
 import { Follower, type FollowerDeps } from "./follower.ts";
-import { leaveTarget } from "./leave-target.ts";
+import { findMissingCount } from "./key-census.ts";
+import { type Leaving, leaveTarget } from "./leave-target.ts";
 import type { ChangeFeed } from "./ports.ts";
 import { ServerKeyspaces } from "./server-keyspaces.ts";
 import { SharedPatience } from "./shared-patience.ts";
@@ -178,11 +179,8 @@ class FollowingImport {
     const saveState = () => {
       signal.throwIfAborted();
       writeState(stateFile, state);
-      this.#leave = async (reason) => {
-        const writers = [...keyspaces.targets, ...steps.targets];
-        const targetLogs = await leaveTarget({ runId, keyspaces, writers, reason }, clock);
-        if (targetLogs !== undefined && this.#control.isOwned) writeState(stateFile, { ...state, targetLogs });
-      };
+      this.#leave = (reason) =>
+        this.#saveStop(state, { runId, keyspaces, writers: [...keyspaces.targets, ...steps.targets], reason });
     };
     // The saved reading must go before the first marker is written, which would pass for another client's write.
     if (isResumed) saveState();
@@ -190,13 +188,29 @@ class FollowingImport {
     if (!isResumed) saveState();
     const claim = new TargetClaim(runId, { clock, signal, keyspaces });
     await patience.insist(() => claim.start(this.#end));
+    keyspaces.claim = (target) => claim.extend(target);
+    const missingCount = await findMissingCount(parts);
 
     output.line(`following changes by ${feed.description}`);
     for (const loss of keyspaces.losses) output.line(`not copied: ${loss}`);
     follower.start({ reason: isResumed ? "the import was restarted" : "the first copy", skipsTarget: isTargetEmpty });
     this.#following = { ...parts, follower, state, claim };
     const countKeys = () => keyspaces.sourceKeyCount;
-    this.#showStatus(new FollowStatus({ ...parts, follower, countKeys, stateFile: this.#options.stateFile }));
+    this.#showStatus(
+      new FollowStatus({ ...parts, follower, countKeys, missingCount, stateFile: this.#options.stateFile }),
+    );
+  }
+
+  async #saveStop(state: FollowState, leaving: Leaving): Promise<void> {
+    const save = (more: Pick<FollowState, "isTakenOver" | "targetLogs">) => {
+      if (this.#control.isOwned) writeState(this.#stateFile, { ...state, ...more });
+    };
+    const left = leaveTarget(leaving, this.#deps.clock);
+    const isTakenOver = codeOf(leaving.reason) === "TakenOver";
+    // A Job that is started again must not delete the other import's keys.
+    if (isTakenOver) save({ isTakenOver });
+    const targetLogs = await left;
+    if (targetLogs !== undefined && !isTakenOver) save({ targetLogs });
   }
 
   #showStatus(status: FollowStatus): void {

@@ -1,6 +1,7 @@
 /**
  * The databases of a following import. If neither URL names one, each database that has keys at either end is imported
- * into the target's of the same number, also if it gets its first key later.
+ * into the target's of the same number, also if it gets its first key later. Such a late database is left out
+ * while others use it in the target, because the checks at the start did not cover their keys.
  */
 
 import { present } from "../../../node/base/assert.ts";
@@ -11,6 +12,7 @@ import { Server } from "../../../operator/redis/server.ts";
 import { countKeys, findDatabases } from "../../../operator/redis/survey.ts";
 import { type LogReading, readLogs } from "../../../operator/redis/table-logs.ts";
 import { hasDatabase, inDatabase } from "../import-steps.ts";
+import { KeyPages, readFirstKeys } from "../key-pages.ts";
 import { type Plan, preflight } from "../preflight.ts";
 import type { ScanPace } from "../scan-pace.ts";
 import type { Keyspaces } from "./keyspaces.ts";
@@ -31,11 +33,15 @@ export interface TargetSurvey {
   readonly keyCount: number;
 }
 
+const PROBED_KEYS = 100;
+
 export class ServerKeyspaces implements Keyspaces {
   readonly numbers: number[] = [];
   losses: readonly string[] = [];
   isWholeSource = true;
   sourceKeyCount = 0;
+  /** Set once the import has begun. It claims a late database of the target, and returns false if another import has it. */
+  claim: ((target: Server) => Promise<boolean>) | undefined;
   readonly #addresses: Readonly<Record<Side, Address>>;
   readonly #deps: KeyspacesDeps;
   readonly #keyspaces = new Map<number, ServerKeyspace>();
@@ -109,16 +115,22 @@ export class ServerKeyspaces implements Keyspaces {
     this.#sourceDatabaseCount = Math.max(this.#sourceDatabaseCount, counts.size);
     const isNew = (database: number) => this.affectedBy(database).length === 0;
     const found: number[] = [];
+    const occupied: number[] = [];
     for (const database of this.#isForAll ? [...counts.keys()].filter(isNew) : []) {
       if (this.#missingInTarget.has(database)) continue;
-      if (await this.#withOwn("target", (own) => hasDatabase(own, plan.target, database))) found.push(database);
-      else this.#missingInTarget.add(database);
+      const exists = await this.#withOwn("target", (own) => hasDatabase(own, plan.target, database));
+      if (!exists) this.#missingInTarget.add(database);
+      else if (await this.#tryClaim(database, plan)) found.push(database);
+      else occupied.push(database);
     }
     // Nothing can fail from here on, so the caller learns of each database that is added.
     for (const database of found) this.#open(database, plan);
     this.sourceKeyCount = [...counts].reduce((sum, [database, count]) => sum + (isNew(database) ? 0 : count), 0);
     const leftOut = [...counts.keys()].filter(isNew);
-    this.losses = this.#describeLeftOut(leftOut);
+    this.losses = [
+      ...this.#describeLeftOut(leftOut.filter((database) => !occupied.includes(database))),
+      ...occupied.map(describeOccupied),
+    ];
     this.isWholeSource = leftOut.length === 0;
     return found;
   }
@@ -131,6 +143,16 @@ export class ServerKeyspaces implements Keyspaces {
 
   get #isForAll(): boolean {
     return this.#addresses.source.database === undefined && this.#addresses.target.database === undefined;
+  }
+
+  async #tryClaim(database: number, plan: Plan): Promise<boolean> {
+    const { claim } = this;
+    if (claim === undefined) return true;
+    const claimIfEmpty = async (own: Server) => {
+      const pages = new KeyPages(own, plan.target, { pageKeys: PROBED_KEYS });
+      return (await readFirstKeys((position) => pages.read(position))).length === 0 && (await claim(own));
+    };
+    return await this.#withOwn("target", claimIfEmpty, database);
   }
 
   #describeLeftOut(databases: readonly number[]): string[] {
@@ -168,9 +190,9 @@ export class ServerKeyspaces implements Keyspaces {
     return server;
   }
 
-  /** For commands that change the database of their connection. */
-  async #withOwn<Result>(side: Side, work: (server: Server) => Promise<Result>): Promise<Result> {
-    const server = this.#connect(side, 0);
+  /** For commands that change the database of their connection, and for a database that is not open. */
+  async #withOwn<Result>(side: Side, work: (server: Server) => Promise<Result>, database = 0): Promise<Result> {
+    const server = this.#connect(side, database);
     try {
       return await work(server);
     } finally {
@@ -178,4 +200,9 @@ export class ServerKeyspaces implements Keyspaces {
       this.#servers.delete(server);
     }
   }
+}
+
+function describeOccupied(database: number): string {
+  const remedy = `stop them and empty it, or import the source's /${database} into another database`;
+  return `the source's database ${database}, because other clients or imports use that database of the target; ${remedy}`;
 }

@@ -56,12 +56,14 @@ export class SourceWrites {
   async findCounted(): Promise<string | undefined> {
     const { follower, keyspaces } = this.#deps;
     await follower.discoverDatabases();
-    // All counts include the databases that are not imported, whose clients may go on.
-    if (!keyspaces.isWholeSource) return undefined;
-    const logged = compareLogs(this.#firstLogs, await this.#readLogs());
-    const changeCount = logged?.writeCount ?? this.#countChanges() ?? 0;
-    if (changeCount > 0) return `it has counted ${formatNumber(changeCount)} changes`;
-    if (logged?.isComplete) return undefined;
+    // These counts include the databases that are not imported, whose clients may go on.
+    if (keyspaces.isWholeSource) {
+      const logged = compareLogs(this.#firstLogs, await this.#readLogs());
+      const changeCount = logged?.writeCount ?? this.#countChanges() ?? 0;
+      if (changeCount > 0) return `it has counted ${formatNumber(changeCount)} changes`;
+      if (logged?.isComplete) return undefined;
+    }
+    if (this.#mayHoldForeignNames) return undefined;
     // Each expiry lowers the count of keys. A key that is created and deleted again does not.
     const unexplainedCount = this.#vanished.size - Math.max(0, this.#firstKeyCount - keyspaces.sourceKeyCount);
     return unexplainedCount > 0 ? `${formatKeys(unexplainedCount)} came and went` : undefined;
@@ -128,9 +130,14 @@ export class SourceWrites {
     return new Map(await Promise.all(names.map(read)));
   }
 
+  /** Whether a held name may belong to a database that is not imported. */
+  get #mayHoldForeignNames(): boolean {
+    return !this.#deps.keyspaces.isWholeSource && this.#deps.follower.hasOmittedDatabase;
+  }
+
   async #noteVanished(names: readonly KeyName[]): Promise<void> {
     const { keyspaces, patience } = this.#deps;
-    if (!keyspaces.isWholeSource || this.#vanished.size >= MAX_VANISHED) return;
+    if (this.#mayHoldForeignNames || this.#vanished.size >= MAX_VANISHED) return;
     const note = async (text: string) => {
       const isIn = (database: number) =>
         unlessRefused(patience.insist(() => keyspaces.at(database).isInSource(Buffer.from(text, "latin1"))));

@@ -10,8 +10,7 @@ import { unlessRefused } from "../../../operator/redis/server.ts";
 import { findMasters } from "../../../operator/redis/survey.ts";
 import { compareLogs } from "../../../operator/redis/table-logs.ts";
 import { formatKeys, formatNumber } from "../../../operator/redis/writer/progress.ts";
-import { START_OF_PASS } from "../journal.ts";
-import type { ScanPosition } from "../key-pages.ts";
+import { readFirstKeys } from "../key-pages.ts";
 import { unfit } from "../preflight.ts";
 import { hasMarker } from "../settle/target-markers.ts";
 import type { FollowState } from "./follow-state.ts";
@@ -74,7 +73,15 @@ export async function checkStart(
     rival !== undefined || isTargetEmpty ? { writes: rival } : await findTargetWrites(keyspaces, deps);
   const laterWrites = isResumed && !isTargetEmpty && (await findWritesSinceStop(saved, keyspaces));
   const lostMarker = isResumed && sample.lacksMarker && "it has keys, and the import's marker is gone";
-  const victim = { name: target, keyCount, ...use, replacement: lostMarker || laterWrites || undefined };
+  // The fields that the import has copied keep expiring, and it must resume without a person.
+  const doubt = isResumed && use.mayBeExpiry ? undefined : use.doubt;
+  const victim = {
+    name: target,
+    keyCount,
+    writes: use.writes,
+    doubt,
+    replacement: lostMarker || laterWrites || undefined,
+  };
   const problems: string[] = [];
   if (!isTargetEmpty && use.writes === undefined) {
     problems.push(use.doubt ?? "the target announces no changes to this user, so other writers would go unnoticed");
@@ -135,6 +142,10 @@ function refuseEndedImport({ job, stateFile, saved }: StartRequest): void {
       `this import has finished, and the target may be in use: to overwrite it, ${describeStartOver(stateFile)}`,
     );
   }
+  if (saved?.isTakenOver) {
+    const finding = "another import has taken over the target, which now has that import's data";
+    throw unfit(`${finding}: to overwrite it, ${describeStartOver(stateFile)}`);
+  }
   if (saved?.isFinished === false && saved.isSourceLost) {
     const finding = "this import has stopped because the source lost data, and the target may have the only copy";
     throw unfit(`${finding}: to make it equal to the source again, ${describeStartOver(stateFile)}`);
@@ -180,21 +191,12 @@ async function sampleEnds(keyspaces: ServerKeyspaces, markerSalt: string): Promi
   const sample = { targetCount: 0, sharedCount: 0, isSourceEmpty: true, lacksMarker: false };
   for (const database of keyspaces.numbers) {
     const keyspace = keyspaces.at(database);
-    const keys = await readFirstKeys(keyspace, "target");
+    const keys = (await readFirstKeys((position) => keyspace.readPage("target", position))).slice(0, SAMPLE_KEYS);
     const shared = await Promise.all(keys.map((key) => unlessRefused(keyspace.isInSource(key))));
     sample.targetCount += keys.length;
     sample.sharedCount += shared.filter(Boolean).length;
-    sample.isSourceEmpty &&= (await readFirstKeys(keyspace, "source")).length === 0;
+    sample.isSourceEmpty &&= (await readFirstKeys((position) => keyspace.readPage("source", position))).length === 0;
     sample.lacksMarker ||= keys.length > 0 && !(await hasMarker(keyspace.ends.target, markerSalt));
   }
   return sample;
-}
-
-/** Empty only if the database is, which the counts of some servers do not show. */
-async function readFirstKeys(keyspace: ServerKeyspace, side: Side): Promise<readonly Buffer[]> {
-  for (let position: ScanPosition = START_OF_PASS; ; ) {
-    const page = await keyspace.readPage(side, position);
-    if (page === undefined || page.keys.length > 0) return page?.keys.slice(0, SAMPLE_KEYS) ?? [];
-    position = page.next;
-  }
 }

@@ -81,6 +81,17 @@ export class TargetClaim {
     signal.addEventListener("abort", () => this.#timer?.cancel());
   }
 
+  /** Claims one more database, before it is added to the targets. Returns false if another import is alive there. */
+  async extend(server: Server): Promise<boolean> {
+    const owner = runIdOf(await readClaim(server));
+    const rival = await findRival(this.#runId, { ...this.#deps, keyspaces: { targets: [server] } });
+    if (rival !== undefined) return false;
+    this.#harmless.add(owner);
+    this.#deps.signal.throwIfAborted();
+    await this.#renew([server]);
+    return true;
+  }
+
   /** It may be repeated. @throws OperatingError `TakenOver` */
   async end(): Promise<void> {
     await this.#timer?.stop();
@@ -88,7 +99,7 @@ export class TargetClaim {
     await releaseClaims(this.#deps.keyspaces.targets, this.#runId);
   }
 
-  async #renew(): Promise<void> {
+  async #renew(targets: readonly Server[] = this.#deps.keyspaces.targets): Promise<void> {
     const value = `${this.#runId} ${++this.#renewalCount}`;
     const renew = async (server: Server) => {
       if (!this.#harmless.has(runIdOf(await readClaim(server)))) {
@@ -97,7 +108,7 @@ export class TargetClaim {
       }
       await server.call(["SET", nameClaim(server), value, "EX", CLAIM_SECONDS]);
     };
-    await settleAll(this.#deps.keyspaces.targets.map(renew));
+    await settleAll(targets.map(renew));
   }
 }
 

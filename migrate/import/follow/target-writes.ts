@@ -22,15 +22,19 @@ export interface TargetWritesDeps {
   readonly signal: AbortSignal;
 }
 
-/** It has neither field if the target cannot be watched. */
-export type TargetUse = Pick<Victim, "writes" | "doubt">;
+/** It is empty if the target cannot be watched. */
+export interface TargetUse extends Pick<Victim, "writes" | "doubt"> {
+  /** The only doubt is about hashes whose fields may have expired. */
+  readonly mayBeExpiry?: boolean;
+}
 
 interface Counters extends TargetSurvey {
   readonly logs: LogReading | undefined;
   readonly importedKeyCount: number;
   /** Redis's changes since its last save, without expiries. 0 if it does not show them. */
   readonly unsavedCount: number;
-  readonly expiredFieldCount: number;
+  /** Undefined for a table, and if INFO refuses to show it. */
+  readonly expiredFieldCount: number | undefined;
 }
 
 /** Long enough to see the marker of an import of an earlier release, which has no claim. */
@@ -87,14 +91,14 @@ class WriteWatch {
     const keys = this.#announced.take();
     const now = await this.#readCounters();
     const logged = compareLogs(before.logs, now.logs);
-    if (logged?.isComplete && logged.writeCount === 0) return { writes: false };
+    if (logged?.isComplete && logged.writeCount === 0 && !this.#announced.hasDoubts) return { writes: false };
 
     const isWhole = before.isWhole && now.isWhole;
-    const { written, unexplained } = await this.#announced.examine(keys, {
+    const { written, unexplained, undecided } = await this.#announced.examine(keys, {
       isWhole,
       isAmbiguous: before.isAmbiguous || now.isAmbiguous,
       expiredKeyCount: before.keyCount - now.keyCount,
-      expiredFieldCount: now.expiredFieldCount - before.expiredFieldCount,
+      expiredFieldCount: logged?.isComplete ? logged.fieldExpiryCount : countExpiredFields(before, now),
     });
     const changeCount = logged?.writeCount ?? now.unsavedCount - before.unsavedCount;
     const isCounted = isWhole && changeCount > 0;
@@ -109,6 +113,12 @@ class WriteWatch {
       return { doubt: `it announces changes that no expiry explains, such as of ${describeName(unexplained)}` };
     }
     if (this.#wasReset || logged?.isComplete === false) return { doubt: "a flush or a failover interrupted the watch" };
+    if (undecided !== undefined) {
+      return {
+        doubt: `${describeName(undecided)} has just changed, by a write or by the expiry of a field`,
+        mayBeExpiry: true,
+      };
+    }
     if (this.#hasFeed && this.#feed.silentWriteReason === undefined) return { writes: false };
     return isWhole && changeCount < 0 ? { doubt: "its saves keep resetting its count of changes" } : {};
   }
@@ -130,14 +140,22 @@ class WriteWatch {
     const masters = plan.target.product === "Pika cluster" ? [] : await findMasters(ends.target, plan.target);
     const sum = async (section: string, fields: readonly string[]) => {
       const infos = await Promise.all(masters.map(({ node }) => unlessRefused(readInfo(ends.target, node, section))));
+      if (infos.every((info) => info === undefined)) return undefined;
       return infos.flatMap((info) => fields.map((field) => Number(info?.get(field) ?? 0))).reduce((a, b) => a + b, 0);
     };
     return {
       ...(await keyspaces.surveyTarget()),
       logs: await keyspaces.readLogs("target"),
       importedKeyCount: await keyspaces.countTargetKeys(),
-      unsavedCount: await sum("persistence", ["rdb_changes_since_last_save"]),
+      unsavedCount: (await sum("persistence", ["rdb_changes_since_last_save"])) ?? 0,
       expiredFieldCount: await sum("stats", ["expired_subkeys", "expired_fields"]),
     };
   }
+}
+
+function countExpiredFields(
+  { expiredFieldCount: before }: Counters,
+  { expiredFieldCount: now }: Counters,
+): number | undefined {
+  return before === undefined || now === undefined ? undefined : now - before;
 }

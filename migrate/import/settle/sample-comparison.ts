@@ -32,7 +32,7 @@ const MAX_KEYS = 2000;
 const BATCH_KEYS = 100;
 /** For each database. They find a change of 5% of its keys in 99 of 100 cases. */
 const RANDOM_KEYS = 100;
-/** A larger value could take the whole budget. */
+/** A larger value could take the whole budget, so only its type, length and expiry are compared. */
 const MAX_ELEMENTS = 1000;
 const MAX_BYTES = 256 * 1024;
 const EXPIRY_TOLERANCE_MS = 1000;
@@ -81,8 +81,9 @@ function createCheck({ source, target }: Ends, plan: Plan, findings: SampleFindi
   return async (name) => {
     const { key } = name;
     const value = await unlessRefused(reader.describe(key));
-    if (value !== undefined && isLarge(value)) return;
-    const verdict = await comparer.compare(key);
+    const verdict = await (value !== undefined && isLarge(value)
+      ? comparer.compareOutline(key)
+      : comparer.compare(key));
     if (verdict.kind === "equal" || verdict.kind === "absent") return;
     if (verdict.kind === "unreadable") {
       if (findings.losses.length < NAMED_LOSSES) findings.losses.push(`perhaps ${quote(key)}: ${verdict.text}`);

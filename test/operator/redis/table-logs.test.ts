@@ -9,7 +9,7 @@ import { compareLogs, type LogReading, readLogs } from "../../../operator/redis/
 import { openNode, openNodes } from "../../support/nodes/open-nodes.ts";
 import { waitFor } from "../../support/wait-for.ts";
 
-const IDLE = { writeCount: 0, evictionCount: 0, isComplete: true };
+const IDLE = { writeCount: 0, fieldExpiryCount: 0, evictionCount: 0, isComplete: true };
 
 async function connect({ port }: { readonly port: number }) {
   const server = new Server(readAddress("target", { url: `redis://127.0.0.1:${port}` }), new SystemClock());
@@ -34,7 +34,7 @@ test.each([
   const before = await read();
   const countFieldExpiries = async () => (await read())?.slots.reduce((sum, row) => sum + row[4], 0) ?? 0;
   await waitFor(async () => (await call("DBSIZE")) === 10 && (await countFieldExpiries()) >= 10);
-  expect(compareLogs(before, await read())).toEqual(IDLE);
+  expect(compareLogs(before, await read())).toEqual({ ...IDLE, fieldExpiryCount: expect.any(Number) });
 
   nodes.limit({ maxBytes: 5000, evictionPolicy: "allkeys-random" });
   await waitFor(async () => compareLogs(before, await read())?.evictionCount);
@@ -76,6 +76,7 @@ test("a no-op that could not be logged is not counted", async () => {
 
 test.each([
   ["another order", "t", "1 1 9 0 0 0, 0 1 5 0 0 0", IDLE],
+  ["expired fields", "t", "0 1 7 0 2 0, 1 1 9 0 0 0", { ...IDLE, fieldExpiryCount: 2 }],
   ["another table", "u", "0 1 6 0 0 0, 1 1 9 0 0 0", { ...IDLE, isComplete: false }],
   ["a missing slot", "t", "0 1 5 0 0 0", { ...IDLE, isComplete: false }],
   ["a new term beside a write", "t", "0 2 6 0 0 0, 1 1 10 0 0 0", { ...IDLE, writeCount: 1, isComplete: false }],

@@ -127,7 +127,7 @@ test("a large key that changes all the time is delayed, named, and copied at fin
     output,
     follower,
     feed: {},
-    steps: { expectedMs: 2000 },
+    steps: { expectedMs: 2000, mayMissEvictions: false },
     countKeys: () => 1,
   });
   for (let step = 0; step < 80; step++) {

@@ -2,19 +2,21 @@
 
 import { expect, onTestFinished, test } from "vitest";
 import { workKeyOf } from "../../../../operator/redis/writer/work-keys.ts";
+import { startSteps, told } from "../../../support/backup/final-steps-bench.ts";
 import { finish, follow, newStateFile } from "../../../support/backup/follow-bench.ts";
 import { openEnd, startProxy, startRedis, type TestEnd } from "../../../support/backup/import-bench.ts";
 import { startThreeNodes } from "../../../support/nodes/server-harness.ts";
+import { waitFor } from "../../../support/wait-for.ts";
 
 /** More than `finish` compares. */
 const KEYS = Array.from({ length: 5000 }, (_, index) => `k${index}`);
 const HALF = KEYS.slice(0, KEYS.length / 2);
 
-async function startFollowing(target: Pick<TestEnd, "url">, keys = KEYS, expiry: readonly string[] = []) {
+async function startFollowing(target: Pick<TestEnd, "url">, keys = KEYS) {
   const [source, stateFile] = [await startRedis(), newStateFile()];
-  await source.send(keys.map((key) => ["SET", key, "v", ...expiry]));
+  await source.send(keys.map((key) => ["SET", key, "v"]));
   await follow(source, target, { stateFile }).copied();
-  return { source, stateFile };
+  return { stateFile };
 }
 
 test.each([
@@ -52,12 +54,41 @@ test.each([
   const url = await startProxy(await startRedis(), (command) =>
     command[0] === "INFO" && ["memory", "stats"].includes(command[1] ?? "") ? ["NOSUCHCOMMAND"] : command,
   );
-  const { source, stateFile } = await startFollowing({ url }, ["k"], ["EX", "1000"]);
+  const [source, stateFile] = [await startRedis(), newStateFile()];
+  // The counts leave out a key that expires. The sample has only the newest keys, and the one that this proxy draws.
+  const sourceUrl = await startProxy(source, (command) => (command[0] === "RANDOMKEY" ? ["ECHO", "k0"] : command));
+  await source.ask("SET", "lost", "v", "EX", "1000");
+  await follow({ url: sourceUrl }, { url }, { stateFile }).copied();
+  await source.send(HALF.map((key) => ["SET", key, "v"]));
   const target = await openEnd(Number(new URL(url).port));
-  // The counts leave out a key that expires, and the sample leaves out a large one.
-  await source.ask("SET", "lost", "v".repeat(300_000), "EX", "1000");
-  await expect.poll(() => target.ask("EXISTS", "lost"), { timeout: 20_000 }).toBe(1);
   if (lost !== undefined) await target.ask("DEL", lost);
   const { result, lines } = await finish(stateFile);
   expect([result, lines.some((line) => line.startsWith('not copied: "lost"'))]).toEqual([isComplete, !isComplete]);
+});
+
+test.each([
+  ["no full pass if the keys agree", ["PING"], false],
+  ["a full pass for an extra key", ["SET", "extra", "1"], true],
+])("a target without counts gets an announced look-up, and %s", async (_, change, hasPass) => {
+  const [source, target, stateFile] = [await startRedis(), await startRedis(), newStateFile()];
+  const url = await startProxy(target, (command) => (command[1] === "keyspace" ? ["INFO", "cpu"] : command));
+  await source.ask("SET", "k", "v");
+  const { lines } = follow(source, { url }, { stateFile });
+  await waitFor(() => lines.includes("finish will look up every key: the target shows no count of its keys"));
+  await target.ask(...change);
+  expect([(await finish(stateFile)).result, await target.ask("KEYS", "*")]).toEqual([true, ["k"]]);
+  expect(lines.some((line) => line.startsWith("full pass 2"))).toBe(hasPass);
+});
+
+test("the sample compares the existence, type, length and expiry of large keys", async () => {
+  const [source, target] = await Promise.all([startRedis(), startRedis()]);
+  const differing = ["expiry", "length", "missing", "type"];
+  const keys = [...differing, "equal"];
+  for (const end of [source, target]) await end.send(keys.map((key) => ["SETRANGE", key, "300000", "v"]));
+  await target.send(
+    ["EXPIRE expiry 1000", "APPEND length v", "DEL missing type", "SADD type v"].map((line) => line.split(" ")),
+  );
+  const steps = await startSteps(source.url, target.url);
+  for (const key of keys) steps.noteWritten(Buffer.from(key), 0);
+  expect((await told(steps.run())).differing).toEqual(differing);
 });

@@ -53,6 +53,32 @@ test.each([
   expect((await finish(stateFile)).result).toBe(true);
 });
 
+test("with a feed that names databases, new locks are writes only in an imported database", async () => {
+  const source = await startRedis(
+    ..."--notify-keyspace-events KA --user default on nopass ~* &* +@all -client".split(" "),
+  );
+  await source.ask("SET", "outside", "1");
+  const stateFile = await startFollowing({ url: `${source.url}/1` }, await startRedis());
+  let id = 0;
+  const lock = () =>
+    source.send([
+      ["MULTI"],
+      ["SET", `lock:${++id}`, "1"],
+      ["DEL", `lock:${id}`],
+      ["EXEC"],
+      ["BLPOP", "nothing", "0.02"],
+    ]);
+  await source.ask("SELECT", "1");
+  expect((await whileWriting(lock, () => finish(stateFile))).result).toMatch(STILL_WRITTEN);
+  await source.ask("SELECT", "0");
+  // Most classes of events have never arrived, so finish ends without vouching for the writers.
+  const { result, lines } = await whileWriting(lock, () => finish(stateFile));
+  expect([result, lines.filter((line) => line.startsWith("not "))]).toEqual([
+    false,
+    [expect.stringMatching(/^not checked: whether the writes have stopped/)],
+  ]);
+});
+
 test("the expiring fields of a large hash are no writes", async () => {
   const [source, target] = await Promise.all([startTable(), startTable()]);
   const fieldsOf = (group: number) => Array.from({ length: 10 }, (_, index) => `field ${group} ${index}`);

@@ -7,11 +7,13 @@ import { readAddress } from "../../../../operator/redis/address.ts";
 import { Server } from "../../../../operator/redis/server.ts";
 import { createDeps, finish, follow, newStateFile } from "../../../support/backup/follow-bench.ts";
 import { importBetween, startRedis, startTable } from "../../../support/backup/import-bench.ts";
+import { waitFor } from "../../../support/wait-for.ts";
 
 test("a second import is refused while the first is alive in that database, and with --overwrite it ends the first", async () => {
   const [one, other, table] = await Promise.all([startRedis(), startRedis(), startTable()]);
   await Promise.all([one.ask("SET", "first", "1"), other.ask("SET", "second", "1")]);
-  const first = follow(one, table, { stateFile: newStateFile() });
+  const stateFile = newStateFile();
+  const first = follow(one, table, { stateFile });
   await first.copied();
   const [target, second] = [{ url: `${table.url}/0` }, { stateFile: newStateFile(), deletesExtra: true }];
   expect(await follow(other, table, second).result).toMatch(/another pika import --follow is running into database 0/);
@@ -23,6 +25,32 @@ test("a second import is refused while the first is alive in that database, and 
   expect(await first.result).toMatch(/has taken over database 0/);
   await forced.copied();
   expect([(await finish(second.stateFile)).result, await table.ask("GET", "first")]).toEqual([true, null]);
+  expect(await follow(one, table, { stateFile }).result).toMatch(/^another import has taken over the target/);
+});
+
+test("a database that the source begins to use is left out while others use it in the target", async () => {
+  const [source, empty, target] = await Promise.all([startRedis(), startRedis(), startRedis()]);
+  const stateFile = newStateFile();
+  const first = follow(source, target, { stateFile });
+  await first.copied();
+  const second = follow(empty, { url: `${target.url}/3` }, { stateFile: newStateFile() });
+  await second.copied();
+  await target.send([
+    ["SELECT", "4"],
+    ["SET", "theirs", "1"],
+  ]);
+  await source.send(
+    ["3", "4"].flatMap((database) => [
+      ["SELECT", database],
+      ["SET", "late", "1"],
+    ]),
+  );
+  await waitFor(() => first.lines.some((line) => line.startsWith("not copied: the source's database 3, because")));
+  second.stop();
+  expect(await second.result).toBe("stopped");
+  expect([(await finish(stateFile)).result, await target.ask("KEYS", "*")]).toEqual([false, ["theirs"]]);
+  await target.ask("SELECT", "3");
+  expect(await target.ask("KEYS", "late")).toEqual(["late"]);
 });
 
 test("the claim of a killed import refuses nothing", async () => {

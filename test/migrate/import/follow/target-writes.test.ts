@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import { follow, newStateFile, startTableWithoutLogs, whileWriting } from "../../../support/backup/follow-bench.ts";
-import { startRedis, startTable, type TestEnd } from "../../../support/backup/import-bench.ts";
+import { startProxy, startRedis, startTable, type TestEnd } from "../../../support/backup/import-bench.ts";
 
 const KEYS = Array.from({ length: 2000 }, (_, index) => `k${index}`);
 const startSilentRedis = () => startRedis(..."--user default on nopass ~* &* +@all -client".split(" "));
@@ -65,4 +65,39 @@ test("keys that expire in a table without logs are no writes", async () => {
   const table = await startTableWithoutLogs();
   await table.send(KEYS.map((key, index) => ["SET", key, "v", "PX", `${10 * (index + 1)}`]));
   expect(await plan(table.url)).toMatch(/^true.*no writes seen/s);
+});
+
+test("quiet watches and a field that expires tomorrow do not explain an earlier change of a hash", async () => {
+  const table = await startTable();
+  await table.send(
+    KEYS.flatMap((key) => [
+      ["HSET", key, "token", "1"],
+      ["HEXPIRE", key, "86400", "FIELDS", "1", "token"],
+    ]),
+  );
+  let [readingCount, count] = [0, 0];
+  const url = await startProxy(table, (command) => {
+    if (command[1] !== "LOGS") return command;
+    readingCount++;
+    return ["PIKA", "UNKNOWN"];
+  });
+  // The second reading of the logs ends the first watch.
+  const write = async () => {
+    if (readingCount < 2) await table.ask("HINCRBY", `k${count++}`, "f", "1");
+    await table.ask("BLPOP", "nothing", "0.05");
+  };
+  expect(await whileWriting(write, () => plan(url))).toMatch(/may take writes from other clients/);
+});
+
+test("an import resumes into a table without logs whose hashes lose their only expiring field", async () => {
+  const [source, table, stateFile] = [await startRedis(), await startTableWithoutLogs(), newStateFile()];
+  const keys = KEYS.slice(0, 200);
+  await source.send(keys.map((key) => ["HSET", key, "name", "1", "token", "1"]));
+  const first = follow(source, table, { stateFile });
+  await first.copied();
+  first.stop();
+  await first.result;
+  await table.send(keys.map((key, index) => ["HPEXPIRE", key, `${100 * (index + 1)}`, "FIELDS", "1", "token"]));
+  const second = follow(source, table, { stateFile, isDryRun: true });
+  expect([await second.result, ...second.lines].join("\n")).toMatch(/^true.*problem: .*the expiry of a field/s);
 });
