@@ -35,6 +35,8 @@ export interface GatePace {
   readonly takesTurns: boolean;
   /** False for the calls of peers. Their small commands wait for their table's share here, as a client's do in its connection. */
   readonly mayForward?: boolean;
+  /** Set for the Watch message of old peer protocols, which must be answered at once. */
+  readonly cannotWait?: boolean;
   /** Absent where its writes are not delayed while the database is behind. */
   readonly throttle?: WriteThrottle | undefined;
 }
@@ -65,7 +67,11 @@ export function passGates(call: SlotCall, pace: GatePace, deps: GateDeps): Stop 
     // A command in steps has one of the call's keys.
     (isWrite && deps.executors.changes.locks.isAny && findLock(call, deps) && "locked") ||
     // Elements of one of the call's keys are on offer to a blocked pop. That pop waits for a script that has the table.
-    (deps.reserved.isAny && deps.reserved.holds(call) && holds.find(table.id) === undefined && "reserved") ||
+    (deps.reserved.isAny &&
+      !pace.cannotWait &&
+      deps.reserved.holds(call) &&
+      holds.find(table.id) === undefined &&
+      "reserved") ||
     // The slot has fewer followers than its table wants for a write.
     (isWrite && needsFollowers(call) && !deps.held.admits(call) && "fewFollowers") ||
     // Others have used up this turn.

@@ -6,6 +6,7 @@
 import { present } from "../base/assert.ts";
 import type { Clock } from "../base/clock.ts";
 import type { Logger } from "../base/log.ts";
+import { mayServeBlocked } from "../commands/table/command.ts";
 import type { NodeId } from "../meta/ids.ts";
 import type { RefusalReply } from "../resp/memory-shortage.ts";
 import { OUTPUT_LIMIT_TEXT, type ReplyWriter } from "../resp/reply.ts";
@@ -146,9 +147,11 @@ export class LocalSlots {
     if (outcome === "done") {
       const { blocked } = this.#deps;
       if (blocked.hasTouched) {
-        const isOfOwnClient = this.#pace?.mayForward === true;
+        // Other commands that fill a key, such as RENAME, have not passed the departure gate.
+        const isPolled =
+          this.#pace?.mayForward === true && stepsOf(call).some(({ command }) => mayServeBlocked(command));
         this.#pace = undefined;
-        blocked.serve(isOfOwnClient);
+        blocked.serve(isPolled);
       }
       return "done";
     }

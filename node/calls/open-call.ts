@@ -168,6 +168,11 @@ export class OpenCall implements AskedCall, SharedRead {
     return this.state === "parked" || this.state === "sent" || this.hasComeBack;
   }
 
+  /** Whether it is a pop that has waited for data, here or at a former leader. */
+  get hasBlocked(): boolean {
+    return this.#blocking?.hasBlocked === true;
+  }
+
   /** Whether it runs in steps on this node, or is queued for that. It has had no effect yet. */
   get isInSteps(): boolean {
     return this.#runner !== undefined && this.#runner.#runner !== undefined;
@@ -267,9 +272,10 @@ export class OpenCall implements AskedCall, SharedRead {
 
   /**
    * Ends the wait of a blocked call. A peer may have served it meanwhile; then it gets that reply.
-   * `ended`: its client has stopped sending. It gets nil, unless a leader has yet to try it and finds something.
+   * `ended`: its client has stopped sending. It takes nothing, unless no leader has tried it yet and the first attempt finds something.
    */
-  unblock(how: Release | "silently" | "ended"): void {
+  unblock(given: Release | "silently" | "ended"): void {
+    const how = given === "ended" && this.hasBlocked ? "silently" : given;
     const blocking = this.#blocking;
     if (blocking === undefined || !this.isBlocked || blocking.released !== undefined) return;
     if (how === "ended") this.decline();
@@ -282,7 +288,7 @@ export class OpenCall implements AskedCall, SharedRead {
     if (this.state !== "sent") this.#answer(blocking.released);
   }
 
-  /** A peer that hands a call back does not say whether it has read the keys, so it is asked again. */
+  /** A peer that hands a call back does not say whether the keys are empty now, so it is asked again. */
   #endTime(blocking: BlockingWait): void {
     const nowMs = this.#lane.world.clock.monotonicMs();
     blocking.endMs = Math.min(blocking.endMs, nowMs);
@@ -399,8 +405,12 @@ export class OpenCall implements AskedCall, SharedRead {
     this.#answer(reply);
   }
 
-  onRefused(): void {
+  onRefused(hasBlocked = false): void {
     if (this.state !== "sent") return;
+    if (hasBlocked && this.#blocking !== undefined) {
+      this.#blocking.hasBlocked = true;
+      if (this.#blocking.hasInputEnded) this.#blocking.released ??= HANDED_BACK;
+    }
     if (this.call.kind === "task") this.#answer(HANDED_BACK);
     else if (this.#blocking?.released !== undefined) this.#answer(this.#blocking.released);
     else if (this.#blocking?.isRecalled) this.#comeBack();
@@ -595,6 +605,7 @@ export class OpenCall implements AskedCall, SharedRead {
     else {
       if (resolved !== undefined) fixStart(call, resolved);
       this.#become("parked");
+      blocking.hasBlocked = call.isWrite;
       const notes = call.command.reading?.takeNotes?.() ?? [];
       blocking.parked = blocked.add(
         { executor: local.executorOf(call), call, timeoutMs, client: this.#findPopClient() },

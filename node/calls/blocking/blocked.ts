@@ -252,7 +252,7 @@ export class BlockedCalls {
       waiter.offeredAt = watched;
       offer.start(mustAsk ? client : undefined, {
         clock: this.#clock,
-        reserve: () => this.reserved.reserve(watched.executor.table, retry),
+        reserve: () => this.reserved.reserve(watched.executor, retry),
         onLate: () => this.#serveSoon(watched),
       });
     }

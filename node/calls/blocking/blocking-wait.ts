@@ -21,6 +21,8 @@ export class BlockingWait {
   isRecalled = false;
   /** Its client has stopped sending. It takes what is there when it is tried, and waits for nothing. */
   hasInputEnded = false;
+  /** It is a pop that a leader has tried and found nothing for, so it needs no further attempt once its client has closed. */
+  hasBlocked = false;
   /** The clients' sockets were polled for its next attempt. */
   isPolled = false;
   /** Reports `hasInputEnded` to the peer that has it. Undefined if that peer makes no offers. */

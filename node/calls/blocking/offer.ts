@@ -16,7 +16,10 @@ import type { Clock, Timer } from "../../base/clock.ts";
 export const OFFER_MS = 100;
 
 export interface OfferedNode {
-  /** Its overdue answers. While it has any, new offers begin as late, so a stalled node delays a queue only once. */
+  /**
+   * Its overdue answers. While it has any, new offers begin as late, so a stalled node delays a queue only once.
+   * Those offers are not counted, or overlapping ones would keep the node late for ever.
+   */
   lateCount: number;
 }
 
@@ -50,7 +53,7 @@ export class Offer {
   /** @param client undefined if it is known to be there, and waits only for the answers of earlier waiters. */
   start(client: PopClient | undefined, { clock, reserve, onLate }: OfferDeps): void {
     if (client === undefined) this.state = "claimed";
-    if (client !== undefined && client.node.lateCount > 0) this.#becomeLate(client.node);
+    if (client !== undefined && client.node.lateCount > 0) this.state = "late";
     else {
       this.#release = reserve();
       this.#timer = clock.after(OFFER_MS, () => {

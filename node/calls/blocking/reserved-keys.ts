@@ -1,117 +1,171 @@
 /**
  * The keys of the pops that have an offer (offer.ts). Redis serves a blocked pop before the next command. To give the same results,
- * a command that names such a key waits here until the offers have ended.
+ * a call that may use such a key waits here until the offers have ended.
  *
  * Invariants
- * 1. A producer (a push, a script, or a transaction with either) waits only behind another command. If each push waited for the pop
- *    before it, a queue would carry one job for each round trip.
- * 2. The other commands resume before the producers, so a pop that has waited here does not find what was pushed after it.
- * 3. Only order rests on a reservation. An element that somebody else takes makes its offer void.
+ * 1. The only write that passes a reservation is a push behind the offered elements. If that waited too, a queue would carry
+ *    one job for each round trip.
+ * 2. A write that may change keys which it does not name, such as a script or a flush, waits for every offer in the slots it can reach.
+ * 3. A write that may cause an offer does not overtake a waiting call that shares a key with it. So busy queues starve no call,
+ *    and a pop that has waited here does not find what was pushed after it.
  */
 
-import { type DataCommand, mayServeBlocked } from "../../commands/table/command.ts";
+import type { DataCommand } from "../../commands/table/command.ts";
 import type { CommandGroup } from "../../commands/table/flags.ts";
 import { findKeyPositions } from "../../commands/table/keys.ts";
 import type { TableId } from "../../meta/ids.ts";
-import { nameOfKey } from "../../meta/tables/databases.ts";
-import type { BatchStep } from "../../shard/executor.ts";
-import type { SlotCall } from "../slot-call.ts";
+import { nameOf, nameOfKey } from "../../meta/tables/databases.ts";
+import type { BatchStep, SlotExecutor } from "../../shard/executor.ts";
+import { stepsOf } from "../scripts/sliced-call.ts";
+import { mayLeaveSlot, type SlotCall } from "../slot-call.ts";
 
-/** A command over several busy queues might never find all of them free. */
-const MAX_WAITS = 4;
-const QUEUE_GROUPS: ReadonlySet<CommandGroup> = new Set(["list", "sorted-set", "stream", "generic", "scripting"]);
+const QUEUE_GROUPS: ReadonlySet<CommandGroup> = new Set([
+  "list",
+  "sorted-set",
+  "geo",
+  "stream",
+  "generic",
+  "scripting",
+]);
+
+/** A command that only adds elements at one end of its key. */
+type Push = "lpush" | "rpush" | "xadd";
 
 interface Reservation {
+  readonly slot: number;
   offerCount: number;
-  readonly others: (() => void)[];
-  readonly producers: (() => void)[];
-  /** All keys of the waiting commands that are not producers. */
-  readonly awaitedNames: Set<string>;
+  /** The push that leaves the elements of all these offers in place. */
+  safePush: Push | undefined;
+}
+
+/** The keys that a call may use. */
+interface KeyUse {
+  /** Undefined if the call can reach all slots. */
+  readonly slot: number | undefined;
+  /** The keys that it names, each with its push if it does nothing else to that key. */
+  readonly named: Map<string, Push | undefined>;
+  readonly mayWriteAnyKey: boolean;
+  readonly mayCauseOffer: boolean;
+}
+
+interface TableReservations {
+  readonly byName: Map<string, Reservation>;
+  /** Oldest first, and at most one for each lane. */
+  readonly waiting: { readonly call: SlotCall; readonly use: KeyUse; readonly resume: () => void }[];
 }
 
 export class ReservedKeys {
   isAny = false;
-  readonly #reserved = new Map<string, Reservation>();
-  /** Each reservation by its `awaitedNames`. */
-  readonly #awaited = new Map<string, Reservation>();
-  readonly #waitCounts = new WeakMap<SlotCall, number>();
+  readonly #tables = new Map<TableId, TableReservations>();
+  /** Calls that have had their turn. If one comes back, for example after a read of the disk, it goes first. */
+  readonly #resumed = new WeakSet<SlotCall>();
 
   /** Returns how to release the pop's keys. That takes effect in a microtask, so never inside a command. */
-  reserve(table: TableId, pop: BatchStep): () => void {
-    const names = namesOf(table, [pop]);
-    for (const name of names) this.#reserved.getOrInsertComputed(name, createReservation).offerCount++;
+  reserve({ table, slot }: Pick<SlotExecutor, "table" | "slot">, pop: BatchStep): () => void {
+    const { byName } = this.#tables.getOrInsertComputed(table, () => ({ byName: new Map(), waiting: [] }));
+    const names = namesOf(pop);
+    for (const [i, name] of names.entries()) {
+      // The second key is the destination of a move.
+      const safePush = i === 0 ? findSafePush(pop) : undefined;
+      const reservation = byName.getOrInsert(name, { slot, offerCount: 0, safePush });
+      reservation.offerCount++;
+      if (reservation.safePush !== safePush) reservation.safePush = undefined;
+    }
     this.isAny = true;
-    return () => queueMicrotask(() => this.#release(names));
+    return () => queueMicrotask(() => this.#release(table, names));
   }
 
   holds(call: SlotCall): boolean {
-    return this.#find(call) !== undefined;
+    if (call.kind === "command" && !mayUseQueue(call)) return false;
+    const table = this.#tables.get(call.table.id);
+    return table !== undefined && mustWait(table, keyUseOf(call), this.#resumed.has(call) ? 0 : table.waiting.length);
   }
 
   /** Calls `resume` when a call that is held may be tried again. */
   wait(call: SlotCall, resume: () => void): void {
-    const reservation = this.#find(call);
-    const steps = queueStepsOf(call);
-    this.#waitCounts.set(call, (this.#waitCounts.get(call) ?? 0) + 1);
-    if (reservation === undefined) queueMicrotask(resume);
-    else if (isProducer(steps)) reservation.producers.push(resume);
-    else {
-      reservation.others.push(resume);
-      for (const name of namesOf(call.table.id, steps)) {
-        reservation.awaitedNames.add(name);
-        this.#awaited.set(name, reservation);
+    const waiting = this.#tables.get(call.table.id)?.waiting;
+    if (waiting === undefined || !this.holds(call)) queueMicrotask(resume);
+    else waiting.splice(this.#resumed.has(call) ? 0 : waiting.length, 0, { call, use: keyUseOf(call), resume });
+  }
+
+  #release(id: TableId, names: readonly string[]): void {
+    const table = this.#tables.get(id) as TableReservations;
+    const { byName, waiting } = table;
+    const sizeBefore = byName.size;
+    for (const name of names) if (--(byName.get(name) as Reservation).offerCount === 0) byName.delete(name);
+    if (byName.size === sizeBefore) return;
+    // A resumed call runs at once, and may add reservations and waiting calls.
+    for (let at = 0, next = waiting[0]; next !== undefined; next = waiting[at]) {
+      if (mustWait(table, next.use, at)) at++;
+      else {
+        waiting.splice(at, 1);
+        this.#resumed.add(next.call);
+        next.resume();
       }
     }
-  }
-
-  #find(call: SlotCall): Reservation | undefined {
-    if (call.kind === "command" && !usesQueues(call)) return undefined;
-    if (this.#waitCounts.get(call) === MAX_WAITS) return undefined;
-    const steps = queueStepsOf(call);
-    const reservations = isProducer(steps) ? this.#awaited : this.#reserved;
-    if (reservations.size === 0) return undefined;
-    const name = namesOf(call.table.id, steps).find((one) => reservations.has(one));
-    return name === undefined ? undefined : reservations.get(name);
-  }
-
-  #release(names: readonly string[]): void {
-    const ended: Reservation[] = [];
-    for (const name of names) {
-      const reservation = this.#reserved.get(name) as Reservation;
-      if (--reservation.offerCount > 0) continue;
-      this.#reserved.delete(name);
-      for (const one of reservation.awaitedNames) if (this.#awaited.get(one) === reservation) this.#awaited.delete(one);
-      ended.push(reservation);
-    }
-    this.isAny = this.#reserved.size > 0;
-    for (const { others } of ended) for (const resume of others) resume();
-    for (const { producers } of ended) for (const resume of producers) resume();
+    if (byName.size === 0) this.#tables.delete(id);
+    this.isAny = this.#tables.size > 0;
   }
 }
 
-function createReservation(): Reservation {
-  return { offerCount: 0, others: [], producers: [], awaitedNames: new Set() };
-}
-
-function usesQueues({ command }: { readonly command: DataCommand }): boolean {
-  return QUEUE_GROUPS.has(command.group);
-}
-
-function queueStepsOf(call: SlotCall): readonly BatchStep[] {
-  if (call.kind === "command") return [call];
-  return call.kind === "batch" ? call.steps.filter(usesQueues) : [];
-}
-
-/** A move also adds an element, but must not take one that is on offer. */
-function isProducer(steps: readonly BatchStep[]): boolean {
-  return steps.some(({ command }) => mayServeBlocked(command) && (command.isProgram || command.hasOneKey));
-}
-
-function namesOf(table: TableId, steps: readonly BatchStep[]): string[] {
-  const names: string[] = [];
-  for (const { command, argv } of steps) {
-    for (const at of findKeyPositions(command.keys, argv) ?? [])
-      names.push(`${table}/${nameOfKey(argv.database, argv.buf, argv.start(at), argv.end(at))}`);
+/** @param place how many of the waiting calls are ahead of this one. */
+function mustWait({ byName, waiting }: TableReservations, use: KeyUse, place: number): boolean {
+  if (use.mayWriteAnyKey && byName.values().some(({ slot }) => mayShareSlot(use.slot, slot))) return true;
+  for (const [name, push] of use.named) {
+    const reservation = byName.get(name);
+    if (reservation !== undefined && (push === undefined || push !== reservation.safePush)) return true;
   }
-  return names;
+  return use.mayCauseOffer && waiting.some((earlier, at) => at < place && mayShareKey(earlier.use, use));
+}
+
+function mayShareSlot(a: number | undefined, b: number | undefined): boolean {
+  return a === undefined || b === undefined || a === b;
+}
+
+function mayShareKey(a: KeyUse, b: KeyUse): boolean {
+  if (!mayShareSlot(a.slot, b.slot)) return false;
+  return a.mayWriteAnyKey || b.mayWriteAnyKey || a.named.keys().some((name) => b.named.has(name));
+}
+
+function keyUseOf(call: SlotCall): KeyUse {
+  const steps = stepsOf(call).filter(mayUseQueue);
+  const named = new Map<string, Push | undefined>();
+  if (call.kind === "watch") for (const key of call.keys) named.set(nameOf(key), undefined);
+  for (const step of steps) {
+    const push = pushOf(step);
+    for (const name of namesOf(step)) named.set(name, named.has(name) && named.get(name) !== push ? undefined : push);
+  }
+  const mayWriteAnyKey = steps.some(({ command }) => mayWriteUnnamedKey(command));
+  const mayCauseOffer =
+    mayWriteAnyKey || steps.some(({ command }) => command.isWrite && QUEUE_GROUPS.has(command.group));
+  return { slot: mayLeaveSlot(call) ? undefined : call.slot, named, mayWriteAnyKey, mayCauseOffer };
+}
+
+/** Writes of other types count, because SET or SUNIONSTORE replaces a key of any type. */
+function mayUseQueue({ command }: { readonly command: DataCommand }): boolean {
+  return command.isWrite || QUEUE_GROUPS.has(command.group);
+}
+
+function mayWriteUnnamedKey({ isWrite, keys, traits }: DataCommand): boolean {
+  return isWrite && (keys.kind === "none" || traits.includes("script") || traits.includes("acrossDatabases"));
+}
+
+function pushOf({ command: { name }, argv }: BatchStep): Push | undefined {
+  if (name === "lpush" || name === "rpush") return name;
+  // The options that trim come before the id.
+  return name === "xadd" && /^[*\d]/.test(argv.text(2)) ? "xadd" : undefined;
+}
+
+/** The pop has one source key. A sorted set has no safe push, because ZADD may replace the offered member or sort before it. */
+function findSafePush({ command: { name }, argv }: BatchStep): Push | undefined {
+  if (name === "xreadgroup") return "xadd";
+  if (name === "blpop") return "rpush";
+  if (name === "brpop" || name === "brpoplpush") return "lpush";
+  if (name !== "blmove" && name !== "blmpop") return undefined;
+  return argv.text(name === "blmove" ? 3 : 4).toLowerCase() === "left" ? "rpush" : "lpush";
+}
+
+function namesOf({ command, argv }: BatchStep): string[] {
+  const positions = findKeyPositions(command.keys, argv) ?? [];
+  return positions.map((at) => nameOfKey(argv.database, argv.buf, argv.start(at), argv.end(at)));
 }

@@ -112,9 +112,13 @@ export class AnsweredPeer implements OfferedNode {
     const watch = kept ?? (target && this.#watchByMarks(target, forward));
     this.lanes.askedEpoch = forward.epoch;
     const requested = target && requests.ofForward(target, forward, watch);
-    this.#answerAlone({ id, key: laneKey(forward.lane, forward.table, slot) }, requested, (reply) => {
+    this.#answerAlone({ id, key: laneKey(forward.lane, forward.table, slot) }, requested, (reply, hasBlocked) => {
+      const link = this.#link;
+      const { epoch } = world.routes;
       watch?.end();
-      sendForwardReply({ link: this.#link, id, epoch: world.routes.epoch }, reply, watch !== undefined);
+      if (hasBlocked && reply.length === 0 && link.version >= CLOSED_CLIENTS_VERSION)
+        link.send("forwardReply", id, { kind: "refused", epoch, hasBlocked: true });
+      else sendForwardReply({ link, id, epoch }, reply, watch !== undefined);
     });
   }
 
@@ -188,7 +192,11 @@ export class AnsweredPeer implements OfferedNode {
   }
 
   /** Makes the call of the message `id` in the lane `key`, and gives its reply to `send` when that is safe. */
-  #answerAlone({ id, key }: { id: number; key: number }, requested: Requested, send: (reply: Reply) => void): void {
+  #answerAlone(
+    { id, key }: { id: number; key: number },
+    requested: Requested,
+    send: (reply: Reply, hasBlocked?: boolean) => void,
+  ): void {
     const { turn } = this.#deps.world;
     let open: OpenCall | undefined;
     const bytes = render(typeof requested === "object" ? requested.protocol : 2, (reply) => {
@@ -197,8 +205,9 @@ export class AnsweredPeer implements OfferedNode {
     if (open !== undefined) {
       this.#alone.set(id, open);
       this.#await({ id, key }, open, (reply) => {
+        const hasBlocked = this.#alone.get(id)?.hasBlocked;
         this.#alone.delete(id);
-        send(reply);
+        send(reply, hasBlocked);
       });
       return;
     }
@@ -285,4 +294,4 @@ export class AnsweredPeer implements OfferedNode {
   }
 }
 
-const AT_ONCE = { takesTurns: false };
+const AT_ONCE = { takesTurns: false, cannotWait: true };

@@ -113,7 +113,7 @@ export class AskedPeer {
     else if (reply.kind === "longReply") asked.onLongReply(reply.pieces);
     else if (reply.kind === "watchBroken") answerWatchBroken(asked);
     else if (reply.kind === "unknown") answerError(asked, outcomeUnknownText(reply.error));
-    else asked.onRefused();
+    else asked.onRefused(reply.kind === "refused" && reply.hasBlocked === true);
   }
 
   onOffer(id: number): void {

@@ -33,8 +33,8 @@ export interface AskedCall {
   onLongReply(reply: Reply): void;
   /** The peer offers elements to this blocked pop. `answer` must be called once, with whether the client still waits. */
   onOffer?(answer: (isWaiting: boolean) => void): void;
-  /** It was not executed. */
-  onRefused(): void;
+  /** It was not executed. @param hasBlocked it is a pop that had blocked at the peer. */
+  onRefused(hasBlocked?: boolean): void;
   /** The link broke before the answer. */
   onLost(why: string): void;
 }

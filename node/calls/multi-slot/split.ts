@@ -147,9 +147,14 @@ export class SplitCalls {
       joinParts(fanOut.join, answered, into);
     };
     const calls = parts.map((part) => commandCall({ table, slot: part.slot, protocol }, command, part.argv));
-    const replies = new Parts(this.#world).run(calls);
-    if (replies instanceof Promise)
-      return { reply: replies.then((all) => render(protocol, (into) => join(all, into))) };
+    const running = new Parts(this.#world);
+    const replies = running.run(calls);
+    if (replies instanceof Promise) {
+      const later = replies.then((all: readonly Buffer[]) =>
+        all.some((one) => one.length === 0) ? STOPPED : render(protocol, (into) => join(all, into)),
+      );
+      return command.isWrite ? { reply: later } : { reply: later, hurry: () => running.cancel() };
+    }
     join(replies, reply);
     return undefined;
   }

@@ -15,13 +15,15 @@ const REFUSED = 1;
 const WATCH_BROKEN = 2;
 const UNREACHABLE = 3;
 const UNKNOWN = 4;
+const REFUSED_BLOCKED = 5;
 
 export type ForwardReply =
   /** RESP bytes `buf[start, end)`. */
   | { readonly kind: "reply"; readonly buf: Buffer; readonly start: number; readonly end: number }
   /** The same message where it came in several frames. */
   | { readonly kind: "longReply"; readonly pieces: readonly Buffer[] }
-  | { readonly kind: "refused"; readonly epoch: number }
+  /** `hasBlocked`, from protocol 10: the command is a pop that was tried and had blocked. */
+  | { readonly kind: "refused"; readonly epoch: number; readonly hasBlocked?: true }
   | { readonly kind: "watchBroken" }
   /** Not executed. */
   | { readonly kind: "unreachable"; readonly error: string }
@@ -38,7 +40,7 @@ export const forwardReplyCodec: MessageCodec<ForwardReply> = {
         for (const piece of forwardReplyPieces(m.pieces)) out.raw(piece, 0, piece.length);
         return;
       case "refused":
-        out.u8(REFUSED);
+        out.u8(m.hasBlocked ? REFUSED_BLOCKED : REFUSED);
         out.u64(m.epoch);
         return;
       case "watchBroken":
@@ -64,6 +66,7 @@ export const forwardReplyCodec: MessageCodec<ForwardReply> = {
       return { kind: "reply", buf: input.buf, start, end: input.end };
     }
     if (kind === REFUSED) return { kind: "refused", epoch: input.u64() };
+    if (kind === REFUSED_BLOCKED) return { kind: "refused", epoch: input.u64(), hasBlocked: true };
     if (kind === WATCH_BROKEN) return { kind: "watchBroken" };
     if (kind === UNREACHABLE) return { kind: "unreachable", error: input.text() };
     if (kind === UNKNOWN) return { kind: "unknown", error: input.text() };

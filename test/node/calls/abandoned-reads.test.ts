@@ -65,7 +65,7 @@ async function start(node: number, read: string, version = 10) {
 }
 
 describe.each([0, 1])("at node %i", (node) => {
-  describe.each(["KEYS *", "SCAN 0 COUNT 1000", "LRANGE b 0 -1"])("%s", (read) => {
+  describe.each(["KEYS *", "SCAN 0 COUNT 1000", "LRANGE b 0 -1", "JSON.MGET {b}j {c}j $"])("%s", (read) => {
     test("closed connections share one execution, in whichever order they close, and all get the reply", async () => {
       const { expected, send, abandon, finish } = await start(node, read);
       const clients = [await send(), await send(), await send()];

@@ -3,8 +3,11 @@
  * had the whole log. What the followers have acknowledged is an input.
  */
 
+import { Argv } from "../../../node/base/argv.ts";
 import { nextTurn } from "../../../node/base/clock.ts";
 import type { Followers } from "../../../node/calls/replies/held-replies.ts";
+import { render } from "../../../node/calls/replies/replies.ts";
+import { commandNamed } from "../../../node/commands/registry.ts";
 import { tableId } from "../../../node/meta/ids.ts";
 import type { LeaseRules } from "../../../node/meta/lease-rules.ts";
 import { waitForFollowers } from "../../../node/replication/streams/follower-waits.ts";
@@ -76,6 +79,12 @@ export class MovingSlots {
   /** The slot's leader has restarted and leads in a term that no topology has. */
   raiseTerm(slot: number): void {
     this.#data.add(TABLE, slot).log.leadTerm++;
+  }
+
+  /** Changes the slot's data, whether or not a node serves it. */
+  executeInData(slot: number, name: string, ...words: string[]): void {
+    const command = commandNamed(name.toLowerCase());
+    render(2, (reply) => this.#data.add(TABLE, slot).execute(command, Argv.of(name, ...words), reply));
   }
 
   indexOf(slot: number): number {

@@ -6,6 +6,7 @@ import { OFFER_MS } from "../../../../node/calls/blocking/offer.ts";
 import type { Hold } from "../../../../node/calls/scripts/table-holds.ts";
 import { RespClient } from "../../../support/clients/resp-client.ts";
 import { block, keepsJob, QUEUE_KINDS } from "../../../support/clients/stopping-workers.ts";
+import { VirtualClock } from "../../../support/clocks/virtual-clock.ts";
 import type { HarnessLinkOptions } from "../../../support/nodes/harness-links.ts";
 import { MovingSlots } from "../../../support/nodes/moving-slots.ts";
 import { openHarness, openNodes } from "../../../support/nodes/open-nodes.ts";
@@ -136,6 +137,158 @@ test("a stalled node delays a queue once, and its workers keep their places", as
   expect(await producer.askAll(["RPUSH b 2 3", "LLEN b"])).toEqual([2, 2]);
   release();
   expect(`${[await first.reply, await second.reply]}`).toBe("b,2,b,3");
+});
+
+test("a node stops being late with its overdue answer, although later offers are unanswered", async () => {
+  const { slots, wait, producer } = await start();
+  const polls: (() => void)[] = [];
+  const [first, , third] = [await wait(1), await wait(1, "BLPOP {b}2 0"), await wait(1, "BLPOP {b}3 0")];
+  const { sockets } = slots.node(1).calls;
+  sockets.pollThreads = (done) => polls.push(done);
+  await producer.ask("RPUSH", "b", 1);
+  await slots.clock.advanceAsync(OFFER_MS);
+  await producer.ask("RPUSH", "{b}2", 2);
+  await waitFor(() => polls.length === 2);
+  sockets.pollThreads = undefined;
+  polls[0]?.();
+  await first.reply;
+  expect(await producer.askAll(["RPUSH {b}3 3", "DEL {b}3"])).toEqual([1, 0]);
+  expect(await third.reply).toEqual(["{b}3", "3"]);
+});
+
+describe("a later write leaves the offered element to the worker", () => {
+  test.each([
+    "MULTI; DEL b; RPUSH b y; EXEC",
+    "MULTI; RPUSH b y; LTRIM b -1 -1; EXEC",
+    "LPUSH b y",
+    "LSET b 0 y",
+    "SET b y",
+    "SUNIONSTORE b {b}none",
+    "FLUSHDB",
+    "FLUSHALL",
+    "SWAPDB 0 1",
+    "SELECT 1; SET b y; COPY b b DB 0 REPLACE",
+    "EVAL redis.call('del',KEYS[1]) 1 b",
+    "EVAL redis.call('del','b') 1 {b}other",
+  ])("%s", async (lines) => {
+    const tables = [{ name: "default", slots: 1 }];
+    const harness = await openHarness({ nodeCount: 2, tables, clock: new VirtualClock() });
+    const producer = await harness.client(0, ...lines.split("; ").filter((line) => line.startsWith("EVAL")));
+    const clients = { worker: await harness.client(1), neighbour: await harness.client(1) };
+    const { replies } = await block(clients, "BLPOP b 0", "b");
+    await producer.pipeline("RPUSH b x", ...lines.split("; "));
+    await harness.client(0, "DEL b", "RPUSH b later");
+    expect(await replies).toEqual([["b", "x"]]);
+  });
+
+  test("FLUSHALL over several leaders", async () => {
+    const { wait, producer } = await start();
+    const { reply } = await wait(1);
+    await producer.askAll(["RPUSH b x", "FLUSHALL", "RPUSH b later"]);
+    expect(await reply).toEqual(["b", "x"]);
+  });
+
+  test("XADD with MAXLEN", async () => {
+    const { wait, producer } = await start();
+    await producer.askAll(["XGROUP CREATE b g $ MKSTREAM"]);
+    const { reply } = await wait(1, "XREADGROUP GROUP g w BLOCK 0 STREAMS b >");
+    await producer.askAll(["XADD b 1 name x", "XADD b MAXLEN 1 2 name y"]);
+    expect(`${await reply}`).toBe("b,1-0,name,x");
+  });
+
+  test("ZADDs of one member, however many offers they wait for", async () => {
+    const { slots, harness, wait } = await start();
+    const workers: Promise<unknown>[] = [];
+    for (let i = 0; i < 8; i++) workers.push((await wait(1, "BZPOPMIN b 0")).reply);
+    const producers = await Promise.all(workers.map(() => harness.client(0)));
+    const release = harness.links.hold("answers");
+    const added = Promise.all(producers.map((one) => one.ask("ZADD", "b", 0, "marker")));
+    await slots.settle();
+    release();
+    expect(await added).toEqual(workers.map(() => 1));
+    expect(await Promise.all(workers)).toEqual(workers.map(() => ["b", "marker", "0"]));
+  });
+});
+
+test.each([
+  ["BRPOP b 0", "MULTI; SADD {b}queues b; LPUSH b x; EXEC"],
+  ["BLMOVE b {b}2 RIGHT LEFT 0", "LPUSH b x"],
+  ["BLMPOP 0 2 {b}2 b LEFT", "RPUSH b x"],
+  ["XREADGROUP GROUP g w BLOCK 0 STREAMS {b}s >", "XADD {b}s * name x"],
+])("an offer to %s does not delay %s", async (pop, push) => {
+  const { harness, wait, producer } = await start();
+  await producer.askAll(["XGROUP CREATE {b}s g $ MKSTREAM"]);
+  const { reply } = await wait(1, pop);
+  const release = harness.links.hold("answers");
+  await producer.askAll(`${push}; ${push}`.split("; "));
+  release();
+  expect(`${await reply}`).toContain("x");
+});
+
+test("a pipeline that causes one offer after another does not starve a waiting command", async () => {
+  const { slots, harness, wait, producer } = await start();
+  for (let i = 0; i < 4; i++) await wait(1, "BZPOPMIN b 0");
+  const [pipelining, release] = [await harness.client(2), harness.links.hold("answers")];
+  const added = pipelining.askAll([1, 2, 3, 4].flatMap(() => ["ZADD b 0 marker", "INCR {b}count"]));
+  await slots.settle();
+  const replies = producer.askAll(["MULTI", "DEL b", "GET {b}count", "EXEC"]);
+  await slots.settle();
+  release();
+  expect((await replies).at(-1)).toEqual([0, "2"]);
+  await added;
+});
+
+test.each([0, 2])("the pop of an earlier push does not break a WATCH at node %i", async (node) => {
+  const { slots, harness, wait, producer } = await start();
+  await wait(1);
+  const [client, release] = [await harness.client(node), harness.links.hold("answers")];
+  await producer.ask("RPUSH", "b", "x");
+  const replies = client.askAll(["WATCH b", "LLEN b", "MULTI", "RPUSH b y", "EXEC"]);
+  await slots.settle();
+  release();
+  expect(await replies).toEqual(["OK", 0, "OK", "QUEUED", [1]]);
+});
+
+test("a WATCH of protocol 4, which cannot wait, is made during an offer", async () => {
+  const { slots, harness, wait } = await start({ version: 4 });
+  slots.node(0).calls.sockets.pollThreads = () => {};
+  await wait(0);
+  const client = await harness.client(1, "RPUSH b x");
+  expect((await client.askAll(["WATCH b", "MULTI", "INCR {b}count", "EXEC"])).at(-1)).toEqual([1]);
+});
+
+test.each(["RENAME {b}new b", "COPY {b}new b", "SORT {b}new ALPHA STORE b"])(
+  "%s serves a worker of the same node only after a poll of the I/O threads",
+  async (line) => {
+    const { slots, wait, producer } = await start();
+    slots.node(0).calls.sockets.pollThreads = () => {};
+    const { worker } = await wait(0);
+    await producer.askAll(["RPUSH {b}new job", line]);
+    worker.socket.end();
+    await worker.closed();
+    expect(await producer.ask("LPOP", "b")).toBe("job");
+  },
+);
+
+test.each([
+  ["at the former leader", 0, false],
+  ["at the next leader", 1, false],
+  ["at a third node", 2, false],
+  ["before its node has the refusal", 2, true],
+])("a worker that closes during a hand-over with QUIT behind its pop takes no job: %s", async (_name, node, isHeld) => {
+  const { slots, harness, wait, producer } = await start();
+  const { worker } = await wait(node, "BRPOP b 0; QUIT");
+  const release = isHeld ? harness.links.hold("answers") : undefined;
+  slots.assign(0, 1);
+  await slots.settle();
+  worker.socket.end();
+  await slots.settle();
+  // The job is in the queue by the time that the next leader could try the pop.
+  slots.executeInData(0, "RPUSH", "b", "job");
+  slots.serve(0, 1);
+  release?.();
+  await worker.closed();
+  expect(await producer.ask("LPOP", "b")).toBe("job");
 });
 
 test("an answer for a job that is gone does not claim a later one", async () => {

@@ -11,6 +11,7 @@ describeCodec<ForwardReply>({
   arbitrary: fc.oneof(
     anyBytes.map((buf) => ({ kind: "reply" as const, buf, start: 0, end: buf.length })),
     anyU64.map((epoch) => ({ kind: "refused" as const, epoch })),
+    anyU64.map((epoch) => ({ kind: "refused" as const, epoch, hasBlocked: true as const })),
     fc.constant({ kind: "watchBroken" as const }),
     fc.string().map((error) => ({ kind: "unreachable" as const, error })),
     fc.string({ unit: "grapheme" }).map((error) => ({ kind: "unknown" as const, error })),
