@@ -125,6 +125,7 @@ export class Cutover {
     }
     if (follower.needsPass) return undefined;
     const { census, mismatch } = await this.#takeCensus();
+    const foreign = await patience.insist(() => keyspaces.findForeignDatabases());
     await delay(clock, Math.max(0, quietUntilMs - clock.monotonicMs()), signal);
     const lateSilent = await this.#passBarrier();
     if (lateSilent !== undefined) return lateSilent;
@@ -139,7 +140,7 @@ export class Cutover {
     const verdict = {
       keys: checkNone(this.#listFailedKeys(outcome)),
       scans: checkNone(follower.gaps),
-      databases: checkNone(keyspaces.losses),
+      databases: checkNone([...keyspaces.losses, ...foreign.map(describeForeign)]),
       finalSteps: checkNone(outcome.losses.concat(follower.eviction ?? [])),
       census,
       writers: this.#writes.conclude(),
@@ -236,6 +237,10 @@ export class Cutover {
     signal.throwIfAborted();
     while (!isDone()) await delay(clock, POLL_MS, signal);
   }
+}
+
+function describeForeign(database: number): string {
+  return `the absence of the keys in database ${database} of the target: another client has written them, and they were left alone`;
 }
 
 function refuseWrites(names: readonly KeyName[]): CutoverResult {

@@ -52,6 +52,8 @@ export interface Keyspaces {
   at(database: number): Keyspace;
   /** The imported databases in which a change of the source's database of this number counts. */
   affectedBy(sourceDatabase: number | undefined): readonly number[];
+  /** In an import of all databases: those that others have begun to use in the target, and that the import leaves alone. */
+  findForeignDatabases(): Promise<readonly number[]>;
   /** Adds the databases that have got their first keys, and returns them. Calls must not overlap. */
   discover(): Promise<readonly number[]>;
 }

@@ -64,12 +64,18 @@ export class ServerKeyspaces implements Keyspaces {
 
   /** Opens the databases in which the target has keys, since those keys may be extra. */
   async addTargetDatabases(): Promise<void> {
-    if (!this.#isForAll) return;
+    for (const database of await this.findForeignDatabases()) this.#open(database, this.at(0).plan);
+  }
+
+  async findForeignDatabases(): Promise<readonly number[]> {
+    if (!this.#isForAll) return [];
     const { plan } = this.at(0);
+    const foreign: number[] = [];
     for (const database of (await this.#withOwn("target", (own) => findDatabases(own, plan.target))).keys()) {
       if (this.#keyspaces.has(database)) continue;
-      if (await this.#withOwn("source", (own) => hasDatabase(own, plan.source, database))) this.#open(database, plan);
+      if (await this.#withOwn("source", (own) => hasDatabase(own, plan.source, database))) foreign.push(database);
     }
+    return foreign;
   }
 
   /** The connections to the imported databases of the target. */

@@ -129,6 +129,7 @@ export class ModelEnds {
       numbers,
       losses: [],
       isWholeSource: true,
+      findForeignDatabases: async () => [],
       get sourceKeyCount() {
         return source.size;
       },

@@ -53,6 +53,17 @@ test("a database that the source begins to use is left out while others use it i
   expect(await target.ask("KEYS", "late")).toEqual(["late"]);
 });
 
+test("finish reports a database that only the target has begun to use, and keeps its keys", async () => {
+  const [source, target] = await Promise.all([startRedis(), startRedis()]);
+  const stateFile = newStateFile();
+  await follow(source, target, { stateFile }).copied();
+  await target.ask("SELECT", "3");
+  await target.ask("SET", "theirs", "1");
+  const { result, lines } = await finish(stateFile);
+  expect([result, await target.ask("KEYS", "*")]).toEqual([false, ["theirs"]]);
+  expect(lines).toContainEqual(expect.stringContaining("database 3 of the target"));
+});
+
 test("the claim of a killed import refuses nothing", async () => {
   class HastyClock extends SystemClock {
     override after(_delayMs: number, run: () => void) {
