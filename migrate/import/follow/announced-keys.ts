@@ -7,6 +7,7 @@ import { hash } from "node:crypto";
 import { codeOf } from "../../../node/base/errors.ts";
 import type { Command } from "../../../operator/redis/command-socket.ts";
 import type { Reply } from "../../../operator/redis/reply-parser.ts";
+import { stringsOf } from "../../../operator/redis/server.ts";
 import { fromName, type KeyName, toName } from "./core/key-name.ts";
 import { type KeyShape, NO_KEY, showsWrite } from "./core/key-shape.ts";
 import type { ServerKeyspaces, TargetSurvey } from "./server-keyspaces.ts";
@@ -42,6 +43,7 @@ type Kind = "written" | "explained" | "gone" | "hash" | "namesake";
 
 const MAX_KEYS = 2000;
 const MAX_DIGESTED_LENGTH = 1000;
+const PROBED = { keyCount: 100, fieldCount: 20 };
 
 export class AnnouncedKeys {
   readonly #keyspaces: ServerKeyspaces;
@@ -101,6 +103,19 @@ export class AnnouncedKeys {
       unexplained: [...seenOnce, ...this.#unexplained][0],
       undecided: [...this.#undecided][0],
     };
+  }
+
+  /** Whether this hash, or one among random keys of its database, has an expiring field. Only then can expiries explain its change. */
+  async findsExpiringFields(name: KeyName): Promise<boolean> {
+    const { key, database } = fromName(name);
+    const drawn = await Promise.all(Array.from({ length: PROBED.keyCount }, () => this.#ask(database, ["RANDOMKEY"])));
+    const probe = async (one: Buffer): Promise<boolean> => {
+      const fields = stringsOf((await this.#ask(database, ["HRANDFIELD", one, PROBED.fieldCount])) ?? []);
+      if (fields.length === 0) return false;
+      const times = await this.#ask(database, ["HPTTL", one, "FIELDS", fields.length, ...fields]);
+      return Array.isArray(times) && times.some((leftMs) => Number(leftMs) >= 0);
+    };
+    return (await Promise.all([key, ...drawn.filter((one) => Buffer.isBuffer(one))].map(probe))).includes(true);
   }
 
   /** Returns the most suspicious finding among the imported databases. */

@@ -116,7 +116,7 @@ class WriteWatch {
     if (undecided !== undefined) {
       return {
         doubt: `${describeName(undecided)} has just changed, by a write or by the expiry of a field`,
-        mayBeExpiry: true,
+        mayBeExpiry: await this.#announced.findsExpiringFields(undecided),
       };
     }
     if (this.#hasFeed && this.#feed.silentWriteReason === undefined) return { writes: false };

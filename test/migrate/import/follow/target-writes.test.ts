@@ -101,3 +101,20 @@ test("an import resumes into a table without logs whose hashes lose their only e
   const second = follow(source, table, { stateFile, isDryRun: true });
   expect([await second.result, ...second.lines].join("\n")).toMatch(/^true.*problem: .*the expiry of a field/s);
 });
+
+test("an import does not resume into a table without logs and expiring fields whose hashes change", async () => {
+  const [source, table, stateFile] = [await startRedis(), await startTableWithoutLogs(), newStateFile()];
+  await source.send(KEYS.map((key) => ["HSET", key, "f", "1"]));
+  const first = follow(source, table, { stateFile });
+  await first.copied();
+  first.stop();
+  await first.result;
+  let count = 0;
+  const write = () =>
+    table.send([
+      ["HINCRBY", `k${count++}`, "f", "1"],
+      ["BLPOP", "nothing", "0.05"],
+    ]);
+  const result = await whileWriting(write, () => follow(source, table, { stateFile, isDryRun: true }).result);
+  expect(result).toMatch(/may take writes from other clients/);
+});
