@@ -183,7 +183,7 @@ export async function countLastingKeys(server: Server, facts: ServerFacts): Prom
   for (const { node } of await findMasters(server, facts)) {
     const line = (await unlessRefused(readInfo(server, node, "keyspace")))?.get(`db${database}`) ?? "";
     const [counts, all = 0, expiring = 0] = /^keys=(\d+),expires=(\d+)/.exec(line) ?? [];
-    // An empty database has no line, but neither has any database if the section is hidden, or a table's leader is slow.
+    // INFO omits an empty database. It also omits all databases if the section is hidden, or a table's leader is slow.
     if (counts === undefined && (await unlessRefused(server.callAt(node, ["DBSIZE"]))) !== 0) return undefined;
     count += Number(all) - Number(expiring);
   }

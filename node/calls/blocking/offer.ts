@@ -17,7 +17,7 @@ export const OFFER_MS = 100;
 
 export interface OfferedNode {
   /**
-   * Its overdue answers. While it has any, new offers begin as late, so a stalled node delays a queue only once.
+   * The number of offers that the node has not answered in time. While it is above 0, new offers begin as late, so a stalled node delays a queue only once.
    * Those offers are not counted, or overlapping ones would keep the node late for ever.
    */
   lateCount: number;
