@@ -22,19 +22,19 @@ import {
   STATEFUL_SETS,
 } from "../resources/kinds.ts";
 import { BY_CLUSTER, type NamespaceCaches } from "./caches.ts";
-import { fail, retry, type Unfinished } from "./core/task.ts";
+import { type Blocker, fail, retry } from "./core/task.ts";
 import { forbiddenOf } from "./forbidden.ts";
 
 export interface Applied {
   /** Objects that were written: `Secret namespace/name`. */
   readonly written: readonly string[];
   /** The first that could not be as planned. */
-  readonly trouble: Unfinished | undefined;
+  readonly blocker: Blocker | undefined;
 }
 
 export const CONFLICT_RETRY_MS = 10_000;
 /** That it is gone comes as an event. */
-export const OWNER_GONE: Unfinished = retry("Terminating", "the PikaCluster is being deleted or has been replaced");
+export const OWNER_GONE: Blocker = retry("Terminating", "the PikaCluster is being deleted or has been replaced");
 /** What pods are started with. */
 const GIVEN_TO_PODS: readonly Resource[] = [SECRETS, CONFIG_MAPS];
 
@@ -51,36 +51,36 @@ export async function applyChildren(
     readonly owner: Owner;
     readonly inherited?: Metadata;
     /** Asks the API server. */
-    readonly isOwnerThere: () => Promise<boolean>;
+    readonly ownerExists: () => Promise<boolean>;
     readonly signal: AbortSignal;
   },
 ): Promise<Applied> {
-  const { writer, caches, owner, inherited, isOwnerThere, signal } = call;
+  const { writer, caches, owner, inherited, ownerExists, signal } = call;
   const written: string[] = [];
-  let trouble: Unfinished | undefined;
-  let isBarred = false;
+  let blocker: Blocker | undefined;
+  let isConfigStale = false;
   for (const { resource, object, resourceVersion } of children) {
-    if (isBarred && resource === STATEFUL_SETS) continue;
+    if (isConfigStale && resource === STATEFUL_SETS) continue;
     const store = caches.children.get(resource.plural);
     if (!store) throw new Error(`there is no cache of ${resource.plural}`);
     const what = `${resource.kind} ${keyOf(object)}`;
     const isNewSet = resource === STATEFUL_SETS && store.byKey(keyOf(object)) === undefined;
-    if (isNewSet && !(await isOwnerThere())) return { written, trouble: OWNER_GONE };
+    if (isNewSet && !(await ownerExists())) return { written, blocker: OWNER_GONE };
     try {
       // One that is outdated is looked at again as soon as the cache has its change.
       const result = await writer.apply(object, { owner, resource, store, signal, resourceVersion, inherited });
       if (result.kind === "Applied") written.push(what);
-      else if (result.kind === "FieldConflict") trouble ??= retry("FieldConflict", result.message, CONFLICT_RETRY_MS);
-      else if (result.kind === "Terminating") trouble ??= retry("Terminating", `${what} is being deleted`);
+      else if (result.kind === "FieldConflict") blocker ??= retry("FieldConflict", result.message, CONFLICT_RETRY_MS);
+      else if (result.kind === "Terminating") blocker ??= retry("Terminating", `${what} is being deleted`);
       const isWritten = result.kind === "Applied" || result.kind === "Unchanged";
-      isBarred ||= !isWritten && GIVEN_TO_PODS.includes(resource);
+      isConfigStale ||= !isWritten && GIVEN_TO_PODS.includes(resource);
     } catch (error) {
       const refusal = refusalOf(error);
       if (!refusal) throw error;
-      trouble ??= refusal;
+      blocker ??= refusal;
     }
   }
-  return { written, trouble };
+  return { written, blocker };
 }
 
 /** Whether one of the children is not there, as far as the caches know. */
@@ -107,10 +107,10 @@ export async function removeStrays(
     readonly cluster: KubeObject;
     readonly signal: AbortSignal;
   },
-): Promise<Unfinished | undefined> {
+): Promise<Blocker | undefined> {
   const { writer, caches, cluster, signal } = call;
   const owner = ownerOf(cluster);
-  let trouble: Unfinished | undefined;
+  let blocker: Blocker | undefined;
   for (const resource of REMOVABLE) {
     const store = caches.children.get(resource.plural);
     const kept = new Set(planned.filter((child) => child.resource === resource).map(({ object }) => keyOf(object)));
@@ -124,14 +124,14 @@ export async function removeStrays(
         if (statusOf(error) === 409) continue;
         const refusal = refusalOf(error);
         if (!refusal) throw error;
-        trouble ??= refusal;
+        blocker ??= refusal;
       }
     }
   }
-  return trouble;
+  return blocker;
 }
 
-export function refusalOf(error: unknown): Unfinished | undefined {
+export function refusalOf(error: unknown): Blocker | undefined {
   const status = statusOf(error);
   if (status === 400 || status === 422) return fail("InvalidSpec", messageOf(error));
   // Rights, quotas and policies.

@@ -9,13 +9,13 @@ import type { Resource } from "../kube/core/api-object.ts";
 import type { ObjectStore } from "../kube/object-store.ts";
 import { CLAIMS, PIKA_CLUSTERS, PODS, STATEFUL_SETS } from "../resources/kinds.ts";
 import type { NamespaceCaches } from "./caches.ts";
-import { retry, type Unfinished } from "./core/task.ts";
+import { type Blocker, retry } from "./core/task.ts";
 
 /** Rights are given by people. */
 const FORBIDDEN_RETRY_MS = 10_000;
 
 /** What a PikaCluster is decided from as a whole. Other children are asked for by their names. */
-export function findForbidden(caches: NamespaceCaches): Unfinished | undefined {
+export function findForbidden(caches: NamespaceCaches): Blocker | undefined {
   const sets = caches.children.get(STATEFUL_SETS.plural);
   const needed = [
     [PODS, caches.pods],
@@ -30,18 +30,18 @@ export function findForbidden(caches: NamespaceCaches): Unfinished | undefined {
 }
 
 /** Whether PikaClusters may be seen: else one that is not here may exist. */
-export function findForbiddenClusters(caches: NamespaceCaches): Unfinished | undefined {
+export function findForbiddenClusters(caches: NamespaceCaches): Blocker | undefined {
   return describeForbidden(PIKA_CLUSTERS, caches.clusters);
 }
 
-export function describeForbidden({ plural }: Resource, store: Pick<ObjectStore, "forbidden">): Unfinished | undefined {
+export function describeForbidden({ plural }: Resource, store: Pick<ObjectStore, "forbidden">): Blocker | undefined {
   if (store.forbidden === undefined) return undefined;
   const text = `the operator lacks permission to get, list and watch ${plural}: ${store.forbidden}`;
   return retry("Forbidden", text, FORBIDDEN_RETRY_MS);
 }
 
 /** What the API server refused for want of a right; undefined for other failures. */
-export function forbiddenOf(error: unknown): Unfinished | undefined {
+export function forbiddenOf(error: unknown): Blocker | undefined {
   return statusOf(error) === 403 ? retry("Forbidden", messageOf(error), FORBIDDEN_RETRY_MS) : undefined;
 }
 

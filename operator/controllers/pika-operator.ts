@@ -11,9 +11,9 @@ import type { Controller } from "../runtime/controller.ts";
 import { OperatorRuntime, type OperatorRuntimeDeps } from "../runtime/operator-runtime.ts";
 import { BackupReconciler, type BackupReconcilerDeps } from "./backup/reconciler.ts";
 import { Caches } from "./caches.ts";
-import { ClusterObserver, clusterAsker } from "./cluster/observer.ts";
+import { ClusterObserver, clusterCaller } from "./cluster/observer.ts";
 import { ClusterReconciler } from "./cluster/reconciler.ts";
-import { ManagerLooks } from "./manager-looks.ts";
+import { ManagerPoller } from "./manager-poller.ts";
 import { type ConnectManager, ManagerConnections } from "./manager-port.ts";
 import { MachineZoneReader } from "./pods/machine-zones.ts";
 import { ClusterMetrics } from "./status/cluster-metrics.ts";
@@ -76,12 +76,12 @@ export class PikaOperator implements Service {
     this.#connections = new ManagerConnections(connect);
     const { runtime } = this;
     const connections = this.#connections;
-    const looks = new ManagerLooks(clock);
+    const poller = new ManagerPoller(clock);
     const caches = new Caches(runtime, options.watchNamespaces);
     const { client, reader } = runtime;
     const { readsNodes = true } = options;
     const machineZones = readsNodes ? new MachineZoneReader({ client, clock, logger: deps.logger }) : undefined;
-    const observer = new ClusterObserver({ caches, reader, connections, looks, machineZones, clock, clusterDomain });
+    const observer = new ClusterObserver({ caches, reader, connections, poller, machineZones, clock, clusterDomain });
     const metrics = new ClusterMetrics(deps.metrics);
     const orphans = new OrphanVolumes(clock);
     const settings = { programVersion, image, etcdImage, clusterDomain, omitsUserIds, nodeOptions, runbookBaseUrl };
@@ -94,7 +94,7 @@ export class PikaOperator implements Service {
           caches,
           observer,
           connections,
-          looks,
+          poller,
           orphans,
           replacer: new VolumeReplacer({ runtime, clock, readsNodes }),
           settings,
@@ -112,7 +112,7 @@ export class PikaOperator implements Service {
           runtime,
           caches,
           observer,
-          looks,
+          poller,
           clock,
           clusterDomain,
           omitsUserIds,
@@ -122,19 +122,19 @@ export class PikaOperator implements Service {
         has: (key) => caches.of(namespaceOf(key)).tables.byKey(key) !== undefined,
       },
     );
-    controlBackups({ runtime, caches, observer, looks, clock }, clusters);
+    controlBackups({ runtime, caches, observer, poller, clock }, clusters);
     // Whether a pod may be renewed is judged by a look that is newer than what was seen of the pods.
-    const outdate = (key: string): void => {
-      if (hasCluster(key)) looks.outdate(clusterAsker(key));
+    const invalidate = (key: string): void => {
+      if (hasCluster(key)) poller.invalidate(clusterCaller(key));
     };
-    caches.onPodChange(outdate);
+    caches.onPodChange(invalidate);
     // An earlier answer may still list a table that was deleted with its PikaTable, which would look orphaned.
-    caches.onTableGone(outdate);
+    caches.onTableGone(invalidate);
     // Who does not lead, and led once, reconciles nothing: what it measured would raise an alert one day.
     caches.onClusterGone((cluster) => {
       const { namespace = "", name = "" } = cluster.metadata;
       metrics.forget({ namespace, name });
-      looks.forget(keyOf(cluster));
+      poller.forget(keyOf(cluster));
       orphans.note(cluster);
     });
     caches.onChange(

@@ -5,7 +5,7 @@ import type { ArchiveLocation } from "../../api/v1alpha1/archive-location.ts";
 import { CREDENTIAL_KEYS, OPTIONAL_CREDENTIAL_KEYS } from "../../api/v1alpha1/backup.ts";
 import type { KubeObject } from "../../kube/core/api-object.ts";
 import type { SecretReader } from "../../kube/secret-reader.ts";
-import { type Unfinished, waitFor } from "../core/task.ts";
+import { type Blocker, waitFor } from "../core/task.ts";
 import { findPemFault } from "../tls/core/pem-fault.ts";
 
 interface SecretsCall {
@@ -29,7 +29,7 @@ interface Needed {
 export async function hashArchiveSecrets(
   { credentialsSecretRef, caSecretRef }: ArchiveLocation,
   { owner, field, secrets, signal }: SecretsCall,
-): Promise<string | Unfinished> {
+): Promise<string | Blocker> {
   const { namespace = "", uid = "" } = owner.metadata;
   const needed: Needed[] = [
     {

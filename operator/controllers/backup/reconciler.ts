@@ -16,8 +16,8 @@ import { BY_CLUSTER, type Caches } from "../caches.ts";
 import type { ClusterObserver } from "../cluster/observer.ts";
 import type { LiveCluster } from "../core/cluster-observation.ts";
 import { POLL_MS } from "../core/task.ts";
-import type { ManagerLooks } from "../manager-looks.ts";
-import { newsOfProgress } from "../status/core/news.ts";
+import type { ManagerPoller } from "../manager-poller.ts";
+import { eventsOfProgress } from "../status/core/status-events.ts";
 import { tableDeadlineMs } from "../table/core/table-status.ts";
 import { backupStatusOf, isOfOtherCluster, type LiveBackup } from "./core/named-backups.ts";
 
@@ -25,7 +25,7 @@ export interface BackupReconcilerDeps {
   readonly runtime: OperatorRuntime;
   readonly caches: Caches;
   readonly observer: ClusterObserver;
-  readonly looks: ManagerLooks;
+  readonly poller: ManagerPoller;
   readonly clock: Clock;
 }
 
@@ -40,7 +40,7 @@ export class BackupReconciler implements Reconciler {
   }
 
   async reconcile(key: string, signal: AbortSignal): Promise<ReconcileResult> {
-    const { runtime, caches, looks, clock } = this.#deps;
+    const { runtime, caches, poller, clock } = this.#deps;
     const { backups, clusters } = caches.of(namespaceOf(key));
     const live = backups.byKey(key);
     if (!live || live.metadata.deletionTimestamp !== undefined) return {};
@@ -54,26 +54,27 @@ export class BackupReconciler implements Reconciler {
     const result = await runtime.status.write(live, status, { resource: PIKA_BACKUPS, store, signal });
     if ("retryAfterMs" in result) return { requeueAfterMs: result.retryAfterMs };
     if (result.kind === "Written") {
-      for (const news of newsOfProgress(live.status, status)) {
-        runtime.events.record({ resource: PIKA_BACKUPS, object: live, ...news });
+      for (const event of eventsOfProgress(live.status, status)) {
+        runtime.events.record({ resource: PIKA_BACKUPS, object: live, ...event });
       }
     }
-    const restMs = looks.restMs(clusterKey);
-    if (status.time !== undefined || known?.state === "failed") return { requeueAfterMs: FINISHED_POLL_MS + restMs };
+    const idleDelayMs = poller.idleDelayMs(clusterKey);
+    if (status.time !== undefined || known?.state === "failed")
+      return { requeueAfterMs: FINISHED_POLL_MS + idleDelayMs };
     const isStalled = status.conditions?.some(({ type }) => type === "Stalled");
-    return { requeueAfterMs: cluster && !isStalled ? POLL_MS : restMs };
+    return { requeueAfterMs: cluster && !isStalled ? POLL_MS : idleDelayMs };
   }
 
   /** Undefined also while no manager answers, which the cluster's status reports. */
   async #ask(live: LiveBackup, cluster: LiveCluster, signal: AbortSignal): Promise<NamedBackup | undefined> {
-    const { observer, looks } = this.#deps;
+    const { observer, poller } = this.#deps;
     const spec = specInForce(cluster);
     if (!spec?.backup || spec.suspend || cluster.status?.epoch === undefined || isOfOtherCluster(live, cluster))
       return undefined;
     try {
       const port = await observer.reach(cluster, spec, signal);
-      const look = port && (await looks.look(port, { cluster: keyOf(cluster), object: "PikaBackup" }));
-      return look?.backups?.backups.find(({ id }) => id === live.metadata.uid);
+      const poll = port && (await poller.poll(port, { cluster: keyOf(cluster), object: "PikaBackup" }));
+      return poll?.backups?.backups.find(({ id }) => id === live.metadata.uid);
     } catch (error) {
       if (error instanceof OperatingError) return undefined;
       throw error;

@@ -6,7 +6,7 @@ import { keyOf } from "../../kube/core/api-object.ts";
 import { PODS } from "../../resources/kinds.ts";
 import type { OperatorRuntime } from "../../runtime/operator-runtime.ts";
 import type { NamespaceCaches } from "../caches.ts";
-import { retry, type Unfinished } from "../core/task.ts";
+import { type Blocker, retry } from "../core/task.ts";
 import type { InheritanceChange } from "./core/plan-inheritance.ts";
 
 /** A person has to change the role or the admission policy. */
@@ -19,9 +19,9 @@ const REFUSED_RETRY_MS = 10_000;
 export async function patchMetadata(
   changes: readonly InheritanceChange[],
   call: { readonly runtime: OperatorRuntime; readonly caches: NamespaceCaches; readonly signal: AbortSignal },
-): Promise<Unfinished | undefined> {
+): Promise<Blocker | undefined> {
   const { runtime, caches, signal } = call;
-  let trouble: Unfinished | undefined;
+  let blocker: Blocker | undefined;
   for (const { resource, object, patch } of changes) {
     if (!runtime.isLeading) break;
     const { namespace = "", name = "", uid, resourceVersion } = object.metadata;
@@ -34,8 +34,8 @@ export async function patchMetadata(
       if (status === 404 || status === 409 || isOtherUid(error)) continue;
       if (status !== 400 && status !== 403 && status !== 422) throw error;
       const message = `spec.inheritedMetadata: cannot patch ${resource.kind} ${keyOf(object)}: ${messageOf(error)}`;
-      trouble ??= retry("Forbidden", message, REFUSED_RETRY_MS);
+      blocker ??= retry("Forbidden", message, REFUSED_RETRY_MS);
     }
   }
-  return trouble;
+  return blocker;
 }

@@ -24,7 +24,7 @@ import type {
   StatefulSet,
   UserSecret,
 } from "../core/cluster-observation.ts";
-import type { Asker, ManagerLook, ManagerLooks } from "../manager-looks.ts";
+import type { Caller, ManagerPoll, ManagerPoller } from "../manager-poller.ts";
 import type { ManagerConnections, ManagerPort } from "../manager-port.ts";
 import { isBackupPod, isReady, podsOf } from "../pods/core/node-sets.ts";
 import type { MachineZoneReader } from "../pods/machine-zones.ts";
@@ -38,14 +38,14 @@ export interface ClusterObserverDeps {
   readonly caches: Caches;
   readonly reader: ObjectReader;
   readonly connections: ManagerConnections;
-  readonly looks: ManagerLooks;
+  readonly poller: ManagerPoller;
   readonly machineZones?: MachineZoneReader | undefined;
   readonly clock: Clock;
   readonly clusterDomain: string;
 }
 
 /** The parts that need no manager. */
-type Still = Omit<ClusterObservation, "manager">;
+type ObservedObjects = Omit<ClusterObservation, "manager">;
 
 export class ClusterObserver {
   readonly #deps: ClusterObserverDeps;
@@ -57,19 +57,19 @@ export class ClusterObserver {
   }
 
   async observe(live: LiveCluster, spec: ClusterSpec, signal: AbortSignal): Promise<ClusterObservation> {
-    const still = await this.#observeStill(live, spec, signal);
+    const objects = await this.#observeObjects(live, spec, signal);
     // A PikaTable that is created or deleted while the managers answer counts as present.
     const before = this.#declaredTables(live);
-    const { manager, tables } = await this.#askManager(still);
+    const { manager, tables } = await this.#askManager(objects);
     const after = this.#declaredTables(live);
     const orphanedTables = before && after && tables?.filter(({ name }) => !before.has(name) && !after.has(name));
-    const seen = { ...still, manager, orphanedTables };
+    const seen = { ...objects, manager, orphanedTables };
     const machineZones = await this.#deps.machineZones?.read(seen, signal);
     return { ...seen, machineZones, ...(spec.service.announce && this.#observeExternal(seen, tables)) };
   }
 
   /** What only `spec.service.announce` needs. */
-  #observeExternal(seen: ClusterObservation, tables: ManagerLook["tables"] | undefined): Partial<ClusterObservation> {
+  #observeExternal(seen: ClusterObservation, tables: ManagerPoll["tables"] | undefined): Partial<ClusterObservation> {
     const { live, clientTls } = seen;
     const store = this.#deps.caches.of(live.metadata.namespace ?? "").children.get(SERVICES.plural);
     const services = store?.byIndex(BY_CLUSTER, keyOf(live)) ?? [];
@@ -123,7 +123,7 @@ export class ClusterObserver {
     return { ca, cert, key };
   }
 
-  async #observeStill(live: LiveCluster, spec: ClusterSpec, signal: AbortSignal): Promise<Still> {
+  async #observeObjects(live: LiveCluster, spec: ClusterSpec, signal: AbortSignal): Promise<ObservedObjects> {
     const { namespace = "", name = "" } = live.metadata;
     const caches = this.#deps.caches.of(namespace);
     const key = keyOf(live);
@@ -214,7 +214,11 @@ export class ClusterObserver {
   }
 
   /** Nothing is asked for a cluster without TLS: an operator with rights to named Secrets would be refused. */
-  async #observeClientTls(live: LiveCluster, { tls }: ClusterSpec, signal: AbortSignal): Promise<Still["clientTls"]> {
+  async #observeClientTls(
+    live: LiveCluster,
+    { tls }: ClusterSpec,
+    signal: AbortSignal,
+  ): Promise<ObservedObjects["clientTls"]> {
     const { namespace = "", name = "" } = live.metadata;
     const source = sourceSecretName(name, tls);
     if (source === undefined && live.status?.tls?.clients === undefined) return undefined;
@@ -254,27 +258,31 @@ export class ClusterObserver {
     return store && reader.read({ namespace, name }, { resource, store, signal });
   }
 
-  async #askManager(still: Still): Promise<{ readonly manager: ManagerView; readonly tables?: ManagerLook["tables"] }> {
+  async #askManager(
+    objects: ObservedObjects,
+  ): Promise<{ readonly manager: ManagerView; readonly tables?: ManagerPoll["tables"] }> {
     // One that runs and is not ready says what is in its way.
-    if (!podsOf(still, "manager").some((pod) => isReady(pod) || isRunning(pod))) return { manager: AWAY };
-    const port = this.connect(still.live, still.spec, still.clusterSecret);
+    if (!podsOf(objects, "manager").some((pod) => isReady(pod) || isRunning(pod))) return { manager: NONE_READY };
+    const port = this.connect(objects.live, objects.spec, objects.clusterSecret);
     if (!port)
-      return { manager: { kind: "Away", message: "the operator's credentials for the managers do not exist yet" } };
-    const asker = clusterAsker(keyOf(still.live));
+      return {
+        manager: { kind: "Unavailable", message: "the operator's credentials for the managers do not exist yet" },
+      };
+    const caller = clusterCaller(keyOf(objects.live));
     try {
-      const said = await this.#deps.looks.look(port, asker);
-      const isOwn = said.cluster.clusterId === still.live.status?.clusterID;
-      return { manager: { kind: "Leads", ...said }, ...(isOwn && { tables: said.tables }) };
+      const poll = await this.#deps.poller.poll(port, caller);
+      const isOwn = poll.cluster.clusterId === objects.live.status?.clusterID;
+      return { manager: { kind: "Leads", ...poll }, ...(isOwn && { tables: poll.tables }) };
     } catch (error) {
       const code = error instanceof OperatingError ? { code: error.code } : {};
-      const isBrief = this.#deps.looks.isBrief(asker.cluster, error);
-      return { manager: { kind: "Away", message: messageOf(error), isBrief, ...code } };
+      const isBrief = this.#deps.poller.isBrief(caller.cluster, error);
+      return { manager: { kind: "Unavailable", message: messageOf(error), isBrief, ...code } };
     }
   }
 }
 
 /** A PikaCluster as one that asks its managers. */
-export function clusterAsker(key: string): Asker {
+export function clusterCaller(key: string): Caller {
   return { cluster: key, object: "PikaCluster" };
 }
 
@@ -283,4 +291,4 @@ function isRunning({ metadata, status }: Pod): boolean {
   return status?.containerStatuses?.some(({ state }) => state?.running !== undefined) ?? false;
 }
 
-const AWAY: ManagerView = { kind: "Away", message: "no manager is ready" };
+const NONE_READY: ManagerView = { kind: "Unavailable", message: "no manager is ready" };

@@ -5,7 +5,7 @@ import { PIKA_CLUSTERS } from "../../resources/kinds.ts";
 import type { OperatorRuntime } from "../../runtime/operator-runtime.ts";
 
 /** Undefined where it is gone, being deleted, or another one of its name. Throws as the client does. */
-export async function readNow(
+export async function readUncached(
   { metadata }: KubeObject,
   runtime: Pick<OperatorRuntime, "client">,
   signal: AbortSignal,

@@ -18,31 +18,31 @@ import { inheritedOf } from "../../resources/inherited-metadata.ts";
 import { PIKA_CLUSTERS } from "../../resources/kinds.ts";
 import type { ReconcileResult, Reconciler } from "../../runtime/controller.ts";
 import type { OperatorRuntime } from "../../runtime/operator-runtime.ts";
-import { keepArchiver } from "../backup/archiver-keeper.ts";
+import { ensureArchiver } from "../backup/archiver-reconciler.ts";
 import type { ArchiverFacts } from "../backup/core/backup-status.ts";
 import { BY_CLUSTER, type Caches } from "../caches.ts";
 import { applyChildren, isAnyMissing, OWNER_GONE, ownerOf, removeStrays } from "../child-applier.ts";
 import type { ClusterObservation, ClusterStatus, LiveCluster } from "../core/cluster-observation.ts";
-import { deadlineLeftMs, isPassing, type ProgressInput, progressConditions } from "../core/conditions.ts";
+import { deadlineLeftMs, isBriefOutage, type ProgressInput, progressConditions } from "../core/conditions.ts";
 import type { StatusReport } from "../core/health/notices.ts";
 import type { OperatorSettings } from "../core/settings.ts";
-import { firstUnfinished, POLL_MS, retriesOf, retry, type Unfinished } from "../core/task.ts";
+import { type Blocker, chooseBlocker, POLL_MS, retriesOf, retry } from "../core/task.ts";
 import { findForbidden, forbiddenOf } from "../forbidden.ts";
-import type { ManagerLooks } from "../manager-looks.ts";
+import type { ManagerPoller } from "../manager-poller.ts";
 import type { ManagerConnections } from "../manager-port.ts";
 import { unlabelPods } from "../pods/batch-restarter.ts";
 import { stepNodes } from "../pods/node-stepper.ts";
 import { MissingPods } from "../pods/pod-refusals.ts";
-import type { RenewCall } from "../pods/renew-call.ts";
-import { findHold, renewPod } from "../pods/renewer.ts";
+import { findRestartBlocker, restartPod } from "../pods/pod-restarter.ts";
+import type { RestartCall } from "../pods/restart-call.ts";
 import type { ClusterMetrics } from "../status/cluster-metrics.ts";
 import { progressOf, reportCluster } from "../status/core/cluster-status.ts";
 import type { MonitoringFacts } from "../status/core/monitoring-status.ts";
-import { newsOfCluster } from "../status/core/news.ts";
+import { eventsOfCluster } from "../status/core/status-events.ts";
 import { PauseReporter } from "../status/pause-reporter.ts";
 import { makeCertificates } from "../tls/certificate-maker.ts";
 import { findUnusedCopy } from "../tls/core/client-tls.ts";
-import { keepIssuance } from "../tls/issuance-keeper.ts";
+import { ensureIssuance } from "../tls/issuance-reconciler.ts";
 import { changeClaims } from "../volumes/claim-changer.ts";
 import { removeClaims } from "../volumes/claim-remover.ts";
 import { ClaimWatch } from "../volumes/claim-watch.ts";
@@ -57,17 +57,17 @@ import { planInheritance } from "./core/plan-inheritance.ts";
 import { type SettledSpec, settleSpec, settleWithout } from "./core/settle-spec.ts";
 import { findSecretFault, SECRET_FIELDS } from "./core/validate-cluster.ts";
 import { patchMetadata } from "./metadata-patcher.ts";
-import { MonitoringKeeper } from "./monitoring-keeper.ts";
-import { type ClusterObserver, clusterAsker } from "./observer.ts";
-import { readNow } from "./presence.ts";
-import { ReadOnlyTokenKeeper } from "./read-only-token-keeper.ts";
+import { MonitoringReconciler } from "./monitoring-reconciler.ts";
+import { type ClusterObserver, clusterCaller } from "./observer.ts";
+import { readUncached } from "./presence.ts";
+import { ReadOnlyTokenReconciler } from "./read-only-token-reconciler.ts";
 
 export interface ClusterReconcilerDeps {
   readonly runtime: OperatorRuntime;
   readonly caches: Caches;
   readonly observer: ClusterObserver;
   readonly connections: ManagerConnections;
-  readonly looks: ManagerLooks;
+  readonly poller: ManagerPoller;
   readonly orphans: OrphanVolumes;
   readonly replacer: VolumeReplacer;
   readonly settings: OperatorSettings;
@@ -81,21 +81,21 @@ const SECRET_SIZE_BYTES = 32;
 export class ClusterReconciler implements Reconciler {
   readonly #deps: ClusterReconcilerDeps;
   readonly #pauses: PauseReporter;
-  readonly #monitoring: MonitoringKeeper;
-  readonly #token: ReadOnlyTokenKeeper;
+  readonly #monitoring: MonitoringReconciler;
+  readonly #token: ReadOnlyTokenReconciler;
   readonly #claims: ClaimWatch;
   readonly #missing = new MissingPods();
 
   constructor(deps: ClusterReconcilerDeps) {
     this.#deps = deps;
     this.#pauses = new PauseReporter(deps.runtime.events);
-    this.#monitoring = new MonitoringKeeper(deps);
+    this.#monitoring = new MonitoringReconciler(deps);
     this.#claims = new ClaimWatch(deps.clock);
-    this.#token = new ReadOnlyTokenKeeper(deps);
+    this.#token = new ReadOnlyTokenReconciler(deps);
   }
 
   async reconcile(key: string, signal: AbortSignal): Promise<ReconcileResult> {
-    const { caches, connections, looks } = this.#deps;
+    const { caches, connections, poller } = this.#deps;
     const namespace = namespaceOf(key);
     const live = caches.of(namespace).clusters.byKey(key);
     await this.#dropOrphans(key, live, signal);
@@ -106,7 +106,7 @@ export class ClusterReconciler implements Reconciler {
       this.#claims.forget(key);
       this.#monitoring.forget(key);
       this.#token.forget(key);
-      looks.forget(key);
+      poller.forget(key);
       this.#deps.replacer.forget(key);
       this.#deps.metrics.forget({ namespace, name: key.slice(namespace.length + 1) });
       return {};
@@ -129,7 +129,7 @@ export class ClusterReconciler implements Reconciler {
   }
 
   /** Volumes stay when the PikaCluster is deleted, unless it says otherwise. Answers what was refused, if anything. */
-  #releaseVolumes(live: LiveCluster, signal: AbortSignal): Promise<Unfinished | undefined> {
+  #releaseVolumes(live: LiveCluster, signal: AbortSignal): Promise<Blocker | undefined> {
     const { runtime } = this.#deps;
     const caches = this.#deps.caches.of(live.metadata.namespace ?? "");
     const changes = planRelease(live, caches.claims.byIndex(BY_CLUSTER, keyOf(live)));
@@ -139,10 +139,10 @@ export class ClusterReconciler implements Reconciler {
   async #reconcileLive(live: LiveCluster, signal: AbortSignal): Promise<ReconcileResult> {
     const caches = this.#deps.caches.of(live.metadata.namespace ?? "");
     const settled = settleSpec(live, this.#deps.settings);
-    if (!("spec" in settled)) return this.#refuse(live, { unfinished: settled, deadlineMs: 0 }, signal);
+    if (!("spec" in settled)) return this.#refuse(live, { blocker: settled, deadlineMs: 0 }, signal);
     const deadlineMs = settled.spec.progressDeadlineSeconds * 1000;
     const forbidden = findForbidden(caches);
-    if (forbidden) return this.#refuse(live, { unfinished: forbidden, deadlineMs }, signal);
+    if (forbidden) return this.#refuse(live, { blocker: forbidden, deadlineMs }, signal);
     const isFirst = live.status?.clusterID === undefined;
     const result = await this.#bringCloser(settled, signal);
     // The status that has the identity now is the start of everything else.
@@ -161,14 +161,14 @@ export class ClusterReconciler implements Reconciler {
     try {
       seen = await observer.observe(live, spec, signal);
     } catch (error) {
-      const unfinished = forbiddenOf(error);
-      const next = unfinished && settleWithout(settled, { unfinished, suspects: SECRET_FIELDS }, settings);
+      const blocker = forbiddenOf(error);
+      const next = blocker && settleWithout(settled, { blocker, suspects: SECRET_FIELDS }, settings);
       if (!next) throw error;
       return this.#observe(next, signal, issuing);
     }
     // Before the plan, which has no children until the Certificate's Secret exists.
     const names = { clusterDomain: settings.clusterDomain, externalHosts: listCertifiedHosts(seen) };
-    const issuance = issuing ? issuing.issuance : await keepIssuance(seen, { runtime, ...names, signal });
+    const issuance = issuing ? issuing.issuance : await ensureIssuance(seen, { runtime, ...names, signal });
     const observation = { ...seen, refused, issuance };
     const fault = findSecretFault(observation);
     const next = fault && settleWithout(settled, fault, settings);
@@ -184,9 +184,9 @@ export class ClusterReconciler implements Reconciler {
       const refusals = await this.#missing.explain(keyOf(live), seen, { client: runtime.client, signal });
       observation = { ...seen, refusals };
     } catch (error) {
-      const unfinished = forbiddenOf(error);
-      if (!unfinished) throw error;
-      return this.#refuse(live, { unfinished, deadlineMs: spec.progressDeadlineSeconds * 1000 }, signal);
+      const blocker = forbiddenOf(error);
+      if (!blocker) throw error;
+      return this.#refuse(live, { blocker, deadlineMs: spec.progressDeadlineSeconds * 1000 }, signal);
     }
     const input = {
       observation,
@@ -199,47 +199,47 @@ export class ClusterReconciler implements Reconciler {
       hashPassword: sha256,
     };
     let plan = planCluster(input);
-    let trouble: Unfinished | undefined;
+    let stepBlocker: Blocker | undefined;
     let failure: unknown;
     const claims = { refused: new Set<string>(), unchangedMs: this.#claims.watch(keyOf(live), observation.claims) };
     try {
       const turn = plan.update?.turn;
-      const hold = turn && (await findHold(turn, this.#renewCall(observation, signal)));
-      if (hold) plan = planCluster({ ...input, hold });
-      trouble = await this.#apply(observation, plan, { signal, refusedClaims: claims.refused });
-      const unpatched = trouble === OWNER_GONE ? undefined : await this.#passOnMetadata(observation, plan, signal);
-      const lost = trouble === OWNER_GONE ? undefined : await this.#replaceVolumes(observation, plan, signal);
-      trouble ??= unpatched ?? lost;
+      const restartBlocker = turn && (await findRestartBlocker(turn, this.#renewCall(observation, signal)));
+      if (restartBlocker) plan = planCluster({ ...input, restartBlocker });
+      stepBlocker = await this.#apply(observation, plan, { signal, refusedClaims: claims.refused });
+      const unpatched = stepBlocker === OWNER_GONE ? undefined : await this.#passOnMetadata(observation, plan, signal);
+      const lost = stepBlocker === OWNER_GONE ? undefined : await this.#replaceVolumes(observation, plan, signal);
+      stepBlocker ??= unpatched ?? lost;
     } catch (error) {
-      trouble = forbiddenOf(error);
-      if (!trouble) failure = error;
-      trouble ??= retry("Failed", messageOf(error));
+      stepBlocker = forbiddenOf(error);
+      if (!stepBlocker) failure = error;
+      stepBlocker ??= retry("Failed", messageOf(error));
     }
-    const unfinished = firstUnfinished(plan.outcomes, trouble);
-    const archiver = trouble === OWNER_GONE ? undefined : await this.#keepArchiver(observation, plan, signal);
-    const monitoring = trouble === OWNER_GONE ? undefined : await this.#monitoring.keep(observation, signal);
+    const blocker = chooseBlocker(plan.outcomes, stepBlocker);
+    const archiver = stepBlocker === OWNER_GONE ? undefined : await this.#ensureArchiver(observation, plan, signal);
+    const monitoring = stepBlocker === OWNER_GONE ? undefined : await this.#monitoring.ensure(observation, signal);
     // A plan has no children if this operator sees an outdated spec.
-    if (trouble !== OWNER_GONE && plan.children.length > 0) await this.#token.keep(observation, signal);
+    if (stepBlocker !== OWNER_GONE && plan.children.length > 0) await this.#token.ensure(observation, signal);
     const requeueAfterMs = await this.#writeStatus(
-      { observation, plan, unfinished, trouble, archiver, monitoring, claims },
+      { observation, plan, blocker, stepBlocker, archiver, monitoring, claims },
       signal,
     );
     if (failure !== undefined) throw failure;
     return { requeueAfterMs };
   }
 
-  #keepArchiver(
+  #ensureArchiver(
     observation: ClusterObservation,
     { blueprint }: ClusterPlan,
     signal: AbortSignal,
   ): Promise<ArchiverFacts | undefined> {
-    const { runtime, caches, observer, looks } = this.#deps;
+    const { runtime, caches, observer, poller } = this.#deps;
     const { live, spec, clusterSecret } = observation;
     const connect = () => {
       const port = observer.connect(live, spec, clusterSecret);
-      return port && looks.noting(port, clusterAsker(keyOf(live)));
+      return port && poller.trackWrites(port, clusterCaller(keyOf(live)));
     };
-    return keepArchiver(observation, {
+    return ensureArchiver(observation, {
       runtime,
       caches: caches.of(live.metadata.namespace ?? ""),
       blueprint,
@@ -253,49 +253,49 @@ export class ClusterReconciler implements Reconciler {
     observation: ClusterObservation,
     plan: ClusterPlan,
     { signal, refusedClaims }: { readonly signal: AbortSignal; readonly refusedClaims: Set<string> },
-  ): Promise<Unfinished | undefined> {
+  ): Promise<Blocker | undefined> {
     const { runtime, caches, observer } = this.#deps;
     const { live, spec } = observation;
     const call = { writer: runtime.children, caches: caches.of(live.metadata.namespace ?? ""), signal };
-    const isOwnerThere = async (): Promise<boolean> => (await readNow(live, runtime, signal)) !== undefined;
+    const ownerExists = async (): Promise<boolean> => (await readUncached(live, runtime, signal)) !== undefined;
     // A cache may know that the children of a deleted cluster are gone, and not yet that the cluster is.
     // The Secrets of certificates are not among the plan's children, and may be the first to go.
     const hasCertificateWork = plan.certificates?.authority !== undefined || (plan.certificates?.steps.length ?? 0) > 0;
     const mayCreate = hasCertificateWork || isAnyMissing(plan.children, call.caches);
-    if (mayCreate && !(await isOwnerThere())) return OWNER_GONE;
+    if (mayCreate && !(await ownerExists())) return OWNER_GONE;
     const certificates = await this.#makeCertificates(observation, plan, signal);
     const children = [...certificates, ...plan.children];
     const inherited = inheritedOf(spec);
-    const applied = await applyChildren(children, { ...call, owner: ownerOf(live), inherited, isOwnerThere });
-    if (applied.trouble === OWNER_GONE) return OWNER_GONE;
+    const applied = await applyChildren(children, { ...call, owner: ownerOf(live), inherited, ownerExists });
+    if (applied.stepBlocker === OWNER_GONE) return OWNER_GONE;
     this.#reportCertificates(live, plan, applied.written);
     const kept = plan.blueprint && (await removeStrays(plan.children, { ...call, cluster: live }));
-    const trouble = applied.trouble ?? kept;
+    const stepBlocker = applied.stepBlocker ?? kept;
     const refused = await changeClaims(plan.claims, { runtime, caches: call.caches, signal, refused: refusedClaims });
     // A deposed operator must not send managers what an older spec wanted; by (owner, generation) they refuse it anyway.
-    if (!runtime.isLeading) return trouble ?? refused;
-    if (plan.blueprint && !applied.trouble) await this.#removeUnusedCopy(observation, signal);
+    if (!runtime.isLeading) return stepBlocker ?? refused;
+    if (plan.blueprint && !applied.stepBlocker) await this.#removeUnusedCopy(observation, signal);
     if (plan.removals.length > 0) await removeClaims(plan.removals, { runtime, cluster: live, signal });
     if (plan.unbound) await removeUnbound(plan.unbound, { runtime, cluster: live, signal });
     await unlabelPods(observation.pods, { runtime, signal });
-    const next = plan.update?.next ?? plan.remade;
+    const next = plan.update?.next ?? plan.recreate;
     const steps = plan.spread?.steps ?? [];
-    if (!plan.desired && !next && steps.length === 0) return trouble ?? refused;
+    if (!plan.desired && !next && steps.length === 0) return stepBlocker ?? refused;
     const connected = observer.connect(live, spec, observation.clusterSecret);
-    const port = connected && this.#deps.looks.noting(connected, clusterAsker(keyOf(live)));
+    const port = connected && this.#deps.poller.trackWrites(connected, clusterCaller(keyOf(live)));
     if (plan.desired) await port?.putCluster(plan.desired);
     const epoch = observation.manager.kind === "Leads" ? observation.manager.status.epoch : undefined;
     const stuck =
       port && epoch !== undefined ? await stepNodes(steps, { runtime, port, cluster: live, epoch }) : undefined;
-    const held = next && (await renewPod(next, this.#renewCall(observation, signal)));
-    return trouble ?? refused ?? stuck ?? held;
+    const held = next && (await restartPod(next, this.#renewCall(observation, signal)));
+    return stepBlocker ?? refused ?? stuck ?? held;
   }
 
   async #replaceVolumes(
     observation: ClusterObservation,
     { blueprint }: ClusterPlan,
     signal: AbortSignal,
-  ): Promise<Unfinished | undefined> {
+  ): Promise<Blocker | undefined> {
     const { live, spec, clusterSecret } = observation;
     const connect = () => this.#deps.observer.connect(live, spec, clusterSecret);
     return blueprint && this.#deps.replacer.replace({ observation, connect, signal });
@@ -306,7 +306,7 @@ export class ClusterReconciler implements Reconciler {
     observation: ClusterObservation,
     { blueprint }: ClusterPlan,
     signal: AbortSignal,
-  ): Promise<Unfinished | undefined> {
+  ): Promise<Blocker | undefined> {
     if (!blueprint) return undefined;
     const call = { runtime: this.#deps.runtime, caches: this.#deps.caches.of(blueprint.namespace), signal };
     return patchMetadata(planInheritance(observation, blueprint.clusterId), call);
@@ -320,7 +320,7 @@ export class ClusterReconciler implements Reconciler {
     await this.#deps.runtime.children.remove(copy, { owner: ownerOf(live), resource: SECRETS, store, signal });
   }
 
-  #renewCall({ live, spec, clusterSecret }: ClusterObservation, signal: AbortSignal): RenewCall {
+  #renewCall({ live, spec, clusterSecret }: ClusterObservation, signal: AbortSignal): RestartCall {
     const { runtime, observer } = this.#deps;
     return { runtime, port: observer.connect(live, spec, clusterSecret), cluster: live, spec, signal };
   }
@@ -373,9 +373,9 @@ export class ClusterReconciler implements Reconciler {
     state: {
       readonly observation: ClusterObservation;
       readonly plan: ClusterPlan;
-      readonly unfinished: Unfinished | undefined;
+      readonly blocker: Blocker | undefined;
       /** What stood in the way of the plan. */
-      readonly trouble: Unfinished | undefined;
+      readonly stepBlocker: Blocker | undefined;
       readonly archiver: ArchiverFacts | undefined;
       readonly monitoring: MonitoringFacts | undefined;
       readonly claims: ClaimFacts;
@@ -387,20 +387,20 @@ export class ClusterReconciler implements Reconciler {
     this.#countCertificates(live, state.plan.certificates?.notAfterMs);
     if (manager.kind === "Leads") this.#pauses.report(live, manager.nodes, nowMs);
     const progress = progressOf(input);
-    const isHeldBack = isPassing(progress, manager);
+    const isHeldBack = isBriefOutage(progress, manager);
     const tooSoonMs = isHeldBack ? POLL_MS : await this.#write(live, reportCluster(input), signal);
     // What comes next depends on what is said.
     if (tooSoonMs !== undefined) return tooSoonMs;
-    const due = retriesOf(state.plan.outcomes, state.trouble);
+    const due = retriesOf(state.plan.outcomes, state.stepBlocker);
     const deadlineMs = deadlineLeftMs(progress);
     if (deadlineMs !== undefined) due.push(deadlineMs);
-    return Math.min(this.#deps.looks.restMs(keyOf(live)), ...due);
+    return Math.min(this.#deps.poller.idleDelayMs(keyOf(live)), ...due);
   }
 
   /** @param notAfterMs where this look knows it; else what was reported last stands, also for an operator that began since. */
   #countCertificates({ metadata, status }: LiveCluster, notAfterMs = Date.parse(status?.tls?.notAfter ?? "")): void {
     const { namespace = "", name = "" } = metadata;
-    if (!Number.isNaN(notAfterMs)) this.#deps.metrics.certificatesEnd({ namespace, name }, notAfterMs);
+    if (!Number.isNaN(notAfterMs)) this.#deps.metrics.setCertificateExpiry({ namespace, name }, notAfterMs);
   }
 
   /** Writes the status and sends its events. Returns the delay for another attempt if it could not be written yet. */
@@ -417,8 +417,8 @@ export class ClusterReconciler implements Reconciler {
     if (now.status?.clusterID !== live.status?.clusterID) return 0;
     const result = await runtime.status.write(now, status, { resource: PIKA_CLUSTERS, store, signal });
     if (result.kind === "Written") {
-      for (const news of newsOfCluster(now.status, status, notices)) {
-        runtime.events.record({ resource: PIKA_CLUSTERS, object: live, ...news });
+      for (const event of eventsOfCluster(now.status, status, notices)) {
+        runtime.events.record({ resource: PIKA_CLUSTERS, object: live, ...event });
       }
     }
     return "retryAfterMs" in result ? result.retryAfterMs : undefined;
@@ -427,7 +427,7 @@ export class ClusterReconciler implements Reconciler {
   /** Says why nothing is done, and leaves the rest of the status as it was known last. */
   async #refuse(
     live: LiveCluster,
-    why: { readonly unfinished: Unfinished; readonly deadlineMs: number },
+    why: { readonly blocker: Blocker; readonly deadlineMs: number },
     signal: AbortSignal,
   ): Promise<ReconcileResult> {
     this.#countCertificates(live);
@@ -446,7 +446,7 @@ export class ClusterReconciler implements Reconciler {
     );
     const status = { ...live.status, observedGeneration: generation, conditions: [...progress, ...kept] };
     const tooSoonMs = await this.#write(live, { status, notices: [] }, signal);
-    const againMs = why.unfinished.kind === "Retry" ? why.unfinished.afterMs : undefined;
+    const againMs = why.blocker.kind === "Retry" ? why.blocker.afterMs : undefined;
     const due = [tooSoonMs, againMs, deadlineLeftMs(progressInput)].filter((afterMs) => afterMs !== undefined);
     return due.length === 0 ? {} : { requeueAfterMs: Math.min(...due) };
   }

@@ -21,7 +21,7 @@ import type { Condition } from "../../kube/core/status-change.ts";
 import type { Secret } from "../../kube/secret-reader.ts";
 import type { CertificateObservation } from "../tls/core/certificate-facts.ts";
 import type { ClientTlsObservation, Issuance } from "../tls/core/client-certificate-facts.ts";
-import type { Unfinished } from "./task.ts";
+import type { Blocker } from "./task.ts";
 
 export type ClusterSpec = PikaCluster["spec"];
 /** Conditions without their times: the writer has them. */
@@ -84,7 +84,7 @@ export const SETTLING = "ManagerSettling";
 /** What the leading manager says. */
 export type ManagerView =
   /** `code`: why, where a manager said so itself; `isBrief`: for some seconds only, it may pass. */
-  | { readonly kind: "Away"; readonly message: string; readonly code?: string; readonly isBrief?: boolean }
+  | { readonly kind: "Unavailable"; readonly message: string; readonly code?: string; readonly isBrief?: boolean }
   | LeadingManager;
 
 export interface LeadingManager {
@@ -109,7 +109,7 @@ export function weakSlots({ total, withLeader, underReplicated, lost }: StatusRe
 }
 
 /** When a replica last caught up with its leader anywhere in the cluster, ms since 1970; 0 where nobody knows. */
-export function lastSyncMs(manager: { readonly kind: "Away" } | Pick<LeadingManager, "kind" | "nodes">): number {
+export function lastSyncMs(manager: { readonly kind: "Unavailable" } | Pick<LeadingManager, "kind" | "nodes">): number {
   return manager.kind === "Leads" ? Math.max(0, ...manager.nodes.map((node) => node.lastSyncMs ?? 0)) : 0;
 }
 
@@ -119,7 +119,7 @@ export type UserSecret = Readonly<Record<string, string>> | undefined;
 /** Fields of the spec whose edit is not applied, as paths such as `nodes.config`, and why. */
 export interface RefusedPart {
   readonly fields: readonly string[];
-  readonly unfinished: Unfinished;
+  readonly blocker: Blocker;
 }
 
 export interface ClusterObservation {

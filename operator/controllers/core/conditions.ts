@@ -7,7 +7,7 @@ import type { Condition } from "../../kube/core/status-change.ts";
 import { SETTLING } from "./cluster-observation.ts";
 import type { ConditionType } from "./reasons/condition-types.ts";
 import type { AnyReason, ReportedName } from "./reasons/reported-reason.ts";
-import { hasDeadline, isFinal, type Unfinished, WAITING_FOR_LEVEL } from "./task.ts";
+import { type Blocker, hasDeadline, isFinal, WAITING_FOR_LEVEL } from "./task.ts";
 
 /** The reason of Ready where a cluster runs no pods since its spec says so, of its tables too. */
 export const SUSPENDED = "Suspended";
@@ -35,7 +35,7 @@ export interface ProgressInput {
   readonly before: readonly Condition[] | undefined;
   readonly generation: number;
   /** What is in the way; undefined: nothing. */
-  readonly unfinished: Unfinished | undefined;
+  readonly blocker: Blocker | undefined;
   readonly nowMs: number;
   readonly deadlineMs: number;
   /** When something last got further, ms since 1970; 0 where that is unknown. */
@@ -62,28 +62,28 @@ export function makeCondition(
  * would rewrite the status of every ready object twice. While a new manager is settling, any status stays.
  * A cluster that resumes from a suspension is not covered.
  */
-export function isPassing(
-  { before, generation, unfinished }: ProgressInput,
+export function isBriefOutage(
+  { before, generation, blocker }: ProgressInput,
   manager: { readonly kind: string; readonly isBrief?: boolean; readonly code?: string },
 ): boolean {
   const ready = before?.find(({ type }) => type === "Ready");
   if (ready?.observedGeneration !== generation || ready.reason === SUSPENDED || manager.isBrief !== true) return false;
-  return manager.code === SETTLING || (ready.status === "True" && unfinished?.reason === "ManagerUnavailable");
+  return manager.code === SETTLING || (ready.status === "True" && blocker?.reason === "ManagerUnavailable");
 }
 
 /** The three, each about `generation`, and behind them the other aspects. */
 export function progressConditions(input: ProgressInput, aspects: readonly Condition[] = []): Condition[] {
-  const { unfinished, generation, done } = input;
+  const { blocker, generation, done } = input;
   const about = (condition: Condition): Condition => ({ ...condition, observedGeneration: generation });
-  if (!unfinished) return [about(makeCondition("Ready", true, done)), ...aspects];
-  const isStalled = unfinished.kind === "Fail" || isOverdue(input);
+  if (!blocker) return [about(makeCondition("Ready", true, done)), ...aspects];
+  const isStalled = blocker.kind === "Fail" || isOverdue(input);
   const isFirst = isBeginning(input) && !isStalled;
   const conditions = [
-    about(makeCondition("Ready", isFirst ? "Unknown" : "False", unfinished)),
-    about(makeCondition(isStalled ? "Stalled" : "Reconciling", true, unfinished)),
+    about(makeCondition("Ready", isFirst ? "Unknown" : "False", blocker)),
+    about(makeCondition(isStalled ? "Stalled" : "Reconciling", true, blocker)),
     ...aspects,
   ];
-  return isFirst && isOnItsWay(unfinished, input) ? conditions.map(asFirst) : conditions;
+  return isFirst && isProgressing(blocker, input) ? conditions.map(asFirst) : conditions;
 }
 
 /** Whether clients may depend on the object: it is past its first start, and not resuming from a suspension. */
@@ -101,7 +101,7 @@ function isBeginning({ before, isUnstarted }: Pick<ProgressInput, "before" | "is
 }
 
 /** Whether nothing stands in the way: a Secret that is missing, say, is a reason for all that is not there. */
-function isOnItsWay({ reason }: Unfinished, { failures = [] }: ProgressInput): boolean {
+function isProgressing({ reason }: Blocker, { failures = [] }: ProgressInput): boolean {
   const isBegun = ["Applying", "Creating", "WaitingForNodes", WAITING_FOR_LEVEL].includes(reason);
   return isBegun || (FIRST_REASONS.has(reason) && !failures.includes(reason));
 }
@@ -111,12 +111,12 @@ function asFirst(condition: Condition): Condition {
 }
 
 function isOverdue(input: ProgressInput): boolean {
-  const { before, unfinished, generation, nowMs, deadlineMs, progressedMs } = input;
-  if (!hasDeadline(unfinished?.reason)) return false;
+  const { before, blocker, generation, nowMs, deadlineMs, progressedMs } = input;
+  if (!hasDeadline(blocker?.reason)) return false;
   const stalled = before?.find(({ type }) => type === "Stalled");
   // What was impossible is possible since another object changed: waiting begins now. The same reason again is a manager's,
   // which is asked again and again.
-  if (stalled && isFinal(stalled.reason) && stalled.reason !== unfinished?.reason) return false;
+  if (stalled && isFinal(stalled.reason) && stalled.reason !== blocker?.reason) return false;
   if (stalled) return stalled.observedGeneration === generation && progressedMs < timeOf(stalled);
   const sinceMs = waitingSinceMs(input);
   return sinceMs !== undefined && nowMs - sinceMs > deadlineMs;
@@ -136,7 +136,7 @@ function timeOf({ lastTransitionTime }: Condition): number {
 /** When the deadline is over, for a look then; undefined where nothing is awaited, or for ever. */
 export function deadlineLeftMs(input: ProgressInput): number | undefined {
   const sinceMs = waitingSinceMs(input);
-  if (sinceMs === undefined || input.unfinished === undefined || input.unfinished.kind === "Fail") return undefined;
+  if (sinceMs === undefined || input.blocker === undefined || input.blocker.kind === "Fail") return undefined;
   if (input.deadlineMs === Number.POSITIVE_INFINITY) return undefined;
   return Math.max(1000, sinceMs + input.deadlineMs - input.nowMs + 1000);
 }

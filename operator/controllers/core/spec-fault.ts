@@ -4,7 +4,7 @@
  */
 
 import type { z } from "zod";
-import { fail, type Unfinished } from "./task.ts";
+import { type Blocker, fail } from "./task.ts";
 
 type Issue = z.ZodError["issues"][number];
 
@@ -17,7 +17,7 @@ export function isOfNewerCrd({ issues }: z.ZodError): boolean {
   return issues.some(isUnknown);
 }
 
-export function strangeSpec({ issues }: z.ZodError): Unfinished {
+export function failOnSchema({ issues }: z.ZodError): Blocker {
   const unknown = issues.find(isUnknown);
   const issue = unknown ?? issues[0];
   const field = ["spec", ...(issue?.path ?? [])].join(".");

@@ -37,7 +37,7 @@ export interface TaskOutcome {
   readonly result: TaskResult;
 }
 
-export type Unfinished = Exclude<TaskResult, { readonly kind: "Complete" }>;
+export type Blocker = Exclude<TaskResult, { readonly kind: "Complete" }>;
 
 export const COMPLETE: TaskResult = { kind: "Complete" };
 
@@ -46,11 +46,11 @@ export const POLL_MS = 1000;
 /** The interval for a blocker, which usually waits for a person. */
 export const BLOCKED_RETRY_MS = 5000;
 
-export function waitFor(reason: AnyReason, message: string): Unfinished {
+export function waitFor(reason: AnyReason, message: string): Blocker {
   return { kind: "Wait", reason, message };
 }
 
-export function retry(reason: AnyReason, message: string, afterMs: number = POLL_MS): Unfinished {
+export function retry(reason: AnyReason, message: string, afterMs: number = POLL_MS): Blocker {
   return { kind: "Retry", reason, message, afterMs };
 }
 
@@ -65,7 +65,7 @@ export function hasDeadline(reason: string | undefined): boolean {
 }
 
 /** The poll at rest finds the new level. */
-export function waitForLevel(field: string, level: number): Unfinished {
+export function waitForLevel(field: string, level: number): Blocker {
   const remedy =
     "it rises once the PikaCluster has run a spec.version that knows it for ten healthy minutes, unless spec.featureLevel holds it";
   return waitFor(WAITING_FOR_LEVEL, `${field} needs feature level ${level}: ${remedy}`);
@@ -88,7 +88,7 @@ export function isFinal(reason: string): boolean {
   return FINAL_REASONS.some((final) => final === reason);
 }
 
-export function fail(reason: (typeof FINAL_REASONS)[number], message: string): Unfinished {
+export function fail(reason: (typeof FINAL_REASONS)[number], message: string): Blocker {
   return { kind: "Fail", reason, message };
 }
 
@@ -96,22 +96,22 @@ export function fail(reason: (typeof FINAL_REASONS)[number], message: string): U
  * The delays in ms after which the tasks want another reconcile. After a refusal by the API server there is no immediate
  * retry, because it would be refused again.
  */
-export function retriesOf(outcomes: readonly TaskOutcome[], trouble: Unfinished | undefined): number[] {
-  const retries = [...outcomes.map(({ result }) => result), trouble].filter((result) => result?.kind === "Retry");
-  return retries.map(({ afterMs }) => afterMs).filter((afterMs) => trouble === undefined || afterMs > 0);
+export function retriesOf(outcomes: readonly TaskOutcome[], stepBlocker: Blocker | undefined): number[] {
+  const retries = [...outcomes.map(({ result }) => result), stepBlocker].filter((result) => result?.kind === "Retry");
+  return retries.map(({ afterMs }) => afterMs).filter((afterMs) => stepBlocker === undefined || afterMs > 0);
 }
 
 /**
  * What decides `Ready`; undefined if all is done. The cause is an invalid spec, else what blocked the plan (`trouble`), else
  * the first incomplete task. Harm to clients comes before it in the message.
  */
-export function firstUnfinished(outcomes: readonly TaskOutcome[], trouble?: Unfinished): Unfinished | undefined {
-  const unfinished = outcomes.flatMap(({ task, result }) => (result.kind === "Complete" ? [] : [{ task, result }]));
-  const harm = unfinished.find(({ task }) => task === "clients")?.result;
-  const first = unfinished.find(({ task }) => task !== "clients");
-  const other = first?.task === "validate" ? first.result : (trouble ?? first?.result);
+export function chooseBlocker(outcomes: readonly TaskOutcome[], stepBlocker?: Blocker): Blocker | undefined {
+  const incomplete = outcomes.flatMap(({ task, result }) => (result.kind === "Complete" ? [] : [{ task, result }]));
+  const harm = incomplete.find(({ task }) => task === "clients")?.result;
+  const first = incomplete.find(({ task }) => task !== "clients");
+  const other = first?.task === "validate" ? first.result : (stepBlocker ?? first?.result);
   // Pods that do not run explain the harm, and their reason says what to fix.
-  return putHarmFirst(harm, other, trouble !== undefined || first?.task === "nodes");
+  return putHarmFirst(harm, other, stepBlocker !== undefined || first?.task === "nodes");
 }
 
 /**
@@ -119,10 +119,10 @@ export function firstUnfinished(outcomes: readonly TaskOutcome[], trouble?: Unfi
  * @param isCause whether `other` may be the cause of the harm. It then keeps its reason.
  */
 export function putHarmFirst(
-  harm: Unfinished | undefined,
-  other: Unfinished | undefined,
+  harm: Blocker | undefined,
+  other: Blocker | undefined,
   isCause: boolean,
-): Unfinished | undefined {
+): Blocker | undefined {
   if (harm === undefined || other === undefined || other.kind === "Fail") return other ?? harm;
   return { ...(isCause ? other : harm), message: `${harm.message}; ${other.message}` };
 }

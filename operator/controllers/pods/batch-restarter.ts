@@ -13,10 +13,10 @@ import { nameOf, RESTARTING_LABEL, selectorOf } from "../../resources/child-name
 import { DISRUPTION_BUDGETS, PIKA_CLUSTERS, PODS } from "../../resources/kinds.ts";
 import type { Pod } from "../core/cluster-observation.ts";
 import { type BatchPlan, findChangedPod } from "./core/plan-batch.ts";
-import type { RenewCall } from "./renew-call.ts";
+import type { RestartCall } from "./restart-call.ts";
 
 /** @throws if the API server does not answer, or refuses anything but an eviction. */
-export async function restartBatch(first: Pod, plan: BatchPlan, call: RenewCall): Promise<void> {
+export async function restartBatch(first: Pod, plan: BatchPlan, call: RestartCall): Promise<void> {
   const alone = (why: string) => record(call, "Normal", `${podName(first)} restarts alone: ${why}`);
   const reply = await reserve(first, plan, call);
   if (typeof reply === "string") return alone(reply);
@@ -37,7 +37,7 @@ export async function restartBatch(first: Pod, plan: BatchPlan, call: RenewCall)
 }
 
 /** Puts the pods of an abandoned batch back under the budget, which counts them as down until then. */
-export async function unlabelPods(pods: readonly Pod[], call: Pick<RenewCall, "runtime" | "signal">): Promise<void> {
+export async function unlabelPods(pods: readonly Pod[], call: Pick<RestartCall, "runtime" | "signal">): Promise<void> {
   const left = pods.filter(({ metadata }) => metadata.labels?.[RESTARTING_LABEL] && !metadata.deletionTimestamp);
   await Promise.all(left.map((pod) => label(pod, null, call)));
 }
@@ -46,7 +46,7 @@ export async function unlabelPods(pods: readonly Pod[], call: Pick<RenewCall, "r
 async function reserve(
   first: Pod,
   { candidates, maxUnavailable }: BatchPlan,
-  { port }: RenewCall,
+  { port }: RestartCall,
 ): Promise<RestartBatchReply | string> {
   try {
     const reply = await port?.restartBatch(podName(first), { candidates: candidates.map(podName), maxUnavailable });
@@ -61,7 +61,7 @@ async function reserve(
  * Kubernetes stops expecting a StatefulSet's pods while none of them is under the budget, as when a whole zone restarts.
  * So the budget is closed now, and not only by the next reconcile. A reconcile opens it again (node-budget.ts).
  */
-async function closeBudget({ runtime, cluster, signal }: RenewCall): Promise<void> {
+async function closeBudget({ runtime, cluster, signal }: RestartCall): Promise<void> {
   const { namespace = "", name = "" } = cluster.metadata;
   const scope = { namespace, name: nameOf(name, "node") };
   await runtime.client.merge(DISRUPTION_BUDGETS, { scope, body: { spec: { maxUnavailable: 0 } }, signal });
@@ -70,7 +70,7 @@ async function closeBudget({ runtime, cluster, signal }: RenewCall): Promise<voi
 async function label(
   { metadata: { namespace = "", name = "", uid } }: Pod,
   value: string | null,
-  { runtime, signal }: Pick<RenewCall, "runtime" | "signal">,
+  { runtime, signal }: Pick<RestartCall, "runtime" | "signal">,
 ): Promise<void> {
   const body = { metadata: { uid, labels: { [RESTARTING_LABEL]: value } } };
   try {
@@ -81,7 +81,7 @@ async function label(
 }
 
 /** From the API server, because the cache may be behind. */
-async function listNodePods({ runtime, cluster, signal }: RenewCall): Promise<readonly Pod[]> {
+async function listNodePods({ runtime, cluster, signal }: RestartCall): Promise<readonly Pod[]> {
   const { namespace = "", name = "" } = cluster.metadata;
   const labelSelector = Object.entries(selectorOf(name, "node"))
     .map((pair) => pair.join("="))
@@ -90,7 +90,7 @@ async function listNodePods({ runtime, cluster, signal }: RenewCall): Promise<re
 }
 
 /** Whether the pod was evicted. One that is refused goes in a later step. */
-async function evict(pod: Pod, call: RenewCall): Promise<boolean> {
+async function evict(pod: Pod, call: RestartCall): Promise<boolean> {
   try {
     return await call.runtime.client.evict(PODS, pod, { signal: call.signal });
   } catch (error) {
@@ -100,7 +100,7 @@ async function evict(pod: Pod, call: RenewCall): Promise<boolean> {
   }
 }
 
-function record({ runtime, cluster }: RenewCall, type: "Normal" | "Warning", message: string): void {
+function record({ runtime, cluster }: RestartCall, type: "Normal" | "Warning", message: string): void {
   const event = { type, reason: "Renewing", action: "Update", message } as const;
   runtime.events.record({ resource: PIKA_CLUSTERS, object: cluster, ...event });
 }

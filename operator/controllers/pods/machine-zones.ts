@@ -54,7 +54,7 @@ export class MachineZoneReader {
    */
   async read(observation: ClusterObservation, signal: AbortSignal): Promise<MachineZones | undefined> {
     const { manager } = observation;
-    if (manager.kind === "Away" || (manager.status.maxFeatureLevel ?? 1) < MACHINES_LEVEL) return undefined;
+    if (manager.kind === "Unavailable" || (manager.status.maxFeatureLevel ?? 1) < MACHINES_LEVEL) return undefined;
     const nowMs = this.#deps.clock.monotonicMs();
     for (const [name, { untilMs }] of this.#readings) if (untilMs <= nowMs) this.#readings.delete(name);
     // A node whose pod is being replaced still counts as being on its old machine.

@@ -9,7 +9,7 @@ import type { NodeStepReply } from "../../../node/meta/api/node-steps-api.ts";
 import type { KubeObject } from "../../kube/core/api-object.ts";
 import { PIKA_CLUSTERS } from "../../resources/kinds.ts";
 import type { OperatorRuntime } from "../../runtime/operator-runtime.ts";
-import { retry, type Unfinished } from "../core/task.ts";
+import { type Blocker, retry } from "../core/task.ts";
 import type { ManagerPort } from "../manager-port.ts";
 import { DRAIN_OWNER, type NodeStep } from "./core/plan-spread.ts";
 
@@ -24,7 +24,7 @@ export interface StepCall {
 const MAX_TRIES = 5;
 
 /** What a manager refused, if anything. */
-export async function stepNodes(steps: readonly NodeStep[], call: StepCall): Promise<Unfinished | undefined> {
+export async function stepNodes(steps: readonly NodeStep[], call: StepCall): Promise<Blocker | undefined> {
   let { epoch } = call;
   for (const step of steps) {
     // Only who leads says who goes: a deposed operator has an older spec.
@@ -72,7 +72,7 @@ function ask({ kind, node }: NodeStep, port: ManagerPort, expectedEpoch: number)
 
 function report({ kind, node }: NodeStep, reply: NodeStepReply, { runtime, cluster }: StepCall): void {
   const held = reply.node.replicas;
-  const news = {
+  const events = {
     drain: [
       "Draining",
       `${node.name} is being removed: it gets no new replicas${held > 0 ? `, and holds ${held}` : ""}`,
@@ -80,7 +80,7 @@ function report({ kind, node }: NodeStep, reply: NodeStepReply, { runtime, clust
     undrain: ["Undrained", `${node.name} is no longer being removed and takes replicas again`],
     retire: ["Retired", `${node.name} has left the cluster permanently`],
   } as const;
-  const [reason, message] = news[kind];
+  const [reason, message] = events[kind];
   runtime.events.record({
     resource: PIKA_CLUSTERS,
     object: cluster,

@@ -33,8 +33,8 @@ export async function findRefusal(
     const status = statusOf(error);
     const message = messageOf(error);
     // A server that is busy or broken says nothing about the pod. A webhook that is away keeps it from being made.
-    const isTrouble = status === undefined || status === 429 || (status >= 500 && !message.includes("webhook"));
-    if (isTrouble) throw error;
+    const isServerError = status === undefined || status === 429 || (status >= 500 && !message.includes("webhook"));
+    if (isServerError) throw error;
     // There is one of that name still: that is looked at last, so everything else was passed.
     if (status === 409 || isRightMissing(error) || /not support dry.?run/i.test(message)) return undefined;
     if (leaving && /exceeded quota/.test(message)) {
@@ -46,7 +46,7 @@ export async function findRefusal(
       );
       if (pod && fitsOnceGone(message, pod.spec)) return undefined;
     }
-    return wordsOf(message);
+    return normalizeRefusal(message);
   }
 }
 
@@ -54,7 +54,7 @@ export async function findRefusal(
  * Without the request, which is none that a person made, and without the port that a connection happened to have: other words
  * each time would be another status each time, and each status is a reason to look again.
  */
-function wordsOf(message: string): string {
+function normalizeRefusal(message: string): string {
   const refusal = message.replace(/^create pods [^:]*: (\d{3} ?\w*: )?/, "");
   return refusal.replace(/:\d+->/g, "->");
 }

@@ -14,7 +14,7 @@ export class ClusterMetrics {
   }
 
   /** @param notAfterMs ms since 1970. */
-  certificatesEnd(cluster: { readonly namespace: string; readonly name: string }, notAfterMs: number): void {
+  setCertificateExpiry(cluster: { readonly namespace: string; readonly name: string }, notAfterMs: number): void {
     this.#expiry.set({ cluster_namespace: cluster.namespace, cluster: cluster.name }, notAfterMs / 1000);
   }
 

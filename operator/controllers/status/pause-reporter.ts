@@ -32,8 +32,8 @@ export class PauseReporter {
       const isNew = seen === undefined ? nowMs - endedMs < RECENT_MS : seen.get(id) !== endedMs;
       if (!isNew) continue;
       const message = `${name} is back; the ${slots} slots that it led paused ${(durationMs / 1000).toFixed(1)} s`;
-      const news = { type: "Normal", reason: "NodeBack", action: "Update", message } as const;
-      this.#events.record({ resource: PIKA_CLUSTERS, object: cluster, ...news });
+      const event = { type: "Normal", reason: "NodeBack", action: "Update", message } as const;
+      this.#events.record({ resource: PIKA_CLUSTERS, object: cluster, ...event });
     }
     this.#seen.set(key, now);
   }

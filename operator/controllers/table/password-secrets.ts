@@ -2,7 +2,7 @@
 
 import type { Secret } from "../../kube/secret-reader.ts";
 import type { UserSecret } from "../core/cluster-observation.ts";
-import type { Unfinished } from "../core/task.ts";
+import type { Blocker } from "../core/task.ts";
 import { forbiddenOf } from "../forbidden.ts";
 import type { TableObservation, TableSpec } from "./core/table-observation.ts";
 
@@ -13,7 +13,7 @@ export async function readPasswordSecrets(
 ): Promise<Pick<TableObservation, "password" | "userSecrets" | "unreadable">> {
   const refs = [passwordSecretRef, ...users.map((user) => user.passwordSecretRef)];
   const secrets = new Map<string, UserSecret>();
-  const unreadable = new Map<string, Unfinished>();
+  const unreadable = new Map<string, Blocker>();
   for (const name of new Set(refs.flatMap((ref) => ref?.name ?? []))) {
     try {
       const secret = await read(name);

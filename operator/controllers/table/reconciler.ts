@@ -15,20 +15,26 @@ import { PIKA_TABLES } from "../../resources/kinds.ts";
 import { isNewer } from "../../resources/version-order.ts";
 import type { ReconcileResult, Reconciler } from "../../runtime/controller.ts";
 import type { OperatorRuntime } from "../../runtime/operator-runtime.ts";
-import { keepRestore } from "../backup/restore-keeper.ts";
+import { ensureRestore } from "../backup/restore-reconciler.ts";
 import { BY_CLUSTER, type Caches } from "../caches.ts";
 import type { ClusterObserver } from "../cluster/observer.ts";
 import type { LiveCluster } from "../core/cluster-observation.ts";
-import { deadlineLeftMs, isPassing, type ProgressInput, progressConditions, SUSPENDED } from "../core/conditions.ts";
+import {
+  deadlineLeftMs,
+  isBriefOutage,
+  type ProgressInput,
+  progressConditions,
+  SUSPENDED,
+} from "../core/conditions.ts";
 import type { StatusReport } from "../core/health/notices.ts";
-import { strangeSpec } from "../core/spec-fault.ts";
-import { POLL_MS, retry, type Unfinished } from "../core/task.ts";
+import { failOnSchema } from "../core/spec-fault.ts";
+import { type Blocker, POLL_MS, retry } from "../core/task.ts";
 import { findForbiddenClusters, forbiddenOf } from "../forbidden.ts";
-import type { Asker, ManagerLooks } from "../manager-looks.ts";
+import type { Caller, ManagerPoller } from "../manager-poller.ts";
 import type { ManagerPort } from "../manager-port.ts";
-import { keepReplicator } from "../standby/replicator-keeper.ts";
-import { newsOfSpec, newsOfTable } from "../status/core/news.ts";
-import { keepBinding } from "./binding-keeper.ts";
+import { ensureReplicator } from "../standby/replicator-reconciler.ts";
+import { eventsOfSpec, eventsOfTable } from "../status/core/status-events.ts";
+import { ensureBindings } from "./binding-reconciler.ts";
 import {
   acceptedLevelOf,
   judgeRefusal,
@@ -54,7 +60,7 @@ export interface TableReconcilerDeps {
   readonly runtime: OperatorRuntime;
   readonly caches: Caches;
   readonly observer: ClusterObserver;
-  readonly looks: ManagerLooks;
+  readonly poller: ManagerPoller;
   readonly clock: Clock;
   readonly clusterDomain: string;
   readonly programVersion: string;
@@ -77,11 +83,13 @@ export class TableReconciler implements Reconciler {
       if (isEnding && !isHeld(live)) return {};
       const parsed = tableSpec.safeParse(live.spec);
       if (!parsed.success) {
-        const restMs = isEnding ? undefined : await this.#keepCredentials(live, signal);
-        const refusal = await this.#refuse(live, strangeSpec(parsed.error), signal);
-        return restMs === undefined ? refusal : { requeueAfterMs: Math.min(restMs, refusal.requeueAfterMs ?? restMs) };
+        const idleDelayMs = isEnding ? undefined : await this.#keepCredentials(live, signal);
+        const refusal = await this.#refuse(live, failOnSchema(parsed.error), signal);
+        return idleDelayMs === undefined
+          ? refusal
+          : { requeueAfterMs: Math.min(idleDelayMs, refusal.requeueAfterMs ?? idleDelayMs) };
       }
-      const behindMs = this.#deps.looks.behindMs(askerOf(live, parsed.data));
+      const behindMs = this.#deps.poller.behindMs(callerOf(live, parsed.data));
       // It was sent something, and what is known of the managers is older.
       if (behindMs > 0) return { requeueAfterMs: behindMs };
       if (isEnding) return await this.#end(live, parsed.data, signal);
@@ -98,15 +106,15 @@ export class TableReconciler implements Reconciler {
     if (forbidden) return this.#refuse(live, forbidden, signal);
     const observation = await this.#observe(live, spec, signal);
     const call = { runtime: this.#deps.runtime, caches: this.#deps.caches.of(live.metadata.namespace ?? ""), signal };
-    const bound = await keepBinding(observation, planTable(observation, sha256), call);
+    const bound = await ensureBindings(observation, planTable(observation, sha256), call);
     const deps = { ...call, omitsUserIds: this.#deps.omitsUserIds };
-    const plan = await keepReplicator(observation, await keepRestore(observation, bound, deps), deps);
+    const plan = await ensureReplicator(observation, await ensureRestore(observation, bound, deps), deps);
     await this.#holdFinalizer(observation, plan, signal);
-    const { unfinished, tooSoonMs } = await this.#writeStatusAndSend(observation, plan, signal);
+    const { blocker, tooSoonMs } = await this.#writeStatusAndSend(observation, plan, signal);
     await this.#reportHeldQuota(observation, plan, signal);
-    const due = [tooSoonMs, deadlineLeftMs(tableProgressOf(observation, { ...plan, unfinished }))];
-    const restMs = this.#deps.looks.restMs(askerOf(live, spec).cluster);
-    const againMs = unfinished?.kind === "Retry" ? unfinished.afterMs : restMs;
+    const due = [tooSoonMs, deadlineLeftMs(tableProgressOf(observation, { ...plan, blocker }))];
+    const idleDelayMs = this.#deps.poller.idleDelayMs(callerOf(live, spec).cluster);
+    const againMs = blocker?.kind === "Retry" ? blocker.afterMs : idleDelayMs;
     return { requeueAfterMs: Math.min(againMs, ...due.filter((afterMs) => afterMs !== undefined)) };
   }
 
@@ -122,7 +130,7 @@ export class TableReconciler implements Reconciler {
    * Newer managers are left alone, because they may store fields that this operator's request would erase.
    */
   async #keepCredentials(live: LiveTable, signal: AbortSignal): Promise<number | undefined> {
-    const { runtime, looks, programVersion } = this.#deps;
+    const { runtime, poller, programVersion } = this.#deps;
     const fields = Object.entries(live.spec ?? {}).filter(([field]) => CREDENTIAL_FIELDS.includes(field));
     const spec = tableSpec.safeParse(Object.fromEntries(fields)).data;
     if (!spec) return undefined;
@@ -131,10 +139,10 @@ export class TableReconciler implements Reconciler {
     if (runtime.isLeading && version !== undefined && !isNewer(version, programVersion)) {
       const plan = planCredentials(observation, sha256);
       const caches = this.#deps.caches.of(live.metadata.namespace ?? "");
-      await keepBinding(observation, plan, { runtime, caches, signal });
+      await ensureBindings(observation, plan, { runtime, caches, signal });
       await this.#send(observation, plan, signal);
     }
-    return looks.restMs(askerOf(live, spec).cluster);
+    return poller.idleDelayMs(callerOf(live, spec).cluster);
   }
 
   /** Tries the plan's requests until the managers accept one. Returns why they refuse the first. */
@@ -142,13 +150,13 @@ export class TableReconciler implements Reconciler {
     observation: TableObservation,
     { known, desired, fallbacks = [] }: TablePlan,
     signal: AbortSignal,
-  ): Promise<Unfinished | undefined> {
+  ): Promise<Blocker | undefined> {
     const { live } = observation;
-    const put = async (request: PutTableRequest): Promise<Unfinished | undefined> => {
+    const put = async (request: PutTableRequest): Promise<Blocker | undefined> => {
       const refusal = await this.#callManager((port) => port.putTable(tableNameOf(live), request), observation, signal);
       if (refusal || !known) return refusal;
-      for (const news of newsOfSpec(known.spec, request.spec))
-        this.#deps.runtime.events.record({ resource: PIKA_TABLES, object: live, ...news });
+      for (const event of eventsOfSpec(known.spec, request.spec))
+        this.#deps.runtime.events.record({ resource: PIKA_TABLES, object: live, ...event });
       return undefined;
     };
     const refusal = desired && (await put(desired));
@@ -163,19 +171,19 @@ export class TableReconciler implements Reconciler {
     observation: TableObservation,
     plan: TablePlan,
     signal: AbortSignal,
-  ): Promise<{ readonly unfinished: Unfinished | undefined; readonly tooSoonMs: number | undefined }> {
+  ): Promise<{ readonly blocker: Blocker | undefined; readonly tooSoonMs: number | undefined }> {
     const { live, manager } = observation;
-    const { unfinished, desired } = plan;
-    const say = (what: Unfinished | undefined) =>
-      this.#write(live, reportTable(observation, { ...plan, unfinished: what }), signal);
+    const { blocker, desired } = plan;
+    const say = (what: Blocker | undefined) =>
+      this.#write(live, reportTable(observation, { ...plan, blocker: what }), signal);
     if (!desired || !saysUnfinished(live)) {
-      const isHeldBack = isPassing(tableProgressOf(observation, plan), manager);
-      const tooSoonMs = isHeldBack ? POLL_MS : await say(unfinished);
-      if (!desired || tooSoonMs !== undefined) return { unfinished, tooSoonMs };
+      const isHeldBack = isBriefOutage(tableProgressOf(observation, plan), manager);
+      const tooSoonMs = isHeldBack ? POLL_MS : await say(blocker);
+      if (!desired || tooSoonMs !== undefined) return { blocker, tooSoonMs };
     }
-    if (!this.#deps.runtime.isLeading) return { unfinished, tooSoonMs: undefined };
-    const left = (await this.#send(observation, plan, signal)) ?? unfinished;
-    return { unfinished: left, tooSoonMs: await say(left) };
+    if (!this.#deps.runtime.isLeading) return { blocker, tooSoonMs: undefined };
+    const left = (await this.#send(observation, plan, signal)) ?? blocker;
+    return { blocker: left, tooSoonMs: await say(left) };
   }
 
   /** What the manager refuses; undefined if it accepts everything. */
@@ -183,11 +191,11 @@ export class TableReconciler implements Reconciler {
     call: (port: ManagerPort) => Promise<unknown>,
     { live, spec, cluster }: Pick<TableObservation, "live" | "spec" | "cluster">,
     signal: AbortSignal,
-  ): Promise<Unfinished | undefined> {
+  ): Promise<Blocker | undefined> {
     const connected = cluster && (await this.#connect(cluster, signal));
     if (!connected) return retry("ManagerUnavailable", "the operator's credentials for the managers do not exist yet");
     try {
-      await call(this.#deps.looks.noting(connected, askerOf(live, spec)));
+      await call(this.#deps.poller.trackWrites(connected, callerOf(live, spec)));
     } catch (error) {
       if (!(error instanceof OperatingError)) throw error;
       return judgeRefusal(error, live.status?.conditions);
@@ -208,14 +216,14 @@ export class TableReconciler implements Reconciler {
       cluster,
       siblings: all.tables.byIndex(BY_CLUSTER, clusterKey),
       ...secrets,
-      manager: await this.#askManager(cluster, askerOf(live, spec), signal),
+      manager: await this.#askManager(cluster, callerOf(live, spec), signal),
       clusterDomain,
       nowMs: clock.wallMs(),
     };
   }
 
-  async #askManager(cluster: LiveCluster | undefined, asker: Asker, signal: AbortSignal): Promise<TablesView> {
-    const away = { kind: "Away", message: "the cluster has no manager yet" } as const;
+  async #askManager(cluster: LiveCluster | undefined, caller: Caller, signal: AbortSignal): Promise<TablesView> {
+    const away = { kind: "Unavailable", message: "the cluster has no manager yet" } as const;
     if (!cluster) return away;
     const spec = specInForce(cluster);
     if (!spec) return STRANGE;
@@ -225,11 +233,11 @@ export class TableReconciler implements Reconciler {
     const port = await this.#connect(cluster, signal);
     if (!port) return away;
     try {
-      const { cluster: said, tables, nodes, status } = await this.#deps.looks.look(port, asker);
+      const { cluster: reported, tables, nodes, status } = await this.#deps.poller.poll(port, caller);
       return {
         kind: "Leads",
-        clusterId: said.clusterId,
-        isUndeclared: said.spec === null,
+        clusterId: reported.clusterId,
+        isUndeclared: reported.spec === null,
         acceptedLevel: acceptedLevelOf({ status, nodes }),
         tables,
         nodes,
@@ -237,8 +245,8 @@ export class TableReconciler implements Reconciler {
       };
     } catch (error) {
       const code = codeOf(error);
-      const isBrief = this.#deps.looks.isBrief(asker.cluster, error);
-      return { kind: "Away", message: messageOf(error), isBrief, ...(code === undefined ? {} : { code }) };
+      const isBrief = this.#deps.poller.isBrief(caller.cluster, error);
+      return { kind: "Unavailable", message: messageOf(error), isBrief, ...(code === undefined ? {} : { code }) };
     }
   }
 
@@ -288,10 +296,10 @@ export class TableReconciler implements Reconciler {
     live: LiveTable,
     { spec, cluster }: { readonly spec: TableSpec; readonly cluster: LiveCluster },
     signal: AbortSignal,
-  ): Promise<Unfinished | "passing" | undefined> {
-    const view = await this.#askManager(cluster, askerOf(live, spec), signal);
+  ): Promise<Blocker | "passing" | undefined> {
+    const view = await this.#askManager(cluster, callerOf(live, spec), signal);
     if (!this.#deps.runtime.isLeading) return "passing";
-    if (view.kind === "Away") return view.isBrief ? "passing" : waitForManager(view);
+    if (view.kind === "Unavailable") return view.isBrief ? "passing" : waitForManager(view);
     const name = tableNameOf(live);
     const owner = live.metadata.uid ?? "";
     const known = view.tables.find((table) => table.name === name);
@@ -317,7 +325,7 @@ export class TableReconciler implements Reconciler {
     if (isGone(cluster)) return;
     // While no manager answers, what it said last shows whether there are data; and what was held stays held.
     const hadData = cluster?.status?.epoch !== undefined && live.status?.slots !== undefined;
-    const isUnheard = manager.kind === "Away" && (isHeld(live) || hadData);
+    const isUnheard = manager.kind === "Unavailable" && (isHeld(live) || hadData);
     const shallHold = spec.deletionPolicy === "Delete" && (isUnheard || known !== undefined || desired !== undefined);
     if (shallHold !== isHeld(live)) await this.#setFinalizer(live, shallHold, signal);
   }
@@ -350,26 +358,26 @@ export class TableReconciler implements Reconciler {
     const store = tables as unknown as ObjectStore<KubeObject>;
     const result = await runtime.status.write(now, status, { resource: PIKA_TABLES, store, signal });
     if (result.kind === "Written") {
-      for (const news of newsOfTable(now.status, status, notices)) {
-        runtime.events.record({ resource: PIKA_TABLES, object: live, ...news });
+      for (const event of eventsOfTable(now.status, status, notices)) {
+        runtime.events.record({ resource: PIKA_TABLES, object: live, ...event });
       }
     }
     return "retryAfterMs" in result ? result.retryAfterMs : undefined;
   }
 
   /** Says why nothing is done, and leaves the rest of the status as it was known last. */
-  async #refuse(live: LiveTable, unfinished: Unfinished, signal: AbortSignal): Promise<ReconcileResult> {
+  async #refuse(live: LiveTable, blocker: Blocker, signal: AbortSignal): Promise<ReconcileResult> {
     const { namespace = "", generation = 0 } = live.metadata;
     const cluster = this.#deps.caches.of(namespace).clusters.get(namespace, clusterNameOf(live));
     const progress: ProgressInput = {
       before: live.status?.conditions,
       generation,
-      unfinished,
+      blocker,
       nowMs: this.#deps.clock.wallMs(),
       deadlineMs: tableDeadlineMs(cluster),
       progressedMs: 0,
       done: { reason: "Ready", message: "" },
-      failures: [unfinished.reason],
+      failures: [blocker.reason],
     };
     const conditions = progressConditions(progress);
     const tooSoonMs = await this.#write(
@@ -377,7 +385,7 @@ export class TableReconciler implements Reconciler {
       { status: { ...live.status, observedGeneration: generation, conditions }, notices: [] },
       signal,
     );
-    const againMs = unfinished.kind === "Retry" ? unfinished.afterMs : undefined;
+    const againMs = blocker.kind === "Retry" ? blocker.afterMs : undefined;
     const due = [tooSoonMs, againMs, deadlineLeftMs(progress)].filter((afterMs) => afterMs !== undefined);
     return due.length === 0 ? {} : { requeueAfterMs: Math.min(...due) };
   }
@@ -392,10 +400,13 @@ const CREDENTIAL_FIELDS = [
   "connectionSecretOmitsSsl",
 ];
 
-const RESTING: TablesView = { kind: "Away", reason: SUSPENDED, message: "its PikaCluster is suspended" };
+const RESTING: TablesView = { kind: "Unavailable", reason: SUSPENDED, message: "its PikaCluster is suspended" };
 
 /** Its own status says which field. */
-const STRANGE: TablesView = { kind: "Away", message: "this operator does not understand the spec of its PikaCluster" };
+const STRANGE: TablesView = {
+  kind: "Unavailable",
+  message: "this operator does not understand the spec of its PikaCluster",
+};
 
 function isHeld({ metadata }: LiveTable): boolean {
   return metadata.finalizers?.includes(TABLE_FINALIZER) ?? false;
@@ -415,7 +426,7 @@ function isGone(cluster: LiveCluster | undefined): boolean {
   return cluster === undefined || cluster.metadata.deletionTimestamp !== undefined;
 }
 
-function askerOf({ metadata }: LiveTable, spec: TableSpec): Asker {
+function callerOf({ metadata }: LiveTable, spec: TableSpec): Caller {
   const { namespace = "", name = "" } = metadata;
   return { cluster: objectKey(namespace, spec.clusterRef.name), object: `PikaTable ${name}` };
 }

@@ -7,7 +7,7 @@ import { CLAIMS, PIKA_CLUSTERS } from "../../resources/kinds.ts";
 import type { OperatorRuntime } from "../../runtime/operator-runtime.ts";
 import type { NamespaceCaches } from "../caches.ts";
 import type { Claim } from "../core/cluster-observation.ts";
-import { retry, type Unfinished } from "../core/task.ts";
+import { type Blocker, retry } from "../core/task.ts";
 import { forbiddenOf, isRightMissing } from "../forbidden.ts";
 import { GROWTH_REFUSED, markRefusal } from "./core/growth-marks.ts";
 import type { ClaimChange } from "./core/plan-claims.ts";
@@ -23,7 +23,7 @@ interface ChangeCall {
   readonly refused?: Set<string>;
 }
 
-function refusalOf(error: unknown, { claim: { metadata, spec }, body }: ClaimChange): Unfinished | undefined {
+function refusalOf(error: unknown, { claim: { metadata, spec }, body }: ClaimChange): Blocker | undefined {
   const status = statusOf(error);
   if (isRightMissing(error)) return forbiddenOf(error);
   // An admission webhook that sets no status code refuses with 400.
@@ -37,12 +37,12 @@ function refusalOf(error: unknown, { claim: { metadata, spec }, body }: ClaimCha
  * Returns what the API server refused, if anything. A claim that has changed or is gone is left for the next reconcile,
  * which its watch event starts. @throws any other error of the API server.
  */
-export async function changeClaims(changes: readonly ClaimChange[], call: ChangeCall): Promise<Unfinished | undefined> {
+export async function changeClaims(changes: readonly ClaimChange[], call: ChangeCall): Promise<Blocker | undefined> {
   const { runtime, caches, signal } = call;
-  let trouble: Unfinished | undefined;
+  let blocker: Blocker | undefined;
   for (const planned of changes) {
     const { claim, body, growth } = planned;
-    if (!runtime.isLeading) return trouble;
+    if (!runtime.isLeading) return blocker;
     const { namespace = "", name = "", uid } = claim.metadata;
     // The previous change may have been of the same claim. An automatic step holds only for the version that it was planned on.
     const { resourceVersion } = (growth ? claim : (caches.claims.byKey(keyOf(claim)) ?? claim)).metadata;
@@ -63,18 +63,14 @@ export async function changeClaims(changes: readonly ClaimChange[], call: Change
       const unresolved = isStepRefused
         ? await recordRefusal(claim, markRefusal(claim, messageOf(error), growth.nowMs), call)
         : refusal;
-      trouble ??= unresolved;
+      blocker ??= unresolved;
     }
   }
-  return trouble;
+  return blocker;
 }
 
 /** The operator may not read StorageClasses, so the claim remembers that it cannot grow. */
-async function recordRefusal(
-  claim: Claim,
-  mark: string | undefined,
-  call: ChangeCall,
-): Promise<Unfinished | undefined> {
+async function recordRefusal(claim: Claim, mark: string | undefined, call: ChangeCall): Promise<Blocker | undefined> {
   if (mark === undefined) return undefined;
   return await changeClaims([{ claim, body: { metadata: { annotations: { [GROWTH_REFUSED]: mark } } } }], call);
 }

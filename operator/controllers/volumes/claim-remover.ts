@@ -8,7 +8,7 @@ import { statusOf } from "../../kube/api-error.ts";
 import type { KubeObject } from "../../kube/core/api-object.ts";
 import { CLAIMS, PIKA_CLUSTERS, PODS } from "../../resources/kinds.ts";
 import type { OperatorRuntime } from "../../runtime/operator-runtime.ts";
-import { readNow } from "../cluster/presence.ts";
+import { readUncached } from "../cluster/presence.ts";
 import type { Claim } from "../core/cluster-observation.ts";
 import { claimNameOf } from "../pods/core/node-places.ts";
 
@@ -22,7 +22,7 @@ export interface RemovalCall {
 export async function removeClaims(claims: readonly Claim[], call: RemovalCall): Promise<void> {
   const { runtime, cluster, signal } = call;
   // What is wanted now may be that the volumes stay.
-  const now = await readNow(cluster, runtime, signal);
+  const now = await readUncached(cluster, runtime, signal);
   if (now?.metadata.generation !== cluster.metadata.generation) return;
   for (const { metadata } of claims) {
     const { namespace = "", name = "", uid, resourceVersion } = metadata;

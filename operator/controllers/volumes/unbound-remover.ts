@@ -3,14 +3,14 @@
 import { statusOf } from "../../kube/api-error.ts";
 import type { KubeObject, Resource } from "../../kube/core/api-object.ts";
 import { CLAIMS, PIKA_CLUSTERS, STATEFUL_SETS } from "../../resources/kinds.ts";
-import { readNow } from "../cluster/presence.ts";
+import { readUncached } from "../cluster/presence.ts";
 import type { RemovalCall } from "./claim-remover.ts";
 import type { UnboundPlan } from "./core/unbound-claims.ts";
 
 export async function removeUnbound({ sets, claims }: UnboundPlan, call: RemovalCall): Promise<void> {
   if (sets.length + claims.length === 0) return;
   const { runtime, cluster, signal } = call;
-  const now = await readNow(cluster, runtime, signal);
+  const now = await readUncached(cluster, runtime, signal);
   if (now?.metadata.generation !== cluster.metadata.generation) return;
   for (const set of sets) await remove(STATEFUL_SETS, set, call);
   for (const claim of claims) {

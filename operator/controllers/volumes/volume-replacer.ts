@@ -9,11 +9,11 @@ import { statusOf } from "../../kube/api-error.ts";
 import { type KubeObject, keyOf } from "../../kube/core/api-object.ts";
 import { CLAIMS, NODES, PIKA_CLUSTERS, PODS, VOLUMES } from "../../resources/kinds.ts";
 import type { OperatorRuntime } from "../../runtime/operator-runtime.ts";
-import { readNow } from "../cluster/presence.ts";
+import { readUncached } from "../cluster/presence.ts";
 import type { Claim, ClusterObservation, Pod } from "../core/cluster-observation.ts";
-import { BLOCKED_RETRY_MS, retry, type Unfinished } from "../core/task.ts";
+import { BLOCKED_RETRY_MS, type Blocker, retry } from "../core/task.ts";
 import { isRightMissing } from "../forbidden.ts";
-import { mayPass } from "../manager-looks.ts";
+import { isTransient } from "../manager-poller.ts";
 import type { ManagerPort } from "../manager-port.ts";
 import { claimNameOf, memberNamed } from "../pods/core/node-places.ts";
 import { isReady, podsOf } from "../pods/core/node-sets.ts";
@@ -57,7 +57,7 @@ export class VolumeReplacer {
   }
 
   /** Takes the next step for each stranded pod. Returns what the first of them waits for. */
-  async replace(call: ReplacementCall): Promise<Unfinished | undefined> {
+  async replace(call: ReplacementCall): Promise<Blocker | undefined> {
     const { observation } = call;
     const stranded = findStrandedPods(observation);
     const [key, nowMs] = [keyOf(observation.live), this.#deps.clock.monotonicMs()];
@@ -65,7 +65,7 @@ export class VolumeReplacer {
     const sinceMs = new Map(stranded.map(({ pod: { metadata } }) => [metadata.uid, known?.get(metadata.uid) ?? nowMs]));
     this.#sinceMs.set(key, sinceMs);
     const waitMs = 1000 * (observation.spec.failover.replaceAfterSeconds ?? Number.POSITIVE_INFINITY);
-    let first: Unfinished | undefined;
+    let first: Blocker | undefined;
     for (const one of stranded) {
       const { pod, role, claim } = one;
       // The managers time a node. They do not watch etcd's members.
@@ -80,7 +80,7 @@ export class VolumeReplacer {
     return first;
   }
 
-  async #replaceIfAllowed(stranded: Bound, call: ReplacementCall): Promise<Unfinished | undefined> {
+  async #replaceIfAllowed(stranded: Bound, call: ReplacementCall): Promise<Blocker | undefined> {
     try {
       if (this.#deps.readsNodes) return await this.#replaceIfLost(stranded, call);
     } catch (error) {
@@ -95,7 +95,7 @@ export class VolumeReplacer {
     return retry("Forbidden", message, BLOCKED_RETRY_MS);
   }
 
-  async #replaceIfLost(stranded: Bound, call: ReplacementCall): Promise<Unfinished | undefined> {
+  async #replaceIfLost(stranded: Bound, call: ReplacementCall): Promise<Blocker | undefined> {
     const { runtime } = this.#deps;
     const { observation, signal } = call;
     const { pod, claim } = stranded;
@@ -139,7 +139,7 @@ export class VolumeReplacer {
   async #confirm({ pod, role }: Bound, call: ReplacementCall): Promise<string | undefined> {
     const { observation, signal } = call;
     const { live } = observation;
-    const [cluster, current] = [await readNow(live, this.#deps.runtime, signal), await this.#readPod(pod, signal)];
+    const [cluster, current] = [await readUncached(live, this.#deps.runtime, signal), await this.#readPod(pod, signal)];
     if (cluster?.metadata.generation !== live.metadata.generation || !current || !isUnschedulable(current))
       return undefined;
     if (role === "node") return await confirmNode(pod, call);
@@ -182,7 +182,7 @@ async function confirmNode(pod: Pod, { observation, connect }: ReplacementCall):
       ? "all its replicas were rebuilt on other nodes"
       : `other nodes lead all ${node.replicas} slots that it still holds`;
   } catch (error) {
-    if (mayPass(error)) return undefined;
+    if (isTransient(error)) return undefined;
     throw error;
   }
 }

@@ -48,7 +48,7 @@ export function observe(spec: object = {}, over: Partial<ClusterObservation> = {
     certificates: certificates({ spec: parsed }),
     certificateSecrets: new Map(),
     userSecrets: new Map(),
-    manager: { kind: "Away", message: "no manager is ready" },
+    manager: { kind: "Unavailable", message: "no manager is ready" },
     nowMs: NOW_MS,
     ...over,
   };

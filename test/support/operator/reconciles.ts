@@ -3,9 +3,9 @@
 import { type ClusterPlan, planCluster } from "../../../operator/controllers/cluster/core/plan-cluster.ts";
 import type { ClusterObservation, ClusterStatus } from "../../../operator/controllers/core/cluster-observation.ts";
 import type { OperatorSettings } from "../../../operator/controllers/core/settings.ts";
-import { firstUnfinished } from "../../../operator/controllers/core/task.ts";
+import { chooseBlocker } from "../../../operator/controllers/core/task.ts";
 import { reportCluster, type StatusInput } from "../../../operator/controllers/status/core/cluster-status.ts";
-import { newsOfCluster } from "../../../operator/controllers/status/core/news.ts";
+import { eventsOfCluster } from "../../../operator/controllers/status/core/status-events.ts";
 import type { TablePlan } from "../../../operator/controllers/table/core/plan-table.ts";
 import type { TableObservation, TableStatus } from "../../../operator/controllers/table/core/table-observation.ts";
 import { reportTable } from "../../../operator/controllers/table/core/table-status.ts";
@@ -45,11 +45,11 @@ export class Reconciles {
       observation,
       plan,
       settings,
-      unfinished: firstUnfinished(plan.outcomes),
+      blocker: chooseBlocker(plan.outcomes),
     });
     this.plan = plan;
     this.status = withTransitionTimes(before, status, seen.nowMs);
-    return newsOfCluster(before, status, notices).map(({ type, reason }) => `${type} ${reason}`);
+    return eventsOfCluster(before, status, notices).map(({ type, reason }) => `${type} ${reason}`);
   }
 
   /** Status and reason of each of these conditions. */

@@ -11,7 +11,7 @@ import type { ClusterObservation, ClusterStatus, Pod } from "../../core/cluster-
 import { makeCondition, SUSPENDED, type Why } from "../../core/conditions.ts";
 import { findingsOfCondition, formatFindings, healthOfCluster } from "../../core/health/health.ts";
 import { reportedReason } from "../../core/reasons/reported-reason.ts";
-import type { Unfinished } from "../../core/task.ts";
+import type { Blocker } from "../../core/task.ts";
 import { diagnosePod, findUnreachable } from "../../pods/core/diagnose-pods.ts";
 
 export const BACKUP_HEALTHY = "BackupHealthy";
@@ -21,9 +21,9 @@ export type Deployment = KubeObject & Pick<Wire<V1Deployment>, "status">;
 
 export interface ArchiverFacts {
   /** Why the archiver cannot be created or updated. */
-  readonly fault: Unfinished | undefined;
+  readonly fault: Blocker | undefined;
   /** Why PikaBackups do not work. */
-  readonly holdFault: Unfinished | undefined;
+  readonly holdFault: Blocker | undefined;
   readonly deployment: Deployment | undefined;
   readonly pods: readonly Pod[];
 }
@@ -34,9 +34,9 @@ const WINDOW_STEP_MS = 60_000;
 export function backupPartOf(observation: ClusterObservation): Pick<ClusterStatus, "backup"> {
   const before = observation.live.status?.backup;
   if (!observation.spec.backup) return {};
-  const said = saidOf(observation);
-  if (!said) return dropAbsent({ backup: before });
-  const { restorableFromMs, restorableUntilMs, lastBaseCopyMs, lastDamageMs, check } = said;
+  const reported = reportedBackupOf(observation);
+  if (!reported) return dropAbsent({ backup: before });
+  const { restorableFromMs, restorableUntilMs, lastBaseCopyMs, lastDamageMs, check } = reported;
   // Rounded inwards, so that both times can be restored.
   const fromMs = Math.ceil((restorableFromMs ?? Number.NaN) / 1000) * 1000;
   const untilMs = Math.floor((restorableUntilMs ?? Number.NaN) / 1000) * 1000;
@@ -59,9 +59,9 @@ export function backupPartOf(observation: ClusterObservation): Pick<ClusterStatu
 }
 
 /** Undefined while no manager knows. */
-function saidOf({ manager }: ClusterObservation): BackupStatus | undefined {
-  const said = manager.kind === "Leads" ? manager.status.backup : undefined;
-  return said?.health === "unknown" ? undefined : said;
+function reportedBackupOf({ manager }: ClusterObservation): BackupStatus | undefined {
+  const reported = manager.kind === "Leads" ? manager.status.backup : undefined;
+  return reported?.health === "unknown" ? undefined : reported;
 }
 
 export function backupConditions(observation: ClusterObservation, facts: ArchiverFacts | undefined): Condition[] {
@@ -76,22 +76,22 @@ function judgeHealth(observation: ClusterObservation, facts: ArchiverFacts | und
   if (spec.suspend) return condition("Unknown", { reason: SUSPENDED, message: "the cluster is suspended" });
   const fault = facts?.fault ?? findRefusalOf(observation.refused, "backup");
   if (fault) return condition("False", fault);
-  const said = saidOf(observation);
+  const reported = reportedBackupOf(observation);
   // The released reasons of this condition are the archiver's codes, so findings decide only while it reports no problem.
-  const findings = said?.problem ? [] : findingsOfCondition(healthOfCluster(observation), BACKUP_HEALTHY);
+  const findings = reported?.problem ? [] : findingsOfCondition(healthOfCluster(observation), BACKUP_HEALTHY);
   if (findings[0])
     return condition("False", { reason: reportedReason(findings[0].reason), message: formatFindings(findings) });
-  if (said?.health === "healthy")
+  if (reported?.health === "healthy")
     return condition("True", { reason: "Archiving", message: `archiving to ${spec.backup?.url}` });
   const broken = facts && diagnoseDeployment(facts, observation.nowMs);
   if (broken) return condition("False", broken);
-  if (said?.problem) {
-    const { reason, message } = said.problem;
+  if (reported?.problem) {
+    const { reason, message } = reported.problem;
     const why = { reason: reportedReason(reason), message };
-    return condition(said.health === "failing" ? "False" : "Unknown", why);
+    return condition(reported.health === "failing" ? "False" : "Unknown", why);
   }
   const before = live.status?.conditions?.find(({ type }) => type === BACKUP_HEALTHY);
-  if (manager.kind === "Away") {
+  if (manager.kind === "Unavailable") {
     return (
       (manager.isBrief && before) || condition("Unknown", { reason: "ManagerUnavailable", message: manager.message })
     );

@@ -7,7 +7,7 @@ import type { V1Job } from "@kubernetes/client-node";
 import type { RestoreStatus } from "../../../../node/meta/api/backup-api.ts";
 import type { KubeObject, Wire } from "../../../kube/core/api-object.ts";
 import type { Pod } from "../../core/cluster-observation.ts";
-import { fail, retry, type Unfinished } from "../../core/task.ts";
+import { type Blocker, fail, retry } from "../../core/task.ts";
 import { diagnosePod, findUnreachable, lastLineOf, MISSING_MS } from "../../pods/core/diagnose-pods.ts";
 import { endOf } from "../../pods/core/pod-ends.ts";
 
@@ -39,11 +39,11 @@ function createdMsOf({ metadata }: KubeObject): number {
   return Date.parse(metadata.creationTimestamp ?? "") || 0;
 }
 
-function running(message: string): Unfinished {
+function running(message: string): Blocker {
   return retry(RESTORING, message, PROGRESS_POLL_MS);
 }
 
-export function judgeRestore(said: RestoreStatus | undefined, { job, pods }: JobFacts, nowMs: number): Unfinished {
+export function judgeRestore(reported: RestoreStatus | undefined, { job, pods }: JobFacts, nowMs: number): Blocker {
   if (!job) {
     const earlier = pods.find((pod) => !hasEnded(pod));
     return running(earlier ? `waiting for the earlier pod ${earlier.metadata.name} to stop` : "creating the Job");
@@ -56,7 +56,7 @@ export function judgeRestore(said: RestoreStatus | undefined, { job, pods }: Job
   // What an earlier Job or pod reported may be why this one replaced it.
   const sinceMs = Math.max(createdMsOf(job), pod ? createdMsOf(pod) : 0);
   const { progress, reportedMs = 0 } =
-    said && (said.reportedMs ?? 0) >= sinceMs ? said : ({} as Partial<RestoreStatus>);
+    reported && (reported.reportedMs ?? 0) >= sinceMs ? reported : ({} as Partial<RestoreStatus>);
   const problem = progress?.problem?.reason === STOPPED ? undefined : progress?.problem;
   const isWorking = progress !== undefined && progress.problem === undefined && nowMs - reportedMs < SILENT_MS;
   const lost = isWorking ? undefined : findLostPod(pod, own, nowMs);
@@ -93,7 +93,7 @@ export function judgeRestore(said: RestoreStatus | undefined, { job, pods }: Job
 }
 
 /** The pod on a dead machine, unless its replacement has been scheduled and started, or has a problem of its own. */
-function findLostPod(current: Pod | undefined, pods: readonly Pod[], nowMs: number): Unfinished | undefined {
+function findLostPod(current: Pod | undefined, pods: readonly Pod[], nowMs: number): Blocker | undefined {
   const isReplaced =
     current !== undefined && (current.status?.phase !== "Pending" || diagnosePod(current) !== undefined);
   const remedy = "the Job replaces it once Kubernetes evicts it, and the restore then resumes";

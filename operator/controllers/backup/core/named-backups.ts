@@ -14,8 +14,8 @@ import type { KubeObject } from "../../../kube/core/api-object.ts";
 import type { Condition } from "../../../kube/core/status-change.ts";
 import type { LiveCluster } from "../../core/cluster-observation.ts";
 import { progressConditions } from "../../core/conditions.ts";
-import { strangeSpec } from "../../core/spec-fault.ts";
-import { fail, retry, type Unfinished, waitFor } from "../../core/task.ts";
+import { failOnSchema } from "../../core/spec-fault.ts";
+import { type Blocker, fail, retry, waitFor } from "../../core/task.ts";
 import { sizeText } from "../../status/core/usage.ts";
 import { BACKUP_HEALTHY } from "./backup-status.ts";
 
@@ -82,12 +82,12 @@ export function backupStatusOf(observation: BackupObservation): BackupStatus {
   const recorded = { ...previous, ...(time && { recordedTime: time, clusterID: cluster?.status?.clusterID }) };
   const facts = state === "ready" && time ? { ...recorded, time, sizeBytes, size: sizeText(sizeBytes) } : recorded;
   // A backup is in the archive whether or not its cluster runs. Only the archiver can say that it is lost.
-  const unfinished = findFailure(observation) ?? (facts.time === undefined ? findWait(observation) : undefined);
+  const blocker = findFailure(observation) ?? (facts.time === undefined ? findWait(observation) : undefined);
   const done = { reason: "Ready", message: describeReady(observation, facts.time) } as const;
   // A first base copy takes as long as the data need.
   const isCopying = findHealth(cluster)?.reason === "FirstBaseCopy";
-  const progress = { before, generation, unfinished, nowMs, deadlineMs, progressedMs: isCopying ? nowMs : 0, done };
-  const problem = unfinished?.reason === "WaitingForArchive" ? findProblem(observation) : undefined;
+  const progress = { before, generation, blocker, nowMs, deadlineMs, progressedMs: isCopying ? nowMs : 0, done };
+  const problem = blocker?.reason === "WaitingForArchive" ? findProblem(observation) : undefined;
   return {
     observedGeneration: generation,
     ...facts,
@@ -118,9 +118,9 @@ function findHealth(cluster: LiveCluster | undefined): Condition | undefined {
   return cluster?.status?.conditions?.find(({ type }) => type === BACKUP_HEALTHY);
 }
 
-function findFailure({ live, cluster, known }: BackupObservation): Unfinished | undefined {
+function findFailure({ live, cluster, known }: BackupObservation): Blocker | undefined {
   const parsed = namedBackupSpec.safeParse(live.spec);
-  if (!parsed.success) return strangeSpec(parsed.error);
+  if (!parsed.success) return failOnSchema(parsed.error);
   if (known?.state === "failed") return fail("BackupFailed", known.problem?.message ?? "the archiver's log says why");
   if (live.status?.time === undefined && cluster?.status?.clusterID !== undefined && isOfOtherCluster(live, cluster))
     return fail("BackupFailed", "its cluster was deleted before the backup was ready; see `pika backup list`");
@@ -128,7 +128,7 @@ function findFailure({ live, cluster, known }: BackupObservation): Unfinished | 
   return earlier && known?.state !== "ready" ? fail("BackupFailed", earlier.message) : undefined;
 }
 
-function findWait({ live, cluster, siblings, known }: BackupObservation): Unfinished {
+function findWait({ live, cluster, siblings, known }: BackupObservation): Blocker {
   const name = live.spec.clusterRef?.name;
   if (!cluster) return waitFor("ClusterNotFound", `spec.clusterRef.name: there is no PikaCluster ${name}`);
   if ((cluster.spec as { readonly backup?: unknown }).backup === undefined) {

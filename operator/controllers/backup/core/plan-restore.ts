@@ -25,7 +25,7 @@ import { sourceOfRestore } from "../../../api/v1alpha1/table/restore-source.ts";
 import type { KubeObject } from "../../../kube/core/api-object.ts";
 import { INPUT_HASH } from "../../../resources/child-names.ts";
 import { runsAtLeast } from "../../../resources/cluster-blueprint.ts";
-import { fail, retry, type Unfinished } from "../../core/task.ts";
+import { type Blocker, fail, retry } from "../../core/task.ts";
 import { isStuckEnding } from "../../pods/core/diagnose-pods.ts";
 import {
   awaitsRestore,
@@ -75,7 +75,7 @@ function isRebuilt({ status }: LiveTable, known: TableReply): boolean {
 }
 
 /** Why the spec must not be sent to the managers. */
-export function findRestoreFault(observation: TableObservation, known: TableReply | undefined): Unfinished | undefined {
+export function findRestoreFault(observation: TableObservation, known: TableReply | undefined): Blocker | undefined {
   const { live, spec, cluster } = observation;
   if (!spec.restore || !awaitsRestore(live)) return undefined;
   const done = known?.restore?.state === "restored" ? known.restoreSource : undefined;
@@ -133,7 +133,7 @@ export function isJobSpent({ live, spec, nowMs }: TableObservation): boolean {
 }
 
 /** A restore that somebody started with `pika restore` closes the table, too. */
-export function findOtherRestore(known: TableReply | undefined): Unfinished | undefined {
+export function findOtherRestore(known: TableReply | undefined): Blocker | undefined {
   if (known?.restore?.state !== "restoring") return undefined;
   const message = "the table is closed until a `pika restore` that the operator does not run has completed";
   return retry(RESTORING, message, PROGRESS_POLL_MS);
@@ -143,7 +143,7 @@ export function findOtherRestore(known: TableReply | undefined): Unfinished | un
 export function restorePartOf(
   { live, spec, nowMs }: TableObservation,
   known: TableReply | undefined,
-  unfinished: Unfinished | undefined,
+  blocker: Blocker | undefined,
 ): Pick<TableStatus, "restore"> {
   const before = live.status?.restore;
   if (before?.completionTime !== undefined) return { restore: before };
@@ -163,7 +163,7 @@ export function restorePartOf(
       } as const),
     };
   }
-  const isFailing = unfinished?.reason === RESTORE_FAILED;
+  const isFailing = blocker?.reason === RESTORE_FAILED;
   const isRunning = !isFailing && progress?.timeMs !== undefined && progress.problem === undefined;
   const percent = progress?.totalBytes
     ? Math.min(99, Math.floor((100 * progress.doneBytes) / progress.totalBytes))

@@ -29,6 +29,7 @@ import type { ReadyReason } from "../../core/reasons/ready-reasons.ts";
 import type { OperatorSettings } from "../../core/settings.ts";
 import {
   BLOCKED_RETRY_MS,
+  type Blocker,
   COMPLETE,
   CONVERTING_ENGINE,
   POLL_MS,
@@ -36,7 +37,6 @@ import {
   type TaskName,
   type TaskOutcome,
   type TaskResult,
-  type Unfinished,
   waitFor,
   waitForLevel,
 } from "../../core/task.ts";
@@ -46,7 +46,7 @@ import { wantedNodeCount } from "../../pods/core/node-count.ts";
 import { isReady, nodeChoices, podsOf, setChoice, setsOf } from "../../pods/core/node-sets.ts";
 import { chooseEngine, describeConverting, findConverting } from "../../pods/core/plan-engine.ts";
 import { planSpread, type SpreadPlan } from "../../pods/core/plan-spread.ts";
-import { outdatedPods, planUpdate, type RenewStep, type UpdatePlan } from "../../pods/core/plan-update.ts";
+import { outdatedPods, type PodRestart, planUpdate, type UpdatePlan } from "../../pods/core/plan-update.ts";
 import { findEngineWait } from "../../status/core/engine-status.ts";
 import { judgeExternalAccess } from "../../status/core/external-status.ts";
 import { joinNames } from "../../tls/core/certificate-facts.ts";
@@ -85,7 +85,7 @@ export interface PlanInput {
   /** SHA-256 of a password in hex. */
   readonly hashPassword: (password: string) => string;
   /** Why the pod that an earlier plan on the same observation would renew may not go. */
-  readonly hold?: Unfinished;
+  readonly restartBlocker?: Blocker;
 }
 
 export interface ClusterPlan {
@@ -101,7 +101,7 @@ export interface ClusterPlan {
   readonly spread: SpreadPlan | undefined;
   readonly update: UpdatePlan | undefined;
   /** A pod to make again, because it cannot get on as it is. */
-  readonly remade: RenewStep | undefined;
+  readonly recreate: PodRestart | undefined;
   readonly claims: readonly ClaimChange[];
   /** Volumes of nodes that went, to be deleted. */
   readonly removals: readonly Claim[];
@@ -130,7 +130,7 @@ export function planCluster(input: PlanInput): ClusterPlan {
     desired: undefined,
     spread: undefined,
     update: undefined,
-    remade: undefined,
+    recreate: undefined,
     claims: [],
     removals: [],
     certificates: undefined,
@@ -150,7 +150,7 @@ export function planCluster(input: PlanInput): ClusterPlan {
     return { ...nothing, certificates };
   }
   const spread = planSpread(observation);
-  const update = planUpdate(observation, blueprint, input.hold);
+  const update = planUpdate(observation, blueprint, input.restartBlocker);
   const planned = planChildren(input, blueprint, { spread, update });
   const forClients = isSound || observation.clientTls?.kept ? planClientCertificate(observation) : [];
   if (!isSound) {
@@ -168,9 +168,9 @@ export function planCluster(input: PlanInput): ClusterPlan {
   const children = [...forClients, ...planned.filter(isDue)];
   const claims = planClaims(observation, clusterId, spread);
   const stuck = stuckMember(observation);
-  const remade: RenewStep | undefined = stuck && { pod: stuck, role: "etcd", isBroken: true };
+  const recreate: PodRestart | undefined = stuck && { pod: stuck, role: "etcd", isBroken: true };
   const volumes = { claims, removals, unbound };
-  return { outcomes, clusterId, blueprint, children, desired, spread, update, remade, certificates, ...volumes };
+  return { outcomes, clusterId, blueprint, children, desired, spread, update, recreate, certificates, ...volumes };
 }
 
 /** What goes on for what runs, whatever the spec says, and whatever lies beside it: certificates, and budgets that follow the slots. */
@@ -189,7 +189,7 @@ function judgeCertificates(observation: ClusterObservation, blueprint: ClusterBl
 
 /** What an operator sees that has an old list, or was deposed and does not know it: nothing is made of that. */
 function judgeAge({ live, manager }: ClusterObservation): TaskResult | undefined {
-  if (manager.kind === "Away") return undefined;
+  if (manager.kind === "Unavailable") return undefined;
   const { owner, generation } = manager.cluster;
   const seen = live.metadata.generation ?? 0;
   if (owner !== live.metadata.uid || generation <= seen) return undefined;
@@ -280,7 +280,7 @@ function planChildren(
 /** Nothing that is wrong elsewhere delays a new administrator password, because the old one may have leaked. */
 function planPasswordOnly({ observation, hashPassword }: PlanInput, clusterId: string): PutClusterRequest | undefined {
   const { live, manager } = observation;
-  if (manager.kind === "Away") return undefined;
+  if (manager.kind === "Unavailable") return undefined;
   const { spec, owner, generation, clusterId: adopt } = manager.cluster;
   const adminPasswordHashes = readAdminPasswords(observation)?.passwords?.map((password) => hashPassword(password));
   if (!spec || !owner || owner !== live.metadata.uid || adopt !== clusterId || !adminPasswordHashes) return undefined;
@@ -294,7 +294,7 @@ function planDesired(
   { spread }: SpreadPlan,
 ): PutClusterRequest | undefined {
   const { live, spec, manager } = observation;
-  if (manager.kind === "Away") return undefined;
+  if (manager.kind === "Unavailable") return undefined;
   const { passwords, fault } = readAdminPasswords(observation) ?? {};
   const adminPasswordHashes = fault
     ? manager.cluster.spec?.adminPasswordHashes
@@ -355,9 +355,9 @@ function judge(observation: ClusterObservation, blueprint: ClusterBlueprint, jud
   }
   const etcd = etcdIsManaged(blueprint) ? judgeEtcd(observation, etcdReplicas(blueprint)) : COMPLETE;
   const managers = judgeRole(observation, "manager", spec.manager.replicas);
-  const away = manager.kind === "Away" ? retry("ManagerUnavailable", manager.message) : COMPLETE;
-  const isStrange = manager.kind === "Leads" && manager.cluster.clusterId !== blueprint.clusterId;
-  const strange = `the metadata belong to the cluster ${manager.kind === "Leads" ? manager.cluster.clusterId : ""}, this one is ${blueprint.clusterId}`;
+  const availability = manager.kind === "Unavailable" ? retry("ManagerUnavailable", manager.message) : COMPLETE;
+  const isMismatch = manager.kind === "Leads" && manager.cluster.clusterId !== blueprint.clusterId;
+  const mismatch = `the metadata belong to the cluster ${manager.kind === "Leads" ? manager.cluster.clusterId : ""}, this one is ${blueprint.clusterId}`;
   const hasStarted = isServing(observation.live.status?.conditions);
   const { harm, wait } = judgeReadiness(healthOfCluster(observation), hasStarted);
   // While a manager leads, a missing etcd member or manager only reduces redundancy. Missing nodes cost more.
@@ -366,7 +366,7 @@ function judge(observation: ClusterObservation, blueprint: ClusterBlueprint, jud
     ["etcd", isSpare(etcd) ? COMPLETE : etcd],
     ["etcd", judgeStore(observation)],
     ["managers", isSpare(managers) ? COMPLETE : managers],
-    ["managers", isStrange ? waitFor("AdoptionMismatch", strange) : away],
+    ["managers", isMismatch ? waitFor("AdoptionMismatch", mismatch) : availability],
     ["nodes", judgeRole(observation, "node", totalOf(judged.spread.spread))],
     ["clients", harm ?? COMPLETE],
     ["etcd", isSpare(etcd) ? etcd : COMPLETE],
@@ -425,7 +425,7 @@ function judgeScaleIn({ spread, removals }: Judged): TaskResult {
 /** The findings cover these. The counts guard against replies from different moments, and against managers with an older spec. */
 function judgeCounts(observation: ClusterObservation): TaskResult {
   const { manager } = observation;
-  if (manager.kind === "Away") return COMPLETE;
+  if (manager.kind === "Unavailable") return COMPLETE;
   const { nodes, tables, behind } = manager.status;
   const wantedCount = wantedNodeCount(observation);
   if (nodes.ready < wantedCount)

@@ -2,7 +2,7 @@
 
 import { REPLACEMENT_FIELD, REPLACEMENT_LEVEL } from "../../../../node/meta/api/replacement-api.ts";
 import type { ClusterObservation, ClusterSpec } from "../../core/cluster-observation.ts";
-import { type Unfinished, waitForLevel } from "../../core/task.ts";
+import { type Blocker, waitForLevel } from "../../core/task.ts";
 import { findConverting } from "../../pods/core/plan-engine.ts";
 
 /** The spec without the field while the managers would refuse it, and while nodes are down on purpose for a long time. */
@@ -14,7 +14,7 @@ export function withholdReplacement(observation: ClusterObservation): ClusterSpe
   return isWithheld ? { ...spec, failover } : spec;
 }
 
-export function findReplacementWait(observation: ClusterObservation): Unfinished | undefined {
+export function findReplacementWait(observation: ClusterObservation): Blocker | undefined {
   const isWaiting = observation.spec.failover.replaceAfterSeconds !== undefined && isLevelTooLow(observation);
   return isWaiting ? waitForLevel(`spec.${REPLACEMENT_FIELD}`, REPLACEMENT_LEVEL) : undefined;
 }

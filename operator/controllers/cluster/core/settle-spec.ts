@@ -3,8 +3,8 @@
 import { storedClusterSpec } from "../../../api/v1alpha1/cluster/stored-spec.ts";
 import type { ClusterSpec, LiveCluster, RefusedPart } from "../../core/cluster-observation.ts";
 import type { OperatorSettings } from "../../core/settings.ts";
-import { isOfNewerCrd, strangeSpec } from "../../core/spec-fault.ts";
-import type { Unfinished } from "../../core/task.ts";
+import { failOnSchema, isOfNewerCrd } from "../../core/spec-fault.ts";
+import type { Blocker } from "../../core/task.ts";
 import { fallBack, partOf, type SpecFault } from "./spec-parts.ts";
 import { findFieldFault } from "./validate-cluster.ts";
 
@@ -21,18 +21,18 @@ export function settleSpec(
   live: LiveCluster,
   settings: OperatorSettings,
   refused: readonly RefusedPart[] = [],
-): SettledSpec | Unfinished {
+): SettledSpec | Blocker {
   const parsed = storedClusterSpec.safeParse(live.spec);
   if (parsed.success) {
     const settled = { live, spec: parsed.data, refused };
     const fault = findFieldFault(settled, settings);
     return (fault && settleWithout(settled, fault, settings)) ?? settled;
   }
-  const unfinished = strangeSpec(parsed.error);
+  const blocker = failOnSchema(parsed.error);
   // An unknown field can change what the known ones mean.
-  if (isOfNewerCrd(parsed.error)) return unfinished;
-  const fault = { unfinished, suspects: [partOf(parsed.error.issues[0]?.path ?? [])] };
-  return settleWithout({ live, refused }, fault, settings) ?? unfinished;
+  if (isOfNewerCrd(parsed.error)) return blocker;
+  const fault = { blocker, suspects: [partOf(parsed.error.issues[0]?.path ?? [])] };
+  return settleWithout({ live, refused }, fault, settings) ?? blocker;
 }
 
 /** The spec without the edit that caused `fault`. Undefined if no edit did. */

@@ -8,10 +8,10 @@ import { MAX_ACCEPTED_SPEC_LENGTH } from "../../../api/v1alpha1/cluster/status.t
 import { readAcceptedSpec, valueAt, withValueAt } from "../../../api/v1alpha1/cluster/stored-spec.ts";
 import { canonicalJson } from "../../../kube/core/intent.ts";
 import type { LiveCluster, RefusedPart } from "../../core/cluster-observation.ts";
-import type { Unfinished } from "../../core/task.ts";
+import type { Blocker } from "../../core/task.ts";
 
 export interface SpecFault {
-  readonly unfinished: Unfinished;
+  readonly blocker: Blocker;
   /** The fields whose edit can have caused it, the likeliest first, as paths below `spec` such as `nodes.config`. */
   readonly suspects: readonly string[];
 }
@@ -44,7 +44,7 @@ export interface Fallback {
  * Takes back the edit of the first suspect that was edited. Undefined if none was, or if no spec was accepted yet.
  * Each fallback brings the spec closer to the accepted one, so a series of them ends.
  */
-export function fallBack(live: LiveCluster, { unfinished, suspects }: SpecFault): Fallback | undefined {
+export function fallBack(live: LiveCluster, { blocker, suspects }: SpecFault): Fallback | undefined {
   const accepted = readAcceptedSpec(live);
   const acceptedAt = (field: string) => valueAt(accepted, field.split("."));
   const isEdited = (field: string) =>
@@ -55,12 +55,12 @@ export function fallBack(live: LiveCluster, { unfinished, suspects }: SpecFault)
   if (cause === undefined) return undefined;
   const fields = fieldsOf(cause).filter(isEdited);
   const spec = fields.reduce((spec, field) => withValueAt(spec, field.split("."), acceptedAt(field)), live.spec);
-  return { live: { ...live, spec }, refused: { fields, unfinished } };
+  return { live: { ...live, spec }, refused: { fields, blocker } };
 }
 
 /** What `Ready` says of the refused parts; undefined if there are none. A fault that only an edit cures gives the reason. */
-export function describeRefused(refused: readonly RefusedPart[] = []): Unfinished | undefined {
-  const faults = refused.map(({ unfinished }) => unfinished);
+export function describeRefused(refused: readonly RefusedPart[] = []): Blocker | undefined {
+  const faults = refused.map(({ blocker }) => blocker);
   const decisive = faults.find(({ kind }) => kind === "Fail") ?? faults[0];
   if (!decisive) return undefined;
   const messages = new Set([decisive, ...faults].map(({ message }) => message));
@@ -70,8 +70,8 @@ export function describeRefused(refused: readonly RefusedPart[] = []): Unfinishe
 }
 
 /** Why the edit of a top-level field, or of a part of it, is refused. */
-export function findRefusalOf(refused: readonly RefusedPart[] | undefined, field: string): Unfinished | undefined {
-  return refused?.find(({ fields }) => fields.some((each) => each.split(".")[0] === field))?.unfinished;
+export function findRefusalOf(refused: readonly RefusedPart[] | undefined, field: string): Blocker | undefined {
+  return refused?.find(({ fields }) => fields.some((each) => each.split(".")[0] === field))?.blocker;
 }
 
 /** The value of `status.acceptedSpec` for a spec that is applied. Undefined for one that is too large to keep. */

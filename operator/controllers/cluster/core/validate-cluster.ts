@@ -17,7 +17,7 @@ import { secretNames } from "../../../resources/child-names.ts";
 import { ADMIN_KEY } from "../../../resources/configuration.ts";
 import type { ClusterObservation, ClusterSpec, UserSecret } from "../../core/cluster-observation.ts";
 import type { OperatorSettings } from "../../core/settings.ts";
-import { COMPLETE, fail, type TaskResult, type Unfinished, waitFor } from "../../core/task.ts";
+import { type Blocker, COMPLETE, fail, type TaskResult, waitFor } from "../../core/task.ts";
 import { findClientTlsBlocker } from "../../tls/core/client-tls.ts";
 import { findPemFault } from "../../tls/core/pem-fault.ts";
 import { readAdminPasswords } from "./admin-passwords.ts";
@@ -34,7 +34,7 @@ export const SECRET_FIELDS = ["auth", "tls", "etcd"];
 export function findFieldFault(declared: Declared, settings: OperatorSettings): SpecFault | undefined {
   const { spec } = declared;
   const blame = (reason: Parameters<typeof fail>[0], message: string | undefined, suspects: readonly string[]) =>
-    message === undefined ? undefined : { unfinished: fail(reason, message), suspects };
+    message === undefined ? undefined : { blocker: fail(reason, message), suspects };
   const [held] = findLevelFaults(spec);
   const lacksCertificate = spec.tls.mode !== "Disabled" && !hasCertificateSource(spec.tls);
   const noCertificate = `spec.tls.mode: ${spec.tls.mode} needs a certificate: set spec.tls.secretRef or spec.tls.certManager`;
@@ -59,7 +59,7 @@ export function findFieldFault(declared: Declared, settings: OperatorSettings): 
 
 /** The first Secret that the spec names and that cannot be used. The administrator's comes last, because no pod needs it. */
 export function findSecretFault(observation: ClusterObservation): SpecFault | undefined {
-  const blame = (unfinished: Unfinished | undefined, field: string) => unfinished && { unfinished, suspects: [field] };
+  const blame = (blocker: Blocker | undefined, field: string) => blocker && { blocker, suspects: [field] };
   return (
     blame(findClientTlsBlocker(observation), "tls") ??
     blame(findEtcdSecretFault(observation), "etcd") ??
@@ -78,7 +78,7 @@ export function validateCluster(observation: ClusterObservation, settings: Opera
   // Managers that have led keep the administrator's last password.
   const isUsable = !fault || (fault.suspects.includes("auth") && observation.live.status?.epoch !== undefined);
   const refused = describeRefused(observation.refused);
-  return { result: (isUsable ? (refused ?? fault?.unfinished) : fault?.unfinished) ?? COMPLETE, isUsable };
+  return { result: (isUsable ? (refused ?? fault?.blocker) : fault?.blocker) ?? COMPLETE, isUsable };
 }
 
 const CLIENT_TLS_SINCE = "0.2.0";
@@ -164,7 +164,7 @@ export function neededSecrets(spec: ClusterSpec): Needed[] {
   return needed;
 }
 
-function findMissingSecret({ spec, userSecrets }: ClusterObservation, part: string): Unfinished | undefined {
+function findMissingSecret({ spec, userSecrets }: ClusterObservation, part: string): Blocker | undefined {
   for (const { field, name, keys } of neededSecrets(spec).filter(({ field }) => field.startsWith(`spec.${part}.`))) {
     const secret = userSecrets.get(name);
     if (secret === undefined) return waitFor("SecretNotFound", `${field}: there is no Secret ${name}`);
@@ -174,7 +174,7 @@ function findMissingSecret({ spec, userSecrets }: ClusterObservation, part: stri
   return undefined;
 }
 
-function findEtcdSecretFault(observation: ClusterObservation): Unfinished | undefined {
+function findEtcdSecretFault(observation: ClusterObservation): Blocker | undefined {
   const missing = findMissingSecret(observation, "etcd");
   const tls = observation.spec.etcd?.external?.tlsSecretRef;
   if (missing || !tls) return missing;
@@ -182,7 +182,7 @@ function findEtcdSecretFault(observation: ClusterObservation): Unfinished | unde
   return torn ? waitFor("SecretInvalid", `spec.etcd.external.tlsSecretRef: in Secret ${tls.name} ${torn}`) : undefined;
 }
 
-function findAdminSecretFault(observation: ClusterObservation): Unfinished | undefined {
+function findAdminSecretFault(observation: ClusterObservation): Blocker | undefined {
   if (!observation.spec.auth?.adminSecretRef) return findOwnPasswordFault(observation);
   const fault = readAdminPasswords(observation)?.fault;
   return (
@@ -192,7 +192,7 @@ function findAdminSecretFault(observation: ClusterObservation): Unfinished | und
 }
 
 /** The administrator's password that the operator made may be changed by hand. */
-function findOwnPasswordFault(observation: ClusterObservation): Unfinished | undefined {
+function findOwnPasswordFault(observation: ClusterObservation): Blocker | undefined {
   const { live, adminSecret } = observation;
   if (adminSecret === undefined) return undefined;
   const where = `the value of ${ADMIN_KEY} in Secret ${secretNames.admin(live.metadata.name ?? "")} (delete it to get a new one)`;

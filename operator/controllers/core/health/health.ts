@@ -23,14 +23,14 @@ const MAX_LINES = 8;
 
 /** Empty while no manager leads. */
 export function healthOfCluster({ live, manager }: ClusterObservation): Health {
-  if (manager.kind === "Away") return [];
+  if (manager.kind === "Unavailable") return [];
   const { status, nodes, tables } = manager;
   return route(readFindings({ status, nodes, tables, previous: listPrevious(live.status, []) }), "PikaCluster");
 }
 
 /** Empty while the managers do not report the table. */
 export function healthOfTable({ live, cluster, manager }: TableObservation, known: TableReply | undefined): Health {
-  if (manager.kind === "Away" || known === undefined) return [];
+  if (manager.kind === "Unavailable" || known === undefined) return [];
   const previous = [...listPrevious(cluster?.status, []), ...listPrevious(live.status, [known.name])];
   return route(readTableFindings({ status: manager.status, nodes: manager.nodes, previous }, known), "PikaTable");
 }

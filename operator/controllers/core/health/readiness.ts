@@ -4,16 +4,16 @@ import type { SlotCounts } from "../../../../node/meta/api/manager-api.ts";
 import type { Condition } from "../../../kube/core/status-change.ts";
 import { makeCondition } from "../conditions.ts";
 import { reportedReason } from "../reasons/reported-reason.ts";
-import { BLOCKED_RETRY_MS, POLL_MS, retry, type Unfinished } from "../task.ts";
+import { BLOCKED_RETRY_MS, type Blocker, POLL_MS, retry } from "../task.ts";
 import { findingsOfCondition, formatFinding, formatFindings, type Health, type ShownFinding } from "./health.ts";
 
 const MAX_CAUSES = 3;
 
 export interface Readiness {
   /** What makes clients' commands fail now. It goes before everything else that a resource waits for. */
-  readonly harm: Unfinished | undefined;
+  readonly harm: Blocker | undefined;
   /** What else keeps the resource from being ready. */
-  readonly wait: Unfinished | undefined;
+  readonly wait: Blocker | undefined;
 }
 
 /** @param isServing false while the resource starts for the first time, when slots without a leader harm nobody. */
@@ -28,7 +28,7 @@ export function judgeReadiness(health: Health, isServing: boolean): Readiness {
   return { harm: describeCauses(harms, details), wait: describeCauses(others, harms.length > 0 ? [] : details) };
 }
 
-function describeCauses(causes: Health, details: Health): Unfinished | undefined {
+function describeCauses(causes: Health, details: Health): Blocker | undefined {
   const [worst] = causes;
   if (worst?.route.ready === undefined) return undefined;
   // Each restart passes through these states, and their remedies would only add writes of the status.

@@ -28,7 +28,7 @@ const WARNING_TYPES: ReadonlySet<string> = new Set([
 
 export function warningsOfCluster(observation: ClusterObservation, health: Health): Report {
   const { live, spec, manager } = observation;
-  if (manager.kind === "Away") return keepWarnings(live.status, spec.suspend);
+  if (manager.kind === "Unavailable") return keepWarnings(live.status, spec.suspend);
   return reportWarnings(health, live.status, isDiskUnknown(observation, health) ? DISK_SPACE_LOW : undefined);
 }
 
@@ -36,7 +36,7 @@ export function warningsOfCluster(observation: ClusterObservation, health: Healt
 function isDiskUnknown({ live, manager }: ClusterObservation, health: Health): boolean {
   const reported = live.status?.reported?.filter(({ condition }) => condition === DISK_SPACE_LOW) ?? [];
   const isFull = ({ reason }: { readonly reason: string }): boolean => reason === "DiskFull";
-  if (manager.kind === "Away" || (health.some(isFull) && !reported.some(isFull))) return false;
+  if (manager.kind === "Unavailable" || (health.some(isFull) && !reported.some(isFull))) return false;
   const names = new Set(reported.flatMap(({ subjects }) => subjects));
   return manager.nodes.some(
     ({ name, state, isAlive, isReady }) => names.has(name) && state !== "retired" && !(isAlive && isReady),
@@ -48,7 +48,7 @@ export function warningsOfTable(
   known: TableReply | undefined,
   health: Health,
 ): Report {
-  if (manager.kind === "Away") return keepWarnings(live.status, manager.reason === SUSPENDED);
+  if (manager.kind === "Unavailable") return keepWarnings(live.status, manager.reason === SUSPENDED);
   if (known?.isSettling) return keepWarnings(live.status, false);
   // Otherwise each hand-over would end the warning and repeat its event.
   const isLeaderUnknown = spec.leaders === "Together" && !(known && findSoleLeader(known, manager.nodes));

@@ -85,8 +85,11 @@ export function diagnosePod(pod: Pod): Diagnosis | undefined {
     if (PULL_REASONS.has(waiting.reason))
       return { reason: "ImagePullFailed", message: `${name}: ${image}: ${waiting.reason}` };
     if (CRASH_REASONS.has(waiting.reason)) {
-      const said = lastLineOf(lastState?.terminated?.message ?? "") || "its log says why";
-      return { reason: "PodCrashing", message: `${name}: ${waiting.reason}; ${endOf(pod, status)?.message ?? said}` };
+      const reported = lastLineOf(lastState?.terminated?.message ?? "") || "its log says why";
+      return {
+        reason: "PodCrashing",
+        message: `${name}: ${waiting.reason}; ${endOf(pod, status)?.message ?? reported}`,
+      };
     }
   }
   return undefined;

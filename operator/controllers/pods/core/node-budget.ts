@@ -29,7 +29,7 @@ function isReached(observation: ClusterObservation, pod: Pod): boolean {
   const { manager, nowMs } = observation;
   const readyForMs = nowMs - becameReadyMs(pod);
   // An open budget shows that the links were reported before the managers went away.
-  if (manager.kind === "Away") return observation.isNodeBudgetOpen === true || readyForMs >= DNS_CACHE_MS;
+  if (manager.kind === "Unavailable") return observation.isNodeBudgetOpen === true || readyForMs >= DNS_CACHE_MS;
   if (readyForMs >= MAX_LINK_WAIT_MS) return true;
   const member = memberNamed(observation, pod.metadata.name ?? "");
   if (!member?.isAlive) return false;

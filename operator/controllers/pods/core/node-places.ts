@@ -46,14 +46,14 @@ export function liveMembers(observation: ClusterObservation): Map<string, number
 
 /** The member that has a pod's name, as the manager has it. */
 export function memberNamed({ manager }: ClusterObservation, pod: string): NodeReply | undefined {
-  if (manager.kind === "Away") return undefined;
+  if (manager.kind === "Unavailable") return undefined;
   return manager.nodes.find(({ name, state }) => name === pod && state !== "retired");
 }
 
 /** Members that the manager knows and that are of this cluster's StatefulSets, with their places. */
 export function placedMembers(observation: ClusterObservation): { node: NodeReply; place: NodePlace }[] {
   const { manager } = observation;
-  if (manager.kind === "Away") return [];
+  if (manager.kind === "Unavailable") return [];
   return manager.nodes.flatMap((node) => {
     const place = node.state === "retired" ? undefined : placeOf(observation, node.name);
     return place === undefined ? [] : [{ node, place }];

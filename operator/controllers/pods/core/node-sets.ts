@@ -49,7 +49,7 @@ export function nodeChoices(
     const set = setsOf(observation, "node").find(
       ({ metadata }) => metadata.name === nodeSetName(observation.live.metadata.name ?? "", zone),
     );
-    if (!set && observation.manager.kind === "Away") continue;
+    if (!set && observation.manager.kind === "Unavailable") continue;
     choices.set(zone, { ...setChoice(observation, set, { members, openSets }), isUnfilled: unfilled.has(zone) });
   }
   return choices;

@@ -27,7 +27,7 @@ export function chooseEngine(observation: ClusterObservation): StorageEngine | u
   const wanted = spec.nodes.storage.engine;
   if (wanted !== "RocksDB") return wanted;
   const current = renderedEngineOf(observation);
-  if (manager.kind === "Away" || manager.status.featureLevel < LEVEL_OF_ENGINE[wanted]) return current;
+  if (manager.kind === "Unavailable" || manager.status.featureLevel < LEVEL_OF_ENGINE[wanted]) return current;
   const isNeeded = current !== undefined || membersOf(manager.nodes).some(({ load }) => engineOf(load) === "LevelDB");
   return isNeeded ? wanted : undefined;
 }

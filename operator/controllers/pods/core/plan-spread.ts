@@ -98,7 +98,7 @@ function planSurplus(observation: ClusterObservation, grown: NodeSpread, awaited
   const wantedCount = wantedNodeCount(observation);
   const [first, ...others] = placesToGo(grown, zones, wantedCount);
   const pod = first && podNameOf(observation, first);
-  if (manager.kind === "Away") {
+  if (manager.kind === "Unavailable") {
     return pod === undefined ? still : { ...still, blocked: { pod, why: "no manager can report its replicas" } };
   }
   // Nodes that are to go are recognized by the spec that the manager knows, too: it places by that.
@@ -172,7 +172,7 @@ function planGoing(observation: ClusterObservation, grown: NodeSpread, places: r
  */
 function countAllowedStops(observation: ClusterObservation, spread: NodeSpread): number {
   const { manager } = observation;
-  if (manager.kind === "Away" || manager.status.featureLevel < FAILOVER_LEVEL) return Number.POSITIVE_INFINITY;
+  if (manager.kind === "Unavailable" || manager.status.featureLevel < FAILOVER_LEVEL) return Number.POSITIVE_INFINITY;
   const members = placedMembers(observation);
   const stopped = members.filter(({ place }) => place.ordinal >= (spread.get(place.zone) ?? 0));
   const otherCount = members.length - 1;
@@ -232,12 +232,13 @@ function isMarked({ claims }: ClusterObservation, claim: string, nodeId: string)
 
 /** Why the replicas of a draining node do not move, if they do not. */
 function findBlocker({ manager }: ClusterObservation, node: NodeReply, total: number): string | undefined {
-  if (manager.kind === "Away" || manager.status.featureLevel < FAILOVER_LEVEL) return describeHoldings(node, total);
+  if (manager.kind === "Unavailable" || manager.status.featureLevel < FAILOVER_LEVEL)
+    return describeHoldings(node, total);
   const { obstacles = [] } = manager.status.moves ?? {};
-  const keeping = obstacles.filter(({ nodes }) => nodes.includes(node.name));
+  const blocking = obstacles.filter(({ nodes }) => nodes.includes(node.name));
   // A failed move keeps nothing while another node can take the replica. It may be why none can.
-  const failures = keeping.length > 0 ? obstacles.filter(({ reason }) => reason === "MoveFailed") : [];
-  return judgeBlockers([...new Set([...keeping, ...failures])])?.message;
+  const failures = blocking.length > 0 ? obstacles.filter(({ reason }) => reason === "MoveFailed") : [];
+  return judgeBlockers([...new Set([...blocking, ...failures])])?.message;
 }
 
 function describeHoldings({ replicas, tables = [] }: NodeReply, total: number): string {

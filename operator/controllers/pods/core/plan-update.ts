@@ -9,7 +9,7 @@ import { INPUT_HASH, type Role } from "../../../resources/child-names.ts";
 import { type ClusterBlueprint, etcdIsManaged } from "../../../resources/cluster-blueprint.ts";
 import { inputHash } from "../../../resources/pod-inputs.ts";
 import { type ClusterObservation, type Pod, type StatefulSet, weakSlots } from "../../core/cluster-observation.ts";
-import { COMPLETE, retry, type TaskResult, type Unfinished, waitFor } from "../../core/task.ts";
+import { type Blocker, COMPLETE, retry, type TaskResult, waitFor } from "../../core/task.ts";
 import { diagnosePod, isRefused } from "./diagnose-pods.ts";
 import { claimNameOf, memberNamed } from "./node-places.ts";
 import { awaitsRestart, isReady, podsOf, setsOf } from "./node-sets.ts";
@@ -23,7 +23,7 @@ const START_MS = 60_000;
 /** Kubernetes' own, on each pod of a StatefulSet. */
 const REVISION_LABEL = "controller-revision-hash";
 
-export interface RenewStep {
+export interface PodRestart {
   readonly pod: Pod;
   readonly role: Role;
   /** The pod serves nothing and will not recover, so the managers are not asked. */
@@ -41,21 +41,21 @@ export interface UpdatePlan {
   /** StatefulSets whose new pods get the newest revision. */
   readonly openSets: ReadonlySet<string>;
   /** The next pod. Its StatefulSet is opened if it may restart. */
-  readonly turn?: RenewStep;
+  readonly turn?: PodRestart;
   /** The same, once it is to be evicted. */
-  readonly next?: RenewStep;
+  readonly next?: PodRestart;
   /** Pods that run older inputs than they should. */
   readonly outdatedCount: number;
 }
 
 /**
- * @param hold why the pod whose turn it is may not go. Its StatefulSet is not opened then, since that may last: any other
+ * @param restartBlocker why the pod whose turn it is may not go. Its StatefulSet is not opened then, since that may last: any other
  * pod that is made again meanwhile would get the newest revision.
  */
 export function planUpdate(
   observation: ClusterObservation,
   blueprint: ClusterBlueprint,
-  hold?: Unfinished,
+  restartBlocker?: Blocker,
 ): UpdatePlan {
   const openSets = new Set(
     observation.sets.filter((set) => isOnDelete(set) && hasGap(observation, set)).map(nameOfSet),
@@ -70,7 +70,9 @@ export function planUpdate(
   const wait = (why: string) => waitFor("Updating", `${outdatedCount} pods need a restart: ${why}`);
   const hash = inputHash(blueprint, turn.role);
   const broken = turn.pods.find((pod) => !isReady(pod));
-  const blocker = broken ? findDoubt(observation, { ...turn, hash, broken }) : findUnrest(observation, turn.role);
+  const blocker = broken
+    ? findRepairBlocker(observation, { ...turn, hash, broken })
+    : findInstability(observation, turn.role);
   if (blocker) return { result: retry("Updating", wait(blocker).message), openSets, outdatedCount };
   // A draining node comes last: it may be gone by then.
   const isStaying = ({ metadata }: Pod) => memberNamed(observation, metadata.name ?? "")?.state !== "draining";
@@ -79,7 +81,7 @@ export function planUpdate(
   if (dying) return { result: wait(dying), openSets, outdatedCount };
   const set = pod && setOfPod(observation, turn.role, pod);
   if (!pod || !set) return { result: COMPLETE, openSets, outdatedCount };
-  if (hold) return { result: hold, openSets, outdatedCount };
+  if (restartBlocker) return { result: restartBlocker, openSets, outdatedCount };
   openSets.add(nameOfSet(set));
   const mayFollow = (other: Pod) =>
     other !== pod && setNameOf(other) === setNameOf(pod) && isStaying(other) && !findDyingVolume(observation, other);
@@ -182,7 +184,7 @@ function findRefused(observation: ClusterObservation, blueprint: ClusterBlueprin
  * that is made again meanwhile keeps what it runs. But a renewed one that is only on its way may wait for this one, as a
  * member of etcd for its quorum: then none that runs the same works.
  */
-function findDoubt(
+function findRepairBlocker(
   observation: ClusterObservation,
   { role, hash, broken }: { readonly role: Role; readonly hash: string; readonly broken: Pod },
 ): string | undefined {
@@ -226,7 +228,7 @@ function findDyingVolume({ claims }: ClusterObservation, { metadata }: Pod): str
  * Why no pod that works may be taken away now. Roles that come later do not matter: theirs may be broken until this edit
  * reaches them, and they go on without those before them for a while.
  */
-function findUnrest(observation: ClusterObservation, role: Role): string | undefined {
+function findInstability(observation: ClusterObservation, role: Role): string | undefined {
   const roles = ROLES.slice(0, ROLES.indexOf(role) + 1);
   const gap = roles.flatMap((each) => setsOf(observation, each)).find((set) => hasGap(observation, set));
   if (gap) return `a pod of ${nameOfSet(gap)} is being re-created`;
@@ -238,7 +240,7 @@ function findUnrest(observation: ClusterObservation, role: Role): string | undef
 
 function findWeakSlots(observation: ClusterObservation): string | undefined {
   const { manager } = observation;
-  if (manager.kind === "Away") return manager.message;
+  if (manager.kind === "Unavailable") return manager.message;
   if (manager.status.nodes.ready < podsOf(observation, "node").length) {
     return "not all nodes have reported to the managers as ready yet";
   }

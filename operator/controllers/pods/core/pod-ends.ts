@@ -85,10 +85,10 @@ function describe(
       container
     ] ?? container;
   const raise = `raise spec.${template}.podTemplate.resources.limits.memory`;
-  const cure = container === "node" ? `${raise}, or lower spec.nodes.config.cacheBytes` : raise;
+  const remedy = container === "node" ? `${raise}, or lower spec.nodes.config.cacheBytes` : raise;
   const cause =
     limit === undefined
       ? "because its Kubernetes node ran out of memory"
       : `because it exceeded its memory limit of ${limit}`;
-  return ["OOMKilled", `${cause} (OOMKilled): ${limit === undefined ? "give it a request and a limit" : cure}`];
+  return ["OOMKilled", `${cause} (OOMKilled): ${limit === undefined ? "give it a request and a limit" : remedy}`];
 }

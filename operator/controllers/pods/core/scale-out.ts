@@ -62,7 +62,7 @@ export function planScaleOut(
   // A person has changed the number, so the conditions are outdated.
   if (nodeCount !== live.status?.nodes?.desired) return { nodeCount, conditions: [] };
   const waiting = { nodeCount, ...keepConditions(live.status, (type) => CONDITIONS.includes(type)) };
-  if (manager.kind === "Away" || !plan) return waiting;
+  if (manager.kind === "Unavailable" || !plan) return waiting;
   const { moves, pressure } = manager.status;
   if (!moves || !pressure) return waiting;
   const wait = (until: string): ScaleOut => ({ nodeCount, ...reportWait(observation, manager, { facts, until }) });
@@ -125,7 +125,7 @@ function isFull({ load }: NodeReply): boolean {
 /** Whether the cluster has exactly the nodes that it is to have, and all of them report. */
 function isSettled(observation: ClusterObservation, plan: SpreadPlan): boolean {
   const { live, manager } = observation;
-  if (manager.kind === "Away" || manager.cluster.clusterId !== live.status?.clusterID) return false;
+  if (manager.kind === "Unavailable" || manager.cluster.clusterId !== live.status?.clusterID) return false;
   const nodeCount = wantedNodeCount(observation);
   const members = listMembers(manager);
   const counts = [
@@ -231,25 +231,30 @@ function explainBlocker(
   { subject, remedy }: { readonly subject: string; readonly remedy: string },
 ): Why | undefined {
   if (blocker === undefined) return undefined;
-  const say = (reason: Why["reason"], why: string, other?: string): Why => ({
+  const describe = (reason: Why["reason"], why: string, other?: string): Why => ({
     reason,
     message: `${subject}, but more nodes would not help, because ${why}: ${other ? `${other}, or ` : ""}${remedy}`,
   });
-  if ("idle" in blocker) return say("NothingToMove", `${blocker.idle} got no replica`, "check the tables' placement");
+  if ("idle" in blocker)
+    return describe("NothingToMove", `${blocker.idle} got no replica`, "check the tables' placement");
   const table = `table ${blocker.table}`;
   switch (blocker.kind) {
     case "Together":
-      return say("LeadersTogether", `${table} has leaders: Together`, "set leaders: Spread");
+      return describe("LeadersTogether", `${table} has leaders: Together`, "set leaders: Spread");
     case "OneSlot":
-      return say("OneSlot", `slot ${blocker.slot} of ${table} is most of it`, "spread those keys over more slots");
+      return describe("OneSlot", `slot ${blocker.slot} of ${table} is most of it`, "spread those keys over more slots");
     case "Placement":
-      return say("NothingToMove", `${table} names its nodes`, "widen its placement");
+      return describe("NothingToMove", `${table} names its nodes`, "widen its placement");
     case "Everywhere":
-      return say("NothingToMove", `a new node would hold all of ${table} too`, "raise spec.nodes.replicas");
+      return describe("NothingToMove", `a new node would hold all of ${table} too`, "raise spec.nodes.replicas");
     case "FewBusy":
-      return say("FewNodesBusy", `the other leaders of ${table} have time`, "look at its hottest keys and its clients");
+      return describe(
+        "FewNodesBusy",
+        `the other leaders of ${table} have time`,
+        "look at its hottest keys and its clients",
+      );
     default:
-      return say("NothingToMove", `of ${table} (${blocker.kind})`);
+      return describe("NothingToMove", `of ${table} (${blocker.kind})`);
   }
 }
 

@@ -9,7 +9,7 @@ import { specInForce } from "../../../api/v1alpha1/cluster/stored-spec.ts";
 import { findSelfReference, STANDBY_SINCE } from "../../../api/v1alpha1/table/replica-of.ts";
 import { declareStandby, standbyPlanOf, withAdoptedShape } from "../../../api/v1alpha1/table/standby-spec.ts";
 import { runsAtLeast } from "../../../resources/cluster-blueprint.ts";
-import { fail, type Unfinished } from "../../core/task.ts";
+import { type Blocker, fail } from "../../core/task.ts";
 import { isOwn } from "../../table/core/plan-users.ts";
 import { awaitsPromotion, type TableObservation, tableNameOf } from "../../table/core/table-observation.ts";
 
@@ -40,7 +40,7 @@ export function withStandby(
 const START_AGAIN = "delete this PikaTable, and create it again";
 
 /** Why the spec must not be sent to the managers. */
-export function findStandbyFault(observation: TableObservation, known: TableReply | undefined): Unfinished | undefined {
+export function findStandbyFault(observation: TableObservation, known: TableReply | undefined): Blocker | undefined {
   const { live, spec, cluster } = observation;
   const { replicaOf } = spec;
   if (!replicaOf) {

@@ -12,7 +12,7 @@ import type { Condition } from "../../../kube/core/status-change.ts";
 import { makeCondition, SUSPENDED, type Why } from "../../core/conditions.ts";
 import { formatFinding } from "../../core/health/health.ts";
 import { reportedReason } from "../../core/reasons/reported-reason.ts";
-import { POLL_MS, retry, type Unfinished } from "../../core/task.ts";
+import { type Blocker, POLL_MS, retry } from "../../core/task.ts";
 import type { TablePlan } from "../../table/core/plan-table.ts";
 import type { TableObservation, TableStatus } from "../../table/core/table-observation.ts";
 import { isStandbyDue, ownStandbyOf } from "./plan-standby.ts";
@@ -25,7 +25,7 @@ export const PROMOTED_WITH_SHORTFALL = "PromotedWithShortfall";
 const UPDATE_INTERVAL_MS = 20_000;
 const FILL_POLL_MS = 2000;
 
-type Facts = Pick<TablePlan, "known" | "unfinished" | "replicatorFault">;
+type Facts = Pick<TablePlan, "known" | "blocker" | "replicatorFault">;
 
 export function standbyPartOf(
   observation: TableObservation,
@@ -63,7 +63,7 @@ export function standbyConditions(observation: TableObservation, facts: Facts): 
     return [...(spec.replicaOf ? [ended] : []), ...describePromotion(observation, facts.known)];
   }
   const replicating = judgeReplicating(observation, facts);
-  const why = { reason: "Promoting", message: (facts.unfinished ?? replicating).message } as const;
+  const why = { reason: "Promoting", message: (facts.blocker ?? replicating).message } as const;
   return [replicating, ...(spec.replicaOf?.promote ? [makeCondition(PROMOTED, false, why)] : [])];
 }
 
@@ -86,20 +86,20 @@ function findBefore({ live }: TableObservation, type: string): Condition | undef
   return live.status?.conditions?.find((condition) => condition.type === type);
 }
 
-function judgeReplicating(observation: TableObservation, { known, unfinished, replicatorFault }: Facts): Condition {
+function judgeReplicating(observation: TableObservation, { known, blocker, replicatorFault }: Facts): Condition {
   const { manager } = observation;
   const condition = (status: Condition["status"], why: Why) => makeCondition(REPLICATING, status, why);
   const before = findBefore(observation, REPLICATING);
-  if (manager.kind === "Away" && manager.reason === SUSPENDED)
+  if (manager.kind === "Unavailable" && manager.reason === SUSPENDED)
     return condition("Unknown", { reason: SUSPENDED, message: manager.message });
   if (replicatorFault) return condition("False", replicatorFault);
-  if (manager.kind === "Away") {
+  if (manager.kind === "Unavailable") {
     const why = { reason: "ManagerUnavailable", message: manager.message } as const;
     return (manager.isBrief && before) || condition("Unknown", why);
   }
   const standby = ownStandbyOf(observation, known);
   if (!standby) {
-    const message = `the managers have not accepted replicaOf: ${unfinished?.message ?? "they do not report the standby"}`;
+    const message = `the managers have not accepted replicaOf: ${blocker?.message ?? "they do not report the standby"}`;
     return condition("Unknown", { reason: "NotAccepted", message });
   }
   const why = describeStandby(standby);
@@ -143,7 +143,7 @@ export const UNFILLED = makeCondition("Available", false, {
 });
 
 /** What keeps `Ready` false: the first fill, and a promotion until the table accepts writes. */
-export function awaitStandby(observation: TableObservation, { known, replicatorFault }: Facts): Unfinished | undefined {
+export function awaitStandby(observation: TableObservation, { known, replicatorFault }: Facts): Blocker | undefined {
   const standby = isStandbyDue(observation, known) ? ownStandbyOf(observation, known) : undefined;
   if (!standby) return undefined;
   const isPromoting = observation.spec.replicaOf?.promote !== undefined;

@@ -4,7 +4,7 @@
  */
 
 import type { TableReply } from "../../../../node/meta/api/manager-api.ts";
-import type { Blocker, MoveSummary } from "../../../../node/meta/api/moves-api.ts";
+import type { Blocker as MoveBlocker, MoveSummary } from "../../../../node/meta/api/moves-api.ts";
 import { FAILOVER_LEVEL } from "../../../../node/meta/protocol-version.ts";
 import { CAPACITY_BLOCKERS } from "../../../diagnosis/rules/placement.ts";
 import type { Condition } from "../../../kube/core/status-change.ts";
@@ -12,7 +12,7 @@ import { type LeadingManager, SETTLING } from "../../core/cluster-observation.ts
 import { makeCondition, type Why } from "../../core/conditions.ts";
 import { findingsOfCondition, formatFindings, type Health } from "../../core/health/health.ts";
 import { reportedReason } from "../../core/reasons/reported-reason.ts";
-import { BLOCKED_RETRY_MS, retry, type Unfinished } from "../../core/task.ts";
+import { BLOCKED_RETRY_MS, type Blocker, retry } from "../../core/task.ts";
 
 const MAX_LISTED = 3;
 
@@ -20,7 +20,7 @@ export function isMoving(moves: MoveSummary | undefined): boolean {
   return moves !== undefined && moves.running + moves.pending > 0;
 }
 
-export function judgeBlockers(blockers: readonly Blocker[]): Unfinished | undefined {
+export function judgeBlockers(blockers: readonly MoveBlocker[]): Blocker | undefined {
   if (blockers.length === 0) return undefined;
   const more = blockers.length > MAX_LISTED ? [`\`pika status\` has ${blockers.length - MAX_LISTED} more`] : [];
   const message = [...blockers.slice(0, MAX_LISTED).map(({ text }) => text), ...more].join("; ");
@@ -70,7 +70,7 @@ function findSkewAtFirstLevel({ nodes, status }: LeadingManager): Why | undefine
 }
 
 /** Why the table's `placement` or `leaders: Together` is not true yet. */
-export function findUnplaced(known: TableReply, moves: MoveSummary | undefined): Unfinished | undefined {
+export function findUnplaced(known: TableReply, moves: MoveSummary | undefined): Blocker | undefined {
   if (known.spec.placement && known.misplaced === undefined)
     return retry("WaitingForNodes", "the table has not been placed on nodes yet");
   const blockers = moves?.obstacles.filter(({ table = known.name }) => table === known.name) ?? [];

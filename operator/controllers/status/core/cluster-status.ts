@@ -20,7 +20,7 @@ import { warningsOfCluster } from "../../core/health/warnings.ts";
 import type { ConditionType } from "../../core/reasons/condition-types.ts";
 import type { AnyReason } from "../../core/reasons/reported-reason.ts";
 import type { OperatorSettings } from "../../core/settings.ts";
-import type { Unfinished } from "../../core/task.ts";
+import type { Blocker } from "../../core/task.ts";
 import { memberNamed } from "../../pods/core/node-places.ts";
 import { becameReadyMs, isReady, podsOf } from "../../pods/core/node-sets.ts";
 import { findConverting } from "../../pods/core/plan-engine.ts";
@@ -40,7 +40,7 @@ import { reportFailovers } from "./failover-conditions.ts";
 import { judgeMemory } from "./judge-memory.ts";
 import { type MonitoringFacts, monitoringConditions, monitoringPartOf } from "./monitoring-status.ts";
 import { reportOrphans } from "./orphaned-tables.ts";
-import { doubtOfCluster } from "./password-doubts.ts";
+import { judgeAdminPassword } from "./password-warnings.ts";
 import { spreadConditions } from "./spread-condition.ts";
 import { diskBytesOf, settleUsage, sizeText } from "./usage.ts";
 
@@ -51,7 +51,7 @@ export interface StatusInput {
   readonly plan: ClusterPlan;
   readonly settings: OperatorSettings;
   /** What decides `Ready`. */
-  readonly unfinished: Unfinished | undefined;
+  readonly blocker: Blocker | undefined;
   readonly archiver?: ArchiverFacts | undefined;
   readonly monitoring?: MonitoringFacts | undefined;
   readonly claims?: ClaimFacts;
@@ -76,7 +76,7 @@ function reportConditions(input: StatusInput): Required<Report> {
   const conditions = [
     ...aspects(input, health),
     ...spreadConditions(observation, health),
-    ...doubtOfCluster(observation),
+    ...judgeAdminPassword(observation),
     ...judgeClientCertificate(observation),
     ...externalConditions(observation, plan.spread?.spread),
     ...backupConditions(observation, input.archiver),
@@ -150,7 +150,7 @@ function lastWord({ featureLevel, managerLeader, epoch, tables, slots, move }: C
 
 /** The fields that come from the managers. They keep their values while none leads. */
 function managerPart(manager: ClusterObservation["manager"], previous: ClusterStatus): Partial<ClusterStatus> {
-  if (manager.kind === "Away") return lastWord(previous);
+  if (manager.kind === "Unavailable") return lastWord(previous);
   const { status } = manager;
   const { total, withLeader, underReplicated, migrating = 0 } = status.slots;
   const move = status.moves ? isMoving(status.moves) && { percent: status.moves.percent } : previous.move;
@@ -235,13 +235,13 @@ function zoneOf({ metadata }: Pod): string {
 }
 
 /** What `Ready`, `Reconciling` and `Stalled` are made from. */
-export function progressOf({ observation, unfinished }: StatusInput): ProgressInput {
+export function progressOf({ observation, blocker }: StatusInput): ProgressInput {
   const { live, spec, nowMs, pods, manager } = observation;
   const moves = manager.kind === "Leads" ? manager.status.moves : undefined;
   return {
     before: live.status?.conditions,
     generation: live.metadata.generation ?? 0,
-    unfinished,
+    blocker,
     nowMs,
     deadlineMs: spec.progressDeadlineSeconds * 1000,
     progressedMs: Math.max(lastSyncMs(manager), moves?.progressedMs ?? 0, ...pods.map(becameReadyMs)),
@@ -308,7 +308,7 @@ function judgeUpdate(observation: ClusterObservation, plan: ClusterPlan): Condit
     const message = result.kind === "Wait" || result.kind === "Retry" ? result.message : "spec.update.paused is true";
     return makeCondition("Updating", true, { reason: spec.update.paused ? "Paused" : "RollingUpdate", message });
   }
-  if (manager.kind === "Away") return stored?.reason === "ApplyingOptions" ? stored : undefined;
+  if (manager.kind === "Unavailable") return stored?.reason === "ApplyingOptions" ? stored : undefined;
   const missing = optionsMissing(manager, plan);
   return missing === undefined
     ? undefined
@@ -334,7 +334,7 @@ function judgeCredentials(observation: ClusterObservation, { desired }: ClusterP
     const message = `the cluster secret has ${secretIds.length} lines; it must have one, or two during a rotation`;
     return condition("False", "SecretMalformed", message);
   }
-  if (manager.kind === "Away") return condition("Unknown", "ManagerUnavailable", manager.message);
+  if (manager.kind === "Unavailable") return condition("Unknown", "ManagerUnavailable", manager.message);
   const stored = manager.cluster.spec?.adminPasswordHashes;
   if (stored && desired && !isSameData(desired.spec.adminPasswordHashes, stored)) {
     return condition("False", "Applying", "sending the new administrator password to the managers");

@@ -9,7 +9,7 @@ import { findingsOfCondition, formatFindings, type Health } from "../../core/hea
 import { joinReports, keepConditions, type Report } from "../../core/health/notices.ts";
 import { listNotices } from "../../core/health/warnings.ts";
 import { type AnyReason, reportedReason } from "../../core/reasons/reported-reason.ts";
-import { CONVERTING_ENGINE, type Unfinished, waitForLevel } from "../../core/task.ts";
+import { type Blocker, CONVERTING_ENGINE, waitForLevel } from "../../core/task.ts";
 import { describeConverting, ENGINE_APPLIED, findConverting } from "../../pods/core/plan-engine.ts";
 
 const ENGINE_RECOMMENDED = "EngineRecommended";
@@ -27,9 +27,9 @@ export function countEngines({ live, manager }: ClusterObservation): EngineCount
 }
 
 /** The wait of a spec whose engine needs a higher feature level than the cluster has. */
-export function findEngineWait({ spec, manager }: ClusterObservation): Unfinished | undefined {
+export function findEngineWait({ spec, manager }: ClusterObservation): Blocker | undefined {
   const { engine } = spec.nodes.storage;
-  if (engine === undefined || manager.kind === "Away") return undefined;
+  if (engine === undefined || manager.kind === "Unavailable") return undefined;
   const level = LEVEL_OF_ENGINE[engine];
   return manager.status.featureLevel < level ? waitForLevel(`spec.${ENGINE_FIELD}: ${engine}`, level) : undefined;
 }
@@ -49,11 +49,12 @@ export function lastConvertedMs(cluster: LiveCluster | undefined, nowMs: number)
 export function reportEngines(observation: ClusterObservation, health: Health): Report {
   const { live, spec, manager } = observation;
   const keep = (wanted: string): Report => keepConditions(live.status, (type) => type === wanted);
-  const applied = manager.kind === "Away" ? keep(ENGINE_APPLIED) : reportApplied(observation, manager, health);
+  const applied = manager.kind === "Unavailable" ? keep(ENGINE_APPLIED) : reportApplied(observation, manager, health);
   if (spec.nodes.storage.engine !== undefined) return applied;
   const previous = keep(ENGINE_RECOMMENDED);
   const isUnknown =
-    manager.kind === "Away" || (previous.conditions.length > 0 && membersOf(manager.nodes).some(({ load }) => !load));
+    manager.kind === "Unavailable" ||
+    (previous.conditions.length > 0 && membersOf(manager.nodes).some(({ load }) => !load));
   return joinReports([applied, isUnknown ? previous : { conditions: judgeAdvice(health) }]);
 }
 

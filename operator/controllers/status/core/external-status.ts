@@ -22,7 +22,7 @@ const ADDRESSES_ANNOUNCED = "AddressesAnnounced";
 /** Complete once every node has an address and knows those of the others. */
 export function judgeExternalAccess(observation: ClusterObservation, spread: NodeSpread): TaskResult {
   const { spec, manager } = observation;
-  if (!spec.service.announce || manager.kind === "Away") return COMPLETE;
+  if (!spec.service.announce || manager.kind === "Unavailable") return COMPLETE;
   if (manager.status.featureLevel < EXTERNAL_ACCESS_LEVEL) return waitForLevel(ANNOUNCE_FIELD, EXTERNAL_ACCESS_LEVEL);
   const pending = resolveAddresses(observation, spread).filter((node) => node.address === undefined);
   const [first] = pending;
@@ -64,7 +64,7 @@ export function externalPartOf(observation: ClusterObservation): Pick<ClusterSta
 export function externalConditions(observation: ClusterObservation, spread: NodeSpread | undefined): Condition[] {
   const { live, spec, manager } = observation;
   if (spec.suspend || (spread && !spec.service.announce)) return [];
-  if (spread === undefined || manager.kind === "Away") {
+  if (spread === undefined || manager.kind === "Unavailable") {
     return live.status?.conditions?.filter(({ type }) => type === ADDRESSES_ANNOUNCED || type === ACCESS_AT_RISK) ?? [];
   }
   return [judgeAnnounced(observation, spread), ...judgeExposure(observation)];

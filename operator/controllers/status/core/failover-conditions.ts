@@ -13,7 +13,7 @@ const INCIDENT_CONDITIONS = { Failover: "FailedOver", LostWrites: "WritesSetAsid
 /** While no manager leads, the conditions stay as they were. */
 export function reportFailovers({ live, manager }: ClusterObservation): Report {
   const types: string[] = ["FailoverEnabled", ...Object.values(INCIDENT_CONDITIONS)];
-  if (manager.kind === "Away") return keepConditions(live.status, (type) => types.includes(type));
+  if (manager.kind === "Unavailable") return keepConditions(live.status, (type) => types.includes(type));
   const incidents = Object.entries(INCIDENT_CONDITIONS).map(([kind, type]): Report => {
     const found = manager.status.incidents?.filter((one) => one.kind === kind) ?? [];
     if (found.length === 0) return { conditions: [] };

@@ -9,7 +9,7 @@ import { reportedReason } from "../../core/reasons/reported-reason.ts";
 
 /** None while no node reports a machine. While no manager answers or knows the number of nodes, the last one stays. It does not affect `Ready`. */
 export function spreadConditions({ live, manager }: ClusterObservation, health: Health): Condition[] {
-  if (manager.kind === "Away" || manager.cluster.spec === null)
+  if (manager.kind === "Unavailable" || manager.cluster.spec === null)
     return live.status?.conditions?.filter(({ type }) => type === "ReplicasSpread") ?? [];
   const { spread } = manager.status;
   if (spread === undefined) return [];

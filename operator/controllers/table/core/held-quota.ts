@@ -10,11 +10,11 @@ import {
 } from "../../../api/v1alpha1/table/eviction-guard.ts";
 import { describeFinding } from "../../../diagnosis/finding.ts";
 import { explainHeldQuota } from "../../../diagnosis/rules/evictions.ts";
-import { type Unfinished, waitFor } from "../../core/task.ts";
+import { type Blocker, waitFor } from "../../core/task.ts";
 import type { TableObservation } from "./table-observation.ts";
 
 export interface HeldQuotaPlan extends QuotaHold {
-  readonly fault: Unfinished;
+  readonly fault: Blocker;
   /** Changes nothing, but lets the managers show the wait. Undefined until they have the rest of the spec. */
   readonly report: PutTableRequest | undefined;
 }
@@ -24,7 +24,7 @@ export function planHeldQuota(
   table: TableReply | undefined,
   wanted: TableQuota | undefined,
 ): HeldQuotaPlan | undefined {
-  if (table === undefined || manager.kind === "Away") return undefined;
+  if (table === undefined || manager.kind === "Unavailable") return undefined;
   const hold = findQuotaHold({ wanted, table, nodes: manager.nodes, confirmation: readConfirmation(live.metadata) });
   if (hold === undefined) return undefined;
   // The status has a rounded size. With the exact one, every write to the table would change the message.

@@ -16,7 +16,7 @@ export function orderedKeysPartOf(
   { live, manager }: TableObservation,
   known: TableReply | undefined,
 ): Pick<TableStatus, "distribution" | "orderedKeys"> {
-  if (manager.kind === "Away") {
+  if (manager.kind === "Unavailable") {
     const { distribution, orderedKeys } = live.status ?? {};
     return { ...(distribution && { distribution }), ...(orderedKeys && { orderedKeys }) };
   }
@@ -27,7 +27,7 @@ export function orderedKeysPartOf(
 /** Present while the table has ordered keys. The messages have no figure, since `status.orderedKeys` has it. */
 export function judgeOrderedKeys({ live, manager }: TableObservation, known: TableReply | undefined): Condition[] {
   const before = live.status?.conditions?.find(({ type }) => type === ORDERED_KEYS_READY);
-  if (manager.kind === "Away") return before ? [before] : [];
+  if (manager.kind === "Unavailable") return before ? [before] : [];
   if (known?.orderedKeys === undefined) return [];
   const { isReady, silentNodes } = known.orderedKeys;
   if (isReady) {

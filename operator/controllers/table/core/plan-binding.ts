@@ -9,7 +9,7 @@ import { bindingSecret, type SecretTexts } from "../../../resources/certificates
 import { labelsOf, listOwnSecrets, PORTS, secretNames } from "../../../resources/child-names.ts";
 import type { PlannedChild } from "../../../resources/cluster-blueprint.ts";
 import type { ClusterSpec } from "../../core/cluster-observation.ts";
-import { fail, type Unfinished } from "../../core/task.ts";
+import { type Blocker, fail } from "../../core/task.ts";
 import type { TablePlan } from "./plan-table.ts";
 import { type TableObservation, tableNameOf } from "./table-observation.ts";
 
@@ -26,7 +26,7 @@ export interface Binding {
   /** Some node has not applied them yet. */
   readonly isSpreading: boolean;
   /** Why it must not be written. */
-  readonly fault: Unfinished | undefined;
+  readonly fault: Blocker | undefined;
 }
 
 /** The table's first, and then the users' in the order of the spec. */

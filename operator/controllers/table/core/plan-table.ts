@@ -19,7 +19,7 @@ import { healthOfTable } from "../../core/health/health.ts";
 import { judgeReadiness, type Readiness } from "../../core/health/readiness.ts";
 import type { ReadyReason } from "../../core/reasons/ready-reasons.ts";
 import { reportedReason } from "../../core/reasons/reported-reason.ts";
-import { fail, POLL_MS, putHarmFirst, retry, type Unfinished, waitFor, waitForLevel } from "../../core/task.ts";
+import { type Blocker, fail, POLL_MS, putHarmFirst, retry, waitFor, waitForLevel } from "../../core/task.ts";
 import { keptNodeCount } from "../../pods/core/node-count.ts";
 import { findStandbyFault, withStandby } from "../../standby/core/plan-standby.ts";
 import { findUnplaced } from "../../status/core/balance.ts";
@@ -36,13 +36,13 @@ import {
 export const TABLE_FINALIZER = "pika.io/table";
 
 export interface TablePlan {
-  readonly unfinished: Unfinished | undefined;
+  readonly blocker: Blocker | undefined;
   /** What the manager is to be sent; undefined where it knows it, or nothing may be said. */
   readonly desired: TableDeclaration | undefined;
   /** What the manager says of it. */
   readonly known: TableReply | undefined;
   /** The manager has the spec as it is now. */
-  readonly isSaid?: true;
+  readonly isApplied?: true;
   /** Name of its connection Secret, where that is there. */
   readonly binding?: string | undefined;
   /** Names of its users' connection Secrets that are there. */
@@ -59,7 +59,7 @@ export function planTable(observation: TableObservation, hashPassword: (password
   const { live, manager } = observation;
   const known = manager.kind === "Leads" ? manager.tables.find(({ name }) => name === tableNameOf(live)) : undefined;
   const barred = findBar(observation);
-  if (barred) return { unfinished: barred, desired: undefined, known };
+  if (barred) return { blocker: barred, desired: undefined, known };
   const users = planUsers(observation, known, hashPassword);
   const plan = planSpec(observation, known, users);
   const [desired, ...fallbacks] = [
@@ -67,12 +67,12 @@ export function planTable(observation: TableObservation, hashPassword: (password
     ...planCredentialsOnly(observation, known, users),
   ];
   const harm = isOwn(observation, known) && !plan.desired ? readinessOf(observation, known).harm : undefined;
-  const unfinished = putHarmFirst(
+  const blocker = putHarmFirst(
     harm,
-    plan.unfinished,
-    plan.isSaid === true && plan.unfinished?.reason === "InsufficientCapacity",
+    plan.blocker,
+    plan.isApplied === true && plan.blocker?.reason === "InsufficientCapacity",
   );
-  return { ...plan, unfinished, users, desired, fallbacks };
+  return { ...plan, blocker, users, desired, fallbacks };
 }
 
 function readinessOf(observation: TableObservation, known: TableReply): Readiness {
@@ -83,7 +83,7 @@ function readinessOf(observation: TableObservation, known: TableReply): Readines
 export function planCredentials(observation: TableObservation, hashPassword: (password: string) => string): TablePlan {
   const { known, users } = planTable(observation, hashPassword);
   const [desired, ...fallbacks] = users ? planCredentialsOnly(observation, known, users) : [];
-  return { unfinished: undefined, known, desired, fallbacks, ...(users && { users }) };
+  return { blocker: undefined, known, desired, fallbacks, ...(users && { users }) };
 }
 
 type DeclaredSpec = TableDeclaration["spec"];
@@ -99,12 +99,12 @@ function holdBack(
   observation: TableObservation,
   wanted: DeclaredSpec,
   stored: DeclaredSpec | undefined,
-): { readonly spec: DeclaredSpec | undefined; readonly fault: Unfinished | undefined } {
+): { readonly spec: DeclaredSpec | undefined; readonly fault: Blocker | undefined } {
   let spec = wanted;
-  let fault: Unfinished | undefined;
-  const hold = (unfinished: Unfinished | undefined, field: string): void => {
-    if (!unfinished) return;
-    fault ??= unfinished;
+  let fault: Blocker | undefined;
+  const hold = (blocker: Blocker | undefined, field: string): void => {
+    if (!blocker) return;
+    fault ??= blocker;
     for (const each of REPLICATION_FIELDS.includes(field) ? REPLICATION_FIELDS : [field])
       spec = withStoredField(spec, stored, each);
   };
@@ -114,7 +114,7 @@ function holdBack(
   for (let later = findLaterField(observation, spec); later; later = findLaterField(observation, spec)) {
     if (held.has(later.field)) return { spec: undefined, fault };
     held.add(later.field);
-    hold(later.unfinished, later.field);
+    hold(later.blocker, later.field);
   }
   return { spec: fault && !stored ? undefined : spec, fault };
 }
@@ -124,23 +124,23 @@ function planSpec(observation: TableObservation, known: TableReply | undefined, 
   const stored = isOwn(observation, known) ? known.spec : undefined;
   const barred =
     readTablePasswords(observation).fault ?? findCapacityFault(observation) ?? (known ? undefined : users.quotaFault);
-  if (barred && !stored) return { unfinished: barred, desired: undefined, known };
-  if (manager.kind === "Away") {
+  if (barred && !stored) return { blocker: barred, desired: undefined, known };
+  if (manager.kind === "Unavailable") {
     // As it should be, as its cluster is; what was edited meanwhile is sent to the managers when they are back.
-    const unfinished = manager.reason === SUSPENDED ? undefined : waitForManager(manager);
-    return { unfinished, desired: undefined, known };
+    const blocker = manager.reason === SUSPENDED ? undefined : waitForManager(manager);
+    return { blocker, desired: undefined, known };
   }
   if (manager.clusterId !== observation.cluster?.status?.clusterID) {
-    const unfinished = waitFor(
+    const blocker = waitFor(
       "ManagerUnavailable",
       "the metadata belong to another cluster: see the status of the PikaCluster",
     );
-    return { unfinished, desired: undefined, known };
+    return { blocker, desired: undefined, known };
   }
   // The first table would be placed before all nodes have come, and the new cluster would begin at feature level 1.
   if (manager.isUndeclared && manager.tables.length === 0) {
     return {
-      unfinished: retry("Applying", "waiting for the managers to receive the cluster's spec"),
+      blocker: retry("Applying", "waiting for the managers to receive the cluster's spec"),
       desired: undefined,
       known,
     };
@@ -152,13 +152,13 @@ function planSpec(observation: TableObservation, known: TableReply | undefined, 
     findStandbyFault(observation, known) ??
     judgeDistribution(observation, known, wanted) ??
     findRestoreFault(observation, known);
-  if (impossible) return { unfinished: impossible, desired: undefined, known };
+  if (impossible) return { blocker: impossible, desired: undefined, known };
   const { spec, fault } = holdBack(observation, wanted, stored);
-  if (!spec) return { unfinished: fault, desired: undefined, known };
+  if (!spec) return { blocker: fault, desired: undefined, known };
   const restoreSource = spec.restore && findUnsentSource(observation, known);
   const request = { ...base, spec, ...(restoreSource && { restoreSource }) };
-  if (known && !restoreSource && isSaid(known, request)) {
-    if (fault) return { unfinished: fault, desired: undefined, known };
+  if (known && !restoreSource && isApplied(known, request)) {
+    if (fault) return { blocker: fault, desired: undefined, known };
     const unplaced = findUnplaced(known, manager.status.moves);
     const { harm, wait } = readinessOf(observation, known);
     // A lack of nodes explains slots without leaders or followers. A move does not.
@@ -166,17 +166,17 @@ function planSpec(observation: TableObservation, known: TableReply | undefined, 
       unplaced?.reason === "InsufficientCapacity"
         ? unplaced
         : (wait ?? (harm ? undefined : judgeCounts(known)) ?? unplaced ?? awaitReadOnly(known));
-    return { unfinished: users.faults[0] ?? waiting, desired: undefined, known, isSaid: true };
+    return { blocker: users.faults[0] ?? waiting, desired: undefined, known, isApplied: true };
   }
   if (known && !spec.replicaOf && known.spec.slots !== spec.slots) {
     const message = `spec.slots: the existing table ${known.name} has ${known.spec.slots} slots, which cannot be changed`;
-    return { unfinished: fail("Immutable", message), desired: undefined, known };
+    return { blocker: fail("Immutable", message), desired: undefined, known };
   }
   if (spec.quota?.evictionPolicy !== undefined && !hasHeardNodes(manager.status)) {
     const message = "waiting for a node to report, because the table has an eviction policy";
-    return { unfinished: fault ?? retry("Applying", message), desired: undefined, known };
+    return { blocker: fault ?? retry("Applying", message), desired: undefined, known };
   }
-  return { unfinished: fault ?? retry("Applying", "sending the spec to the managers"), desired: request, known };
+  return { blocker: fault ?? retry("Applying", "sending the spec to the managers"), desired: request, known };
 }
 
 /** The API server has checked the fields, but cannot know the table that a PikaTable adopts. The managers check a standby's shape. */
@@ -184,7 +184,7 @@ function judgeDistribution(
   { spec }: TableObservation,
   known: TableReply | undefined,
   wanted: DeclaredSpec,
-): Unfinished | undefined {
+): Blocker | undefined {
   const fault = findDistributionFault(spec);
   if (fault) return fail("InvalidSpec", `spec.${fault.field} ${fault.message}`);
   if (!known || wanted.replicaOf) return undefined;
@@ -200,15 +200,15 @@ function levelTwoFields(spec: TableObservation["spec"]) {
 function findLaterField(
   { live, cluster, manager }: TableObservation,
   spec: DeclaredSpec,
-): { readonly field: string; readonly unfinished: Unfinished } | undefined {
+): { readonly field: string; readonly blocker: Blocker } | undefined {
   const needed = { ...spec, ...(awaitsRestore(live) && { restore: true as const }) };
   const later = findFieldAbove(Number(cluster?.status?.featureLevel ?? 1), needed);
   if (later === undefined) return undefined;
   const { field, level } = later;
   const held = findHeldBelow(level, specInForce(cluster)?.featureLevel ?? "");
-  if (held !== undefined) return { field, unfinished: fail("NotSupported", `spec.${field}: ${held}`) };
+  if (held !== undefined) return { field, blocker: fail("NotSupported", `spec.${field}: ${held}`) };
   const isAccepted = manager.kind === "Leads" && (manager.acceptedLevel ?? 1) >= level;
-  return isAccepted ? undefined : { field, unfinished: waitForLevel(`spec.${field}`, level) };
+  return isAccepted ? undefined : { field, blocker: waitForLevel(`spec.${field}`, level) };
 }
 
 export function acceptedLevelOf({ status, nodes }: Pick<LeadingManager, "status" | "nodes">): number {
@@ -217,7 +217,7 @@ export function acceptedLevelOf({ status, nodes }: Pick<LeadingManager, "status"
 }
 
 /** That a cluster is resumed comes as an event. */
-export function waitForManager({ reason, message }: Extract<TablesView, { readonly kind: "Away" }>): Unfinished {
+export function waitForManager({ reason, message }: Extract<TablesView, { readonly kind: "Unavailable" }>): Blocker {
   return reason === SUSPENDED ? waitFor(reason, message) : retry("ManagerUnavailable", message);
 }
 
@@ -233,13 +233,13 @@ const REASONS = new Map<string, ReadyReason>([
 export function judgeRefusal(
   { code, message }: { readonly code: string; readonly message: string },
   before: readonly Condition[] | undefined,
-): Unfinished {
+): Blocker {
   const reason = REASONS.get(code) ?? reportedReason(code);
   const isKnown = before?.some((condition) => condition.type === "Ready" && condition.reason === reason);
   return retry(reason, message, isKnown ? REFUSED_RETRY_MS : POLL_MS);
 }
 
-function findBar(observation: TableObservation): Unfinished | undefined {
+function findBar(observation: TableObservation): Blocker | undefined {
   const { live, spec, cluster, siblings } = observation;
   const name = tableNameOf(live);
   const older = siblings.find((other) => tableNameOf(other) === name && isOlder(other, live));
@@ -252,7 +252,7 @@ function findBar(observation: TableObservation): Unfinished | undefined {
   return undefined;
 }
 
-function findCapacityFault({ spec, cluster }: TableObservation): Unfinished | undefined {
+function findCapacityFault({ spec, cluster }: TableObservation): Blocker | undefined {
   const replicas = specInForce(cluster)?.nodes.replicas;
   const nodes = cluster && replicas !== undefined ? keptNodeCount(cluster, replicas) : undefined;
   if (nodes !== undefined && (spec.replicas ?? 1) > nodes) {
@@ -304,18 +304,18 @@ function defaultReplicasOf({ consistency, minInSyncReplicas }: TableObservation[
   return consistency === "Asynchronous" && minInSyncReplicas ? minInSyncReplicas + 1 : null;
 }
 
-function isSaid(known: TableReply, { owner, generation, spec }: TableDeclaration): boolean {
+function isApplied(known: TableReply, { owner, generation, spec }: TableDeclaration): boolean {
   return known.owner === owner && known.generation === generation && isDeclared(known.spec, spec);
 }
 
 /** During a restore, Ready must show the restore's own progress or failure. */
-function awaitReadOnly({ readOnly, restore }: TableReply): Unfinished | undefined {
+function awaitReadOnly({ readOnly, restore }: TableReply): Blocker | undefined {
   if (readOnly === undefined || readOnly.state === "Enforced" || restore?.state === "restoring") return undefined;
   return retry("Applying", describeReadOnly(readOnly));
 }
 
 /** The findings cover these. This guards against replies from different moments, and against a node that is down and behind. */
-function judgeCounts({ isReady, slots, behind = [], spec }: TableReply): Unfinished | undefined {
+function judgeCounts({ isReady, slots, behind = [], spec }: TableReply): Blocker | undefined {
   if (!isReady)
     return retry(
       "ReplicasBehind",

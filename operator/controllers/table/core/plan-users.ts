@@ -13,16 +13,16 @@ import {
   type TableFeatures,
 } from "../../../api/v1alpha1/table/features.ts";
 import { canonicalJson } from "../../../kube/core/intent.ts";
-import { fail, type Unfinished, waitFor } from "../../core/task.ts";
+import { type Blocker, fail, waitFor } from "../../core/task.ts";
 import { type HeldQuotaPlan, planHeldQuota } from "./held-quota.ts";
 import type { TableObservation } from "./table-observation.ts";
 
 export interface UsersPlan {
   readonly features: TableFeatures;
   /** In the order of the spec. */
-  readonly faults: readonly (Unfinished & { readonly field: string })[];
+  readonly faults: readonly (Blocker & { readonly field: string })[];
   /** A new table is not created without the limit that its spec asks for. */
-  readonly quotaFault: Unfinished | undefined;
+  readonly quotaFault: Blocker | undefined;
   /** A change of the quota that waits for a confirmation. `features` and `faults` reflect it. */
   readonly heldQuota: HeldQuotaPlan | undefined;
   /** The passwords of each user whose current passwords the managers have, by name. */
@@ -36,7 +36,7 @@ export interface UsersPlan {
 /** The table's own passwords: none if it has no Secret. */
 export function readTablePasswords({ spec, password, unreadable }: TableObservation): {
   readonly passwords: readonly string[];
-  readonly fault?: Unfinished;
+  readonly fault?: Blocker;
 } {
   const ref = spec.passwordSecretRef;
   if (!ref) return { passwords: [] };
@@ -113,7 +113,7 @@ export function isOwn(
   return isRightCluster && known !== undefined && known.owner === live.metadata.uid;
 }
 
-function judgeFault(fault: FieldFault, { spec, unreadable }: TableObservation): Unfinished {
+function judgeFault(fault: FieldFault, { spec, unreadable }: TableObservation): Blocker {
   if (fault.reason === "InvalidSpec") return fail(fault.reason, describeFieldFault(fault));
   const forbidden = unreadable?.get(spec.users?.[Number(fault.path[1])]?.passwordSecretRef.name ?? "");
   if (forbidden) return { ...forbidden, message: describeFieldFault({ ...fault, message: forbidden.message }) };

@@ -15,16 +15,16 @@ export function judgeReadOnly(observation: TableObservation, plan: TablePlan): C
   return [{ ...describeCondition(observation, plan), observedGeneration: observation.live.metadata.generation ?? 0 }];
 }
 
-function describeCondition(observation: TableObservation, { known, unfinished }: TablePlan): Condition {
+function describeCondition(observation: TableObservation, { known, blocker }: TablePlan): Condition {
   const { live, manager } = observation;
   const before = live.status?.conditions?.find(({ type }) => type === READ_ONLY);
   // The nodes need no manager for it, and the condition is removed before the managers are asked to lift it.
-  if (manager.kind === "Away" && before?.status === "True") return before;
+  if (manager.kind === "Unavailable" && before?.status === "True") return before;
   // If an earlier generation switched it off, that request may still reach managers that do not have this one.
   const isSettled = before?.status === "True" || (known?.generation ?? 0) >= (live.metadata.generation ?? 0);
   const status = isOwn(observation, known) && isSettled && known.spec.readOnly ? known.readOnly : undefined;
   if (status === undefined) {
-    const message = `the managers have not accepted readOnly: ${unfinished?.message ?? "the cluster is suspended"}`;
+    const message = `the managers have not accepted readOnly: ${blocker?.message ?? "the cluster is suspended"}`;
     return makeCondition(READ_ONLY, false, { reason: "NotAccepted", message });
   }
   if (status.state !== "Enforced")

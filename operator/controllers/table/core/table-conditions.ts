@@ -41,7 +41,7 @@ export function quotaPartOf(
   known: TableReply | undefined,
   bytes: number | undefined,
 ): Pick<TableStatus, "quota"> {
-  if (manager.kind === "Away") return live.status?.quota ? { quota: live.status.quota } : {};
+  if (manager.kind === "Unavailable") return live.status?.quota ? { quota: live.status.quota } : {};
   const maxBytes = known?.spec.quota?.maxBytes;
   if (known === undefined || maxBytes === undefined || bytes === undefined) return {};
   const evictionStartTime = findEvictionStart(known, live.status?.quota?.evictionStartTime, nowMs);

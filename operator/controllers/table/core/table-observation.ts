@@ -7,7 +7,7 @@ import type { tableStatus } from "../../../api/v1alpha1/table/status.ts";
 import type { KubeObject } from "../../../kube/core/api-object.ts";
 import type { Condition } from "../../../kube/core/status-change.ts";
 import type { LiveCluster, UserSecret } from "../../core/cluster-observation.ts";
-import type { Unfinished } from "../../core/task.ts";
+import type { Blocker } from "../../core/task.ts";
 
 export type TableSpec = PikaTable["spec"];
 /** Conditions without their times: the writer has them. */
@@ -25,7 +25,7 @@ export interface LiveTable extends KubeObject {
 export type TablesView =
   /** `reason`: where it is by somebody's will; the rest as of clusters. */
   | {
-      readonly kind: "Away";
+      readonly kind: "Unavailable";
       readonly message: string;
       readonly reason?: "Suspended";
       readonly code?: string;
@@ -54,7 +54,7 @@ export interface TableObservation {
   /** The Secrets that `spec.users` name, by name. */
   readonly userSecrets?: ReadonlyMap<string, UserSecret>;
   /** Why the operator may not read a password's Secret, by its name. Such a Secret is undefined above. */
-  readonly unreadable?: ReadonlyMap<string, Unfinished>;
+  readonly unreadable?: ReadonlyMap<string, Blocker>;
   readonly manager: TablesView;
   readonly clusterDomain: string;
   readonly nowMs: number;

@@ -21,7 +21,7 @@ import {
 } from "../../standby/core/standby-status.ts";
 import { judgePlaced } from "../../status/core/balance.ts";
 import { lastConvertedMs } from "../../status/core/engine-status.ts";
-import { doubtOfTable } from "../../status/core/password-doubts.ts";
+import { judgeTablePasswords } from "../../status/core/password-warnings.ts";
 import { settleUsage, sizeText, tableUsageOf } from "../../status/core/usage.ts";
 import { judgeOrderedKeys, orderedKeysPartOf } from "./ordered-keys-status.ts";
 import type { TablePlan } from "./plan-table.ts";
@@ -52,15 +52,15 @@ export function reportTable(observation: TableObservation, plan: TablePlan): Sta
 
 /** All conditions but `Ready`, `Reconciling` and `Stalled`. */
 function reportConditions(observation: TableObservation, plan: TablePlan): Required<Report> {
-  const { known, isSaid } = plan;
+  const { known, isApplied } = plan;
   const health = healthOfTable(observation, known);
   const conditions = [
     ...(known
       ? [isUnfilled(known) ? UNFILLED : judgeAvailable(health, known.slots), judgeReplication(health, known.slots)]
       : []),
     // What the managers report about an earlier spec is no answer to this one.
-    ...(known && isSaid ? judgePlaced(known, movesOf(observation.manager)) : []),
-    ...doubtOfTable(observation),
+    ...(known && isApplied ? judgePlaced(known, movesOf(observation.manager)) : []),
+    ...judgeTablePasswords(observation),
     ...judgeOrderedKeys(observation, known),
     ...judgeReadOnly(observation, plan),
     ...standbyConditions(observation, plan),
@@ -90,7 +90,7 @@ function describeTable(observation: TableObservation, plan: TablePlan, report: R
     ...dynamicUsersPartOf(observation, known),
     ...orderedKeysPartOf(observation, known),
     ...quotaPartOf(observation, known, usage?.values.bytes),
-    ...restorePartOf(observation, plan.isSaid && known, plan.unfinished),
+    ...restorePartOf(observation, plan.isApplied && known, plan.blocker),
     ...standbyPartOf(observation, known),
     ...reportedPartOf(previous, report),
     conditions: progressConditions(tableProgressOf(observation, plan), report.conditions),
@@ -109,8 +109,8 @@ function slotsUnheard({ live, cluster, manager }: TableObservation): TableStatus
   return { ...slots, withLeader: 0, underReplicated: total, summary: `0/${total}` };
 }
 
-function isSuspended(manager: TablesView): manager is Extract<TablesView, { readonly kind: "Away" }> {
-  return manager.kind === "Away" && manager.reason === SUSPENDED;
+function isSuspended(manager: TablesView): manager is Extract<TablesView, { readonly kind: "Unavailable" }> {
+  return manager.kind === "Unavailable" && manager.reason === SUSPENDED;
 }
 
 function usageBefore({ keys, bytes, usageTime }: TableStatus) {
@@ -118,19 +118,19 @@ function usageBefore({ keys, bytes, usageTime }: TableStatus) {
   return { values: { keys, bytes }, time: usageTime };
 }
 
-export function tableProgressOf(observation: TableObservation, { unfinished, known }: TablePlan): ProgressInput {
+export function tableProgressOf(observation: TableObservation, { blocker, known }: TablePlan): ProgressInput {
   const { live, manager, nowMs } = observation;
   return {
     before: live.status?.conditions,
     generation: live.metadata.generation ?? 0,
-    unfinished,
+    blocker,
     nowMs,
     deadlineMs: tableDeadlineMs(observation.cluster),
     progressedMs: Math.max(
       lastSyncMs(manager),
       movesOf(manager)?.progressedMs ?? 0,
       lastConvertedMs(observation.cluster, nowMs),
-      (unfinished?.reason === RESTORING && known?.restore?.reportedMs) || 0,
+      (blocker?.reason === RESTORING && known?.restore?.reportedMs) || 0,
       lastCopiedMs(known),
     ),
     done: isSuspended(manager)

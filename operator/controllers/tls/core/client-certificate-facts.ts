@@ -4,14 +4,14 @@ import type { ValidityPeriod } from "../../../../node/base/tls/validity.ts";
 import type { SecretFault } from "../../../api/v1alpha1/passwords.ts";
 import type { Secret } from "../../../kube/secret-reader.ts";
 import type { SecretTexts } from "../../../resources/certificates.ts";
-import type { Unfinished } from "../../core/task.ts";
+import type { Blocker } from "../../core/task.ts";
 
 /** The state of the cert-manager Certificate of `spec.tls.certManager`. */
 export interface Issuance {
   /** Its name, as long as it may exist. */
   readonly name: string | undefined;
   /** Why it does not exist as planned, or is not ready. */
-  readonly fault?: Unfinished | undefined;
+  readonly fault?: Blocker | undefined;
 }
 
 export interface GoodCertificate {

@@ -15,7 +15,7 @@ import { CLIENT_CERTIFICATES, CLIENT_TLS } from "../../../resources/child-names.
 import type { PlannedChild } from "../../../resources/cluster-blueprint.ts";
 import type { ClusterObservation, ClusterStatus } from "../../core/cluster-observation.ts";
 import { makeCondition, type Why } from "../../core/conditions.ts";
-import { type Unfinished, waitFor } from "../../core/task.ts";
+import { type Blocker, waitFor } from "../../core/task.ts";
 import { podsOf, setsOf } from "../../pods/core/node-sets.ts";
 import type { GoodCertificate } from "./client-certificate-facts.ts";
 
@@ -23,7 +23,7 @@ interface Choice {
   /** What the nodes shall have; undefined where there is nothing that they could. */
   readonly certificate?: GoodCertificate;
   /** Why it is not what the spec names. */
-  readonly fault?: Unfinished | undefined;
+  readonly fault?: Blocker | undefined;
 }
 
 type ClientsStatus = NonNullable<ClusterStatus["tls"]>["clients"];
@@ -33,12 +33,12 @@ const WARNING_MS = 14 * 86_400_000;
 const WARNING_SHARE = 0.25;
 
 /** What is wrong with the certificate for clients or with the CAs of their certificates, even if the nodes keep earlier ones. */
-export function findClientTlsFault(observation: ClusterObservation): Unfinished | undefined {
+export function findClientTlsFault(observation: ClusterObservation): Blocker | undefined {
   return chooseClientCertificate(observation).fault ?? chooseAuthorities(observation).fault;
 }
 
 /** A fault that leaves nothing to start nodes with. A bad renewal stops nothing, since the nodes keep what they have. */
-export function findClientTlsBlocker(observation: ClusterObservation): Unfinished | undefined {
+export function findClientTlsBlocker(observation: ClusterObservation): Blocker | undefined {
   const { certificate, fault } = chooseClientCertificate(observation);
   if (certificate === undefined) return fault;
   const authorities = chooseAuthorities(observation);
@@ -69,7 +69,7 @@ function chooseClientCertificate({ live, spec, clientTls, issuance, nowMs }: Clu
 /** The CAs of client certificates that the nodes' copy shall have. */
 function chooseAuthorities(observation: ClusterObservation): {
   readonly pem?: string | undefined;
-  readonly fault?: Unfinished;
+  readonly fault?: Blocker;
 } {
   const { authorities, kept } = observation.clientTls ?? {};
   if (typeof authorities === "string") return { pem: authorities };

@@ -2,7 +2,7 @@
 
 import type { KubeObject } from "../../../kube/core/api-object.ts";
 import type { Condition } from "../../../kube/core/status-change.ts";
-import { retry, type Unfinished } from "../../core/task.ts";
+import { type Blocker, retry } from "../../core/task.ts";
 
 export interface Certificate extends KubeObject {
   readonly status?: { readonly conditions?: readonly Partial<Condition>[] };
@@ -12,7 +12,7 @@ export interface Certificate extends KubeObject {
 export const ISSUANCE_POLL_MS = 5000;
 
 /** Undefined if it is ready for its current spec. It stays ready while cert-manager renews it. */
-export function findIssuanceFault({ metadata, status }: Certificate): Unfinished | undefined {
+export function findIssuanceFault({ metadata, status }: Certificate): Blocker | undefined {
   const { name, generation } = metadata;
   const find = (wanted: string) =>
     status?.conditions?.find(
@@ -21,9 +21,9 @@ export function findIssuanceFault({ metadata, status }: Certificate): Unfinished
   const [ready, issuing] = [find("Ready"), find("Issuing")];
   if (ready?.status === "True") return undefined;
   // Ready only says that the Secret is missing. A failed request is in Issuing.
-  const said = (issuing?.status === "False" && issuing.message) || ready?.message;
-  const why = said
-    ? `${said}; kubectl describe certificate ${name} has details`
+  const reported = (issuing?.status === "False" && issuing.message) || ready?.message;
+  const why = reported
+    ? `${reported}; kubectl describe certificate ${name} has details`
     : "cert-manager has not processed it yet; check that cert-manager runs";
   return retry(
     "CertificateNotReady",

@@ -29,7 +29,7 @@ export function reportGrowth(observation: ClusterObservation): Report {
     const node = memberNamed(observation, name);
     return node !== undefined && measureDisk(node) === undefined;
   };
-  if (manager.kind === "Away" || live.status?.clusterID === undefined || [...named].some(isSilent))
+  if (manager.kind === "Unavailable" || live.status?.clusterID === undefined || [...named].some(isSilent))
     return keepConditions(live.status, (one) => one === CONDITION);
   const blocked = manager.nodes.flatMap((node): Blocked[] => {
     if (node.state !== "active" || !findDiskNeed(node, named.has(node.name) ? RELIEF_SHARE : NEED_SHARE)) return [];

@@ -80,7 +80,7 @@ export function findVolumeNeed(observation: ClusterObservation, { pod, role }: S
       return `only ${ready} of ${total} etcd members are ready, so it may hold the only copy of the metadata. Bring the machine back, or follow docs/operations/metadata.md#all-metadata-is-lost`;
     }
   }
-  if (manager.kind === "Away" || manager.cluster.clusterId !== live.status?.clusterID)
+  if (manager.kind === "Unavailable" || manager.cluster.clusterId !== live.status?.clusterID)
     return "it is replaced when a manager leads";
   if (role === "etcd") return undefined;
   const node = memberNamed(observation, pod.metadata.name ?? "");

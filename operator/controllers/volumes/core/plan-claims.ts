@@ -111,7 +111,7 @@ function podOf(claim = ""): string {
 export function planClaimRemovals(observation: ClusterObservation, clusterId: string): Claim[] {
   const { spec, manager, pods } = observation;
   if (spec.nodes.storage.onScaleIn !== "Delete" || spec.suspend) return [];
-  if (manager.kind === "Away" || manager.cluster.clusterId !== clusterId) return [];
+  if (manager.kind === "Unavailable" || manager.cluster.clusterId !== clusterId) return [];
   return ownClaims(observation, clusterId).filter(({ metadata }) => {
     const pod = podOf(metadata.name);
     const id = metadata.annotations?.[RETIRING_NODE];

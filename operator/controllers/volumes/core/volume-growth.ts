@@ -112,7 +112,8 @@ export function findGrowthStep(
 ): GrowthStep | undefined {
   const { manager, spec, nowMs } = observation;
   const [bytes, maxBytes, node] = [sizeOf(claim), maxBytesOf(observation), nodeOf(observation, claim)];
-  if (bytes >= maxBytes || manager.kind === "Away" || spec.suspend || claim.status?.phase !== "Bound") return undefined;
+  if (bytes >= maxBytes || manager.kind === "Unavailable" || spec.suspend || claim.status?.phase !== "Bound")
+    return undefined;
   if (isExpanding(claim, node) || isShared(claim, node) || (node && !hasOptions(manager, node))) return undefined;
   const share = refusalOf(claim) === undefined ? NEED_SHARE : RELIEF_SHARE;
   // A node that is being drained is about to lose its data, so it grows only when it is short of space.

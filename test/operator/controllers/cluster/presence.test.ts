@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { readNow } from "../../../../operator/controllers/cluster/presence.ts";
+import { readUncached } from "../../../../operator/controllers/cluster/presence.ts";
 import type { KubeObject } from "../../../../operator/kube/core/api-object.ts";
 import type { OperatorRuntime } from "../../../../operator/runtime/operator-runtime.ts";
 
@@ -8,7 +8,7 @@ const cluster: KubeObject = { metadata: { namespace: "team", name: "demo", uid: 
 function read(found: Partial<KubeObject["metadata"]> | undefined) {
   const object = found && { metadata: { ...cluster.metadata, ...found } };
   const runtime = { client: { get: async () => object } } as unknown as OperatorRuntime;
-  return readNow(cluster, runtime, new AbortController().signal);
+  return readUncached(cluster, runtime, new AbortController().signal);
 }
 
 test("what the API server has of it counts: one that is gone, going or another one is none", async () => {

@@ -6,7 +6,7 @@
 import { expect, test } from "vitest";
 import {
   deadlineLeftMs,
-  isPassing,
+  isBriefOutage,
   type ProgressInput,
   progressConditions,
 } from "../../../../operator/controllers/core/conditions.ts";
@@ -14,7 +14,7 @@ import { retry } from "../../../../operator/controllers/core/task.ts";
 import { judgeRefusal } from "../../../../operator/controllers/table/core/plan-table.ts";
 import { type Condition, withTransitionTimes } from "../../../../operator/kube/core/status-change.ts";
 
-const brief = { kind: "Away", isBrief: true };
+const brief = { kind: "Unavailable", isBrief: true };
 const settling = { ...brief, code: "ManagerSettling" };
 const away = retry("ManagerUnavailable", "no manager answered");
 
@@ -22,7 +22,7 @@ const progress = (over: {
   status?: "True" | "False";
   observedGeneration?: number;
   reason?: string;
-  unfinished?: ProgressInput["unfinished"];
+  blocker?: ProgressInput["blocker"];
 }) => ({
   before: [
     {
@@ -34,7 +34,7 @@ const progress = (over: {
     },
   ],
   generation: 2,
-  unfinished: "unfinished" in over ? over.unfinished : away,
+  blocker: "blocker" in over ? over.blocker : away,
   nowMs: 0,
   deadlineMs: 600_000,
   progressedMs: 0,
@@ -43,27 +43,22 @@ const progress = (over: {
 
 test.each<[string, ProgressInput, { kind: string; isBrief?: boolean }, boolean]>([
   ["it was ready, and managers are away for seconds", progress({}), brief, true],
-  ["they are away for longer", progress({}), { kind: "Away", isBrief: false }, false],
-  ["no manager is ready", progress({}), { kind: "Away" }, false],
+  ["they are away for longer", progress({}), { kind: "Unavailable", isBrief: false }, false],
+  ["no manager is ready", progress({}), { kind: "Unavailable" }, false],
   ["they answer, and one of them is not ready", progress({}), { kind: "Leads" }, false],
-  ["something else is in the way, too", progress({ unfinished: retry("WaitingForNodes", "2 of 3") }), brief, false],
+  ["something else is in the way, too", progress({ blocker: retry("WaitingForNodes", "2 of 3") }), brief, false],
   ["it was edited", progress({ observedGeneration: 1 }), brief, false],
   ["it was not ready", progress({ status: "False" }), brief, false],
   ["it is new", { ...progress({}), before: undefined }, brief, false],
   ["it was not ready, and one of them was just elected", progress({ status: "False" }), settling, true],
-  [
-    "one was just elected, and another thing is in the way",
-    progress({ unfinished: retry("Failed", "") }),
-    settling,
-    true,
-  ],
+  ["one was just elected, and another thing is in the way", progress({ blocker: retry("Failed", "") }), settling, true],
   ["one was just elected, and it was edited", progress({ observedGeneration: 1 }), settling, false],
   ["one was just elected, and it is new", { ...progress({}), before: undefined }, settling, false],
   ["its cluster was suspended", progress({ reason: "Suspended" }), brief, false],
   ["its cluster was suspended, and one was just elected", progress({ reason: "Suspended" }), settling, false],
   ["one was just elected, many times", progress({}), { ...settling, isBrief: false }, false],
 ])("where %s", (_, input, manager, expected) => {
-  expect(isPassing(input, manager)).toBe(expected);
+  expect(isBriefOutage(input, manager)).toBe(expected);
 });
 
 test("what was impossible, and is possible since another object changed, is awaited and not stalled", () => {
@@ -77,10 +72,10 @@ test("what was impossible, and is possible since another object changed, is awai
 });
 
 test("what a manager refuses for a reason that is final elsewhere stays stalled, and does not begin anew each time", () => {
-  const unfinished = judgeRefusal({ code: "NotSupported", message: "a cluster has at most 1000 tables" }, undefined);
+  const blocker = judgeRefusal({ code: "NotSupported", message: "a cluster has at most 1000 tables" }, undefined);
   let before: readonly Condition[] = [];
   const at = (seconds: number) => {
-    const input = { ...progress({ unfinished }), before, nowMs: seconds * 1000 };
+    const input = { ...progress({ blocker }), before, nowMs: seconds * 1000 };
     const conditions = progressConditions(input);
     before = withTransitionTimes({ conditions: before }, { conditions }, input.nowMs).conditions;
     return before.map(({ type }) => type);

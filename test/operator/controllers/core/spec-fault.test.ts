@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { tableSpec } from "../../../../operator/api/v1alpha1/pika-table.ts";
-import { strangeSpec } from "../../../../operator/controllers/core/spec-fault.ts";
+import { failOnSchema } from "../../../../operator/controllers/core/spec-fault.ts";
 
 test.each<[string, object, RegExp]>([
   ["a field", { later: 1 }, /^spec: .*"later"; the CRD comes from a newer operator: upgrade/],
@@ -9,6 +9,6 @@ test.each<[string, object, RegExp]>([
 ])("%s that is not known is named with its place and the remedy", (_, over, message) => {
   const parsed = tableSpec.safeParse({ clusterRef: { name: "demo" }, slots: 4, ...over });
   if (parsed.success) throw new Error("it is understood");
-  expect(strangeSpec(parsed.error)).toMatchObject({ kind: "Fail", reason: "InvalidSpec" });
-  expect(strangeSpec(parsed.error).message).toMatch(message);
+  expect(failOnSchema(parsed.error)).toMatchObject({ kind: "Fail", reason: "InvalidSpec" });
+  expect(failOnSchema(parsed.error).message).toMatch(message);
 });

@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import {
   COMPLETE,
+  chooseBlocker,
   fail,
-  firstUnfinished,
   retriesOf,
   retry,
   waitFor,
@@ -32,9 +32,9 @@ test("a spec that is not valid is told before what stands in the way of the rest
       { task: "secrets", result: COMPLETE },
       { task: "nodes", result: none },
     ] as const;
-  expect(firstUnfinished(outcomesOf(wrong), quota)).toBe(wrong);
-  expect(firstUnfinished(outcomesOf(COMPLETE), quota)).toBe(quota);
-  expect(firstUnfinished(outcomesOf(COMPLETE))).toBe(none);
-  expect(firstUnfinished([{ task: "validate", result: COMPLETE }], quota)).toBe(quota);
-  expect(firstUnfinished([{ task: "validate", result: COMPLETE }])).toBeUndefined();
+  expect(chooseBlocker(outcomesOf(wrong), quota)).toBe(wrong);
+  expect(chooseBlocker(outcomesOf(COMPLETE), quota)).toBe(quota);
+  expect(chooseBlocker(outcomesOf(COMPLETE))).toBe(none);
+  expect(chooseBlocker([{ task: "validate", result: COMPLETE }], quota)).toBe(quota);
+  expect(chooseBlocker([{ task: "validate", result: COMPLETE }])).toBeUndefined();
 });

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { OperatingError } from "../../../../node/base/errors.ts";
 import type { Pod } from "../../../../operator/controllers/core/cluster-observation.ts";
 import { restartBatch } from "../../../../operator/controllers/pods/batch-restarter.ts";
-import type { RenewCall } from "../../../../operator/controllers/pods/renew-call.ts";
+import type { RestartCall } from "../../../../operator/controllers/pods/restart-call.ts";
 import { ApiError } from "../../../../operator/kube/api-error.ts";
 
 const status = { conditions: [{ type: "Ready", status: "True" }] };
@@ -43,7 +43,7 @@ async function restart({ pods = [podOf("n0", TERMINATING), ...peers], managerErr
     },
     cluster: { metadata: { name: "demo" } },
   };
-  await restartBatch(first, { candidates: peers, peers, maxUnavailable: 4 }, call as unknown as RenewCall);
+  await restartBatch(first, { candidates: peers, peers, maxUnavailable: 4 }, call as unknown as RestartCall);
   return { calls, events, evictions: calls.filter((one) => one.startsWith("evict")) };
 }
 

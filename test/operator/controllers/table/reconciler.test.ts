@@ -5,7 +5,7 @@ import { OperatingError } from "../../../../node/base/errors.ts";
 import type { TableReply } from "../../../../node/meta/api/manager-api.ts";
 import { BY_CLUSTER } from "../../../../operator/controllers/caches.ts";
 import type { LiveCluster } from "../../../../operator/controllers/core/cluster-observation.ts";
-import { ManagerLooks } from "../../../../operator/controllers/manager-looks.ts";
+import { ManagerPoller } from "../../../../operator/controllers/manager-poller.ts";
 import { TABLE_FINALIZER } from "../../../../operator/controllers/table/core/plan-table.ts";
 import type { LiveTable } from "../../../../operator/controllers/table/core/table-observation.ts";
 import { TableReconciler, type TableReconcilerDeps } from "../../../../operator/controllers/table/reconciler.ts";
@@ -77,7 +77,7 @@ function scene({ metadata = {}, spec = {}, suspend = false, status }: Scene = {}
     runtime,
     caches: { of: () => ({ tables, clusters, children, secrets: { read: async () => undefined } }) },
     observer: { reach: async () => port },
-    looks: new ManagerLooks(clock),
+    poller: new ManagerPoller(clock),
     clock,
     clusterDomain: "cluster.local",
   };

@@ -77,7 +77,7 @@ async function once(): Promise<CertificatePlan> {
   const common = { writer, owner, signal };
   const children = await makeCertificates(plan, { ...common, place: PLACE, observation, secrets, nowMs, store });
   const caches = { children: new Map([["secrets", store]]) } as never;
-  await applyChildren(children, { ...common, caches, isOwnerThere: async () => true });
+  await applyChildren(children, { ...common, caches, ownerExists: async () => true });
   return plan;
 }
 

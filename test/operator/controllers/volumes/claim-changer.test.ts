@@ -25,8 +25,8 @@ async function change(refusal: Error, body: object = GROWTH) {
   const caches = { claims: { byKey: () => undefined, put: () => undefined } };
   const call = { runtime, caches, signal: new AbortController().signal };
   const changes = ["a", "b"].map((name) => ({ claim: claimOf(name), body }));
-  const trouble = await changeClaims(changes, call as never);
-  return { changed, reason: trouble?.reason };
+  const blocker = await changeClaims(changes, call as never);
+  return { changed, reason: blocker?.reason };
 }
 
 const refuse = (status: number, fields: readonly string[] = []) => new ApiError("no", { status, reason: "", fields });

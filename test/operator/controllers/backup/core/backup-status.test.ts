@@ -11,7 +11,7 @@ import type {
   Pod,
 } from "../../../../../operator/controllers/core/cluster-observation.ts";
 import { waitFor } from "../../../../../operator/controllers/core/task.ts";
-import { newsOfCluster } from "../../../../../operator/controllers/status/core/news.ts";
+import { eventsOfCluster } from "../../../../../operator/controllers/status/core/status-events.ts";
 import { leads, NOW_MS, observe } from "../../../../support/operator/cluster-observations.ts";
 
 const SPEC = { backup: { url: "s3://bucket" } };
@@ -58,7 +58,7 @@ test("the window is rounded inwards, and written once a minute while it only gro
 test("a manager that was just elected changes nothing, and one that stays away leaves the window", () => {
   const status = { backup: { restorableUntil: "2026-01-02T03:05:00Z" }, conditions: backupConditions(seen({}), FACTS) };
   const settling = seen({ health: "unknown" }, status);
-  const away = { ...settling, manager: { kind: "Away", message: "none" } } as const;
+  const away = { ...settling, manager: { kind: "Unavailable", message: "none" } } as const;
   expect([healthOf(settling), healthOf(away)]).toEqual([["True Archiving"], ["Unknown ManagerUnavailable"]]);
   expect([backupPartOf(settling), backupPartOf(away)]).toEqual([{ backup: status.backup }, { backup: status.backup }]);
 });
@@ -91,7 +91,8 @@ test("an archiver on a dead machine is named until its replacement runs", () => 
 
 test("a failure and its end are one event each", () => {
   const [good, bad] = [{}, SILENT].map((said) => ({ conditions: backupConditions(seen(said), FACTS) }));
-  const news = (before = {}, after = {}) => newsOfCluster(before, after).map(({ type, reason }) => `${type} ${reason}`);
+  const news = (before = {}, after = {}) =>
+    eventsOfCluster(before, after).map(({ type, reason }) => `${type} ${reason}`);
   expect([news(good, bad), news(bad, bad), news(bad, good)]).toEqual([
     ["Warning ArchiverSilent"],
     [],

@@ -37,7 +37,7 @@ function statusOf(live: LiveBackup, over: Partial<BackupObservation> = {}) {
   });
 }
 
-const saidOf = (...call: Parameters<typeof statusOf>) =>
+const reportedBackupOf = (...call: Parameters<typeof statusOf>) =>
   statusOf(...call)
     .conditions?.map(({ type, status, reason }) => `${type}=${status} ${reason}`)
     .at(-1);
@@ -59,12 +59,12 @@ test("a backup of an earlier cluster of the name is not taken again", () => {
 test("beyond the limit the newest wait, so no older one is released", () => {
   const siblings = Array.from({ length: MAX_NAMED_BACKUPS + 1 }, (_, index) => backupOf(MAX_NAMED_BACKUPS - index));
   expect(planHolds(siblings, cluster, { backups: [], isHeldKnown: true })?.at(-1)?.id).toBe(`${MAX_NAMED_BACKUPS - 1}`);
-  expect(saidOf(backupOf(MAX_NAMED_BACKUPS), { siblings })).toBe("Reconciling=True TooManyBackups");
+  expect(reportedBackupOf(backupOf(MAX_NAMED_BACKUPS), { siblings })).toBe("Reconciling=True TooManyBackups");
 });
 
 test("a backup says what it waits for", () => {
-  expect(saidOf(backupOf(1), { cluster: undefined })).toBe("Reconciling=True ClusterNotFound");
-  expect(saidOf(backupOf(1), { cluster: observe().live })).toBe("Reconciling=True BackupNotConfigured");
+  expect(reportedBackupOf(backupOf(1), { cluster: undefined })).toBe("Reconciling=True ClusterNotFound");
+  expect(reportedBackupOf(backupOf(1), { cluster: observe().live })).toBe("Reconciling=True BackupNotConfigured");
   const pending = statusOf(backupOf(1), { known: known({ problem: { reason: "X", message: "no such table" } }) });
   expect(pending.conditions?.[0]).toMatchObject({
     status: "Unknown",
@@ -89,7 +89,7 @@ test("a ready backup outlives its managers and its cluster, and ends only when t
   for (const over of [{}, { known: known() }, { cluster: undefined }])
     expect(statusOf(backupOf(1, ready), over)).toEqual(ready);
   const failed = statusOf(backupOf(1, ready), { known: known({ state: "failed" }) });
-  expect(saidOf(backupOf(1, failed))).toBe("Stalled=True BackupFailed");
+  expect(reportedBackupOf(backupOf(1, failed))).toBe("Stalled=True BackupFailed");
 });
 
 test("a recorded moment shows before the backup is ready, and neither new metadata nor a new cluster replaces it", () => {
@@ -98,7 +98,7 @@ test("a recorded moment shows before the backup is ready, and neither new metada
   expect(planHolds([backupOf(1, status)], cluster, { backups: [], isHeldKnown: false })).toEqual([
     { id: "1", name: "b1", timeMs: NOW_MS },
   ]);
-  expect(saidOf(backupOf(1, { ...status, clusterID: "f".repeat(32) }))).toBe("Stalled=True BackupFailed");
+  expect(reportedBackupOf(backupOf(1, { ...status, clusterID: "f".repeat(32) }))).toBe("Stalled=True BackupFailed");
 });
 
 test("a backup whose moment is later than its creation says so", () => {

@@ -125,8 +125,8 @@ test.each<[string, Scene, string]>([
   ["the same after its restore began", { known: tableOf(""), status: { restore: { phase: "Running" } } }, "closed"],
   ["a completed restore in a new cluster, whose archive is gone", { restore: {}, status: COMPLETED }, "open"],
 ])("what the managers get for %s", (_what, scene, expected) => {
-  const { desired, unfinished } = planTable(seen(scene), hashPassword);
-  expect(desired ? (desired.spec.restore ? "closed" : "open") : unfinished?.reason).toBe(expected);
+  const { desired, blocker } = planTable(seen(scene), hashPassword);
+  expect(desired ? (desired.spec.restore ? "closed" : "open") : blocker?.reason).toBe(expected);
 });
 
 test.each([

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { planCluster } from "../../../../../operator/controllers/cluster/core/plan-cluster.ts";
 import type { ClusterObservation } from "../../../../../operator/controllers/core/cluster-observation.ts";
-import { firstUnfinished } from "../../../../../operator/controllers/core/task.ts";
+import { chooseBlocker } from "../../../../../operator/controllers/core/task.ts";
 import { base64, hashPassword, leads, observe, settings } from "../../../../support/operator/cluster-observations.ts";
 
 const fresh = { clusterId: "", clusterSecret: "", adminSecret: "" };
@@ -25,7 +25,7 @@ test.each([
   expect(plan({ ...see("old"), manager }).desired).toBeUndefined();
   expect(plan({ ...see(""), manager }).desired?.spec.adminPasswordHashes).toEqual(["hash of password of admin"]);
   const torn = plan(see("old\n"));
-  expect([torn.desired, firstUnfinished(torn.outcomes)?.message]).toEqual([
+  expect([torn.desired, chooseBlocker(torn.outcomes)?.message]).toEqual([
     undefined,
     expect.stringMatching(/-previous in Secret .* has a line break/),
   ]);

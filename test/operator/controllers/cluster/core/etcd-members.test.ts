@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { planCluster } from "../../../../../operator/controllers/cluster/core/plan-cluster.ts";
 import type { ClusterObservation, Pod } from "../../../../../operator/controllers/core/cluster-observation.ts";
-import { firstUnfinished } from "../../../../../operator/controllers/core/task.ts";
+import { chooseBlocker } from "../../../../../operator/controllers/core/task.ts";
 import { metadataLostText, wrongClusterText } from "../../../../../operator/manager/core/store-refusal.ts";
 import { encodeReport } from "../../../../../operator/manager/member/member-report.ts";
 import {
@@ -87,7 +87,7 @@ describe("members of the cluster's etcd", () => {
     ["lx+", "Wait", "EtcdMemberLost", /demo-etcd-0/],
     ["l", "Fail", "EtcdQuorumLost", /1 of 1 .*keep data-demo-nodes-\*/],
   ])("%s: %s %s", (states, kind, reason, message) => {
-    expect(firstUnfinished(plan(states).outcomes)).toMatchObject({
+    expect(chooseBlocker(plan(states).outcomes)).toMatchObject({
       kind,
       reason,
       message: expect.stringMatching(message),
@@ -97,7 +97,7 @@ describe("members of the cluster's etcd", () => {
   test.each<[string, Partial<ClusterObservation>, string, string, RegExp]>([
     [
       "cannot be reached",
-      { manager: { kind: "Away", code: "StoreUnavailable", message: "etcd at http://x:2379 does not answer" } },
+      { manager: { kind: "Unavailable", code: "StoreUnavailable", message: "etcd at http://x:2379 does not answer" } },
       "Retry",
       "EtcdUnavailable",
       /http:\/\/x:2379/,
@@ -118,7 +118,7 @@ describe("members of the cluster's etcd", () => {
     ],
     ["has no room", { manager: leads(3, { storeFault: "etcd's room is used up" }) }, "Retry", "EtcdNoSpace", /used up/],
   ])("a store that %s", (_what, over, kind, reason, message) => {
-    expect(firstUnfinished(plan("+++", over).outcomes)).toMatchObject({
+    expect(chooseBlocker(plan("+++", over).outcomes)).toMatchObject({
       kind,
       reason,
       message: expect.stringMatching(message),
@@ -129,15 +129,15 @@ describe("members of the cluster's etcd", () => {
     const ended = endedManager(metadataLostText("/p", "a".repeat(32)));
     const [status] = ended.status?.containerStatuses ?? [];
     const runs = { ...ended, status: { containerStatuses: [{ ...status, state: { running: {} } }] } } as unknown as Pod;
-    expect(firstUnfinished(plan("+++", { pods: [...readyPods("etcd", 3), runs] }).outcomes)).toMatchObject({
+    expect(chooseBlocker(plan("+++", { pods: [...readyPods("etcd", 3), runs] }).outcomes)).toMatchObject({
       reason: "ManagerUnavailable",
     });
   });
 
   test("one that crashes on its volume is made again, and looks again", () => {
-    expect(plan("+c+").remade).toMatchObject({ pod: { metadata: { name: "demo-etcd-1" } }, isBroken: true });
-    expect(plan("+l+").remade).toBeUndefined();
-    expect(plan("+++").remade).toBeUndefined();
+    expect(plan("+c+").recreate).toMatchObject({ pod: { metadata: { name: "demo-etcd-1" } }, isBroken: true });
+    expect(plan("+l+").recreate).toBeUndefined();
+    expect(plan("+++").recreate).toBeUndefined();
   });
 
   test("the metadata count as there once a manager has answered, whoever deletes the ConfigMap", () => {

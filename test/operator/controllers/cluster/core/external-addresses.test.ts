@@ -6,7 +6,7 @@ import { storedClusterSpec } from "../../../../../operator/api/v1alpha1/cluster/
 import { listCertifiedHosts } from "../../../../../operator/controllers/cluster/core/external-addresses.ts";
 import { planCluster } from "../../../../../operator/controllers/cluster/core/plan-cluster.ts";
 import type { ClusterObservation, Pod, Service } from "../../../../../operator/controllers/core/cluster-observation.ts";
-import { firstUnfinished } from "../../../../../operator/controllers/core/task.ts";
+import { chooseBlocker } from "../../../../../operator/controllers/core/task.ts";
 import { ClientCertificateReader } from "../../../../../operator/controllers/tls/client-certificate-reader.ts";
 import { issuedCertificate } from "../../../../../operator/resources/certificates.ts";
 import { TestAuthority } from "../../../../support/network/certificates.ts";
@@ -56,15 +56,15 @@ function look(spec: object, over: Partial<ClusterObservation> = {}, programVersi
   const release = { ...settings, programVersion };
   const fresh = { clusterId: "", clusterSecret: "", adminSecret: "" };
   const plan = planCluster({ observation, settings: release, fresh, hashPassword });
-  const unfinished = firstUnfinished(plan.outcomes);
-  const status = clusterStatusOf({ observation, plan, settings: release, unfinished });
+  const blocker = chooseBlocker(plan.outcomes);
+  const status = clusterStatusOf({ observation, plan, settings: release, blocker });
   const ofKind = (kind: string) =>
     plan.children.filter(({ resource }) => resource.kind === kind).map(({ object }) => object);
   return {
     observation,
     plan,
     status,
-    unfinished,
+    blocker,
     ofKind,
     addresses: plan.desired?.spec.external?.addresses,
     nodeServices: ofKind("Service").filter(({ metadata }) => metadata.labels?.["pika.io/node"]),
@@ -123,7 +123,7 @@ describe("Services", () => {
       targetOf("LoadBalancer", { manager: behind }),
       targetOf("LoadBalancer", { manager: managerWith(OF_BALANCERS, { featureLevel: 2 }) }),
       targetOf("LoadBalancer", { manager: managerWith(OF_BALANCERS) }),
-      targetOf("LoadBalancer", { manager: { kind: "Away", message: "" }, services: [switched] }),
+      targetOf("LoadBalancer", { manager: { kind: "Unavailable", message: "" }, services: [switched] }),
     ]).toEqual([6379, 6379, 6379, 6379, 9224, 9224]);
   });
 
@@ -206,7 +206,7 @@ describe("the status", () => {
     const first = look(announcing(BALANCED), { ...over, openTables: ["default"] });
     expect(first.condition("AccessAtRisk")?.message).toContain("without a password (default)");
     const live = { ...first.observation.live, status: first.status };
-    const next = look(announcing(BALANCED), { live, manager: { kind: "Away", message: "" } });
+    const next = look(announcing(BALANCED), { live, manager: { kind: "Unavailable", message: "" } });
     expect(next.status.externalAddresses).toHaveLength(3);
     for (const type of ["AccessAtRisk", "AddressesAnnounced"])
       expect(next.condition(type)).toEqual(first.condition(type));
@@ -229,9 +229,9 @@ describe("refusals", () => {
     [{ ...PORTED, annotations: { a: "{machine}" } }, {}, /\.annotations: the value of a has/],
     [{ ...PORTED, loadBalancerClass: "c" }, {}, /\.loadBalancerClass needs the type LoadBalancer/],
   ])("%j with the nodes %j", (announce, nodes, message) => {
-    const { unfinished, plan } = look(announcing(announce, { nodes }));
-    expect(unfinished).toMatchObject({ kind: "Fail", reason: "InvalidSpec", message: expect.stringMatching(message) });
-    expect(unfinished?.message).toMatch(/^spec\.service\.announce\./);
+    const { blocker, plan } = look(announcing(announce, { nodes }));
+    expect(blocker).toMatchObject({ kind: "Fail", reason: "InvalidSpec", message: expect.stringMatching(message) });
+    expect(blocker?.message).toMatch(/^spec\.service\.announce\./);
     expect(plan.children).toEqual([]);
   });
 
@@ -244,7 +244,7 @@ describe("refusals", () => {
 
   test("a cluster of 0.2.0, and one that is held below feature level 3", () => {
     const refusals = [look(announcing(PORTED), {}, "0.2.0"), look(announcing(PORTED, { featureLevel: "2" }))];
-    expect(refusals.map(({ unfinished }) => `${unfinished?.reason}: ${unfinished?.message}`)).toEqual([
+    expect(refusals.map(({ blocker }) => `${blocker?.reason}: ${blocker?.message}`)).toEqual([
       expect.stringMatching(/^NotSupported: spec.service.announce came with version 0.3.0/),
       expect.stringMatching(/^NotSupported: spec.service.announce: it needs feature level 3/),
     ]);
@@ -258,8 +258,8 @@ describe("refusals", () => {
     const stored = announcing(announce, { nodes: { replicas: 5 } });
     const spec = storedClusterSpec.parse(stored);
     expect(spec.nodes.replicas).toBe(5);
-    const { unfinished } = look({}, { spec, live: { ...observe().live, spec: stored } });
-    expect(unfinished).toMatchObject({ reason: "InvalidSpec", message: expect.stringContaining(words) });
+    const { blocker } = look({}, { spec, live: { ...observe().live, spec: stored } });
+    expect(blocker).toMatchObject({ reason: "InvalidSpec", message: expect.stringContaining(words) });
   });
 });
 
@@ -271,7 +271,7 @@ describe("TLS", () => {
       const { dnsNames, ipAddresses } = issuedCertificate(PLACE, { issuerRef }, hosts).spec as Record<string, string[]>;
       return [dnsNames?.filter((name) => name.endsWith(".com")), ipAddresses];
     };
-    const away = { manager: { kind: "Away", message: "" } } as const;
+    const away = { manager: { kind: "Unavailable", message: "" } } as const;
     const names = ["r0.com", "r1.com", "r2.com"];
     expect(specOf({ ...BALANCED, hostTemplate: "r{ordinal}.com" }, away)).toEqual([names, undefined]);
     expect(specOf({ ...BALANCED, hostTemplate: "{name}.com" }, away)).toEqual([[], undefined]);

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { planCluster } from "../../../../../operator/controllers/cluster/core/plan-cluster.ts";
 import type { ClusterObservation } from "../../../../../operator/controllers/core/cluster-observation.ts";
-import { firstUnfinished } from "../../../../../operator/controllers/core/task.ts";
+import { chooseBlocker } from "../../../../../operator/controllers/core/task.ts";
 import {
   base64,
   CLUSTER_ID,
@@ -23,7 +23,7 @@ function plan(observation: ClusterObservation) {
 
 function statusOf(observation: ClusterObservation) {
   const made = plan(observation);
-  return clusterStatusOf({ observation, plan: made, settings, unfinished: firstUnfinished(made.outcomes) });
+  return clusterStatusOf({ observation, plan: made, settings, blocker: chooseBlocker(made.outcomes) });
 }
 
 function conditionsOf(observation: ClusterObservation): Record<string, string> {
@@ -31,7 +31,7 @@ function conditionsOf(observation: ClusterObservation): Record<string, string> {
 }
 
 function reasonOf(observation: ClusterObservation) {
-  const result = firstUnfinished(plan(observation).outcomes);
+  const result = chooseBlocker(plan(observation).outcomes);
   return result && [result.kind, result.reason];
 }
 
@@ -121,7 +121,7 @@ describe("a new cluster", () => {
     const saidLast = (underReplicated: number) => {
       const observation = observe();
       const status = { ...observation.live.status, slots: { ...slots(underReplicated), migrating: 0, summary: "" } };
-      const manager = { kind: "Away", message: "just elected", isBrief: true } as const;
+      const manager = { kind: "Unavailable", message: "just elected", isBrief: true } as const;
       return budget({ live: { ...observation.live, status }, manager });
     };
     expect(saidLast(1)).toEqual({ ...others, "demo-nodes": 0 });
@@ -397,9 +397,9 @@ test.each([
   ["secret\n", "has a line break"],
 ])("an administrator's password that a hand made %j is refused, and not told to anybody", (password, fault) => {
   const now = running({}, { adminSecret: base64(password) });
-  expect(firstUnfinished(plan(now).outcomes)).toMatchObject({ kind: "Wait", reason: "SecretInvalid" });
-  expect(JSON.stringify(firstUnfinished(plan(now).outcomes))).toContain(`password in Secret demo-admin`);
-  expect(JSON.stringify(firstUnfinished(plan(now).outcomes))).toContain(fault);
+  expect(chooseBlocker(plan(now).outcomes)).toMatchObject({ kind: "Wait", reason: "SecretInvalid" });
+  expect(JSON.stringify(chooseBlocker(plan(now).outcomes))).toContain(`password in Secret demo-admin`);
+  expect(JSON.stringify(chooseBlocker(plan(now).outcomes))).toContain(fault);
   expect(plan(now).desired).toBeUndefined();
 });
 
@@ -410,7 +410,7 @@ test("a spec that cannot be done leaves what runs alone, but for certificates th
   );
   const late = { ...now, nowMs: now.nowMs + 60 * 86_400_000 };
   const made = plan(late);
-  expect(firstUnfinished(made.outcomes)).toMatchObject({ kind: "Fail", reason: "NotSupported" });
+  expect(chooseBlocker(made.outcomes)).toMatchObject({ kind: "Fail", reason: "NotSupported" });
   expect(made.certificates?.steps.map(({ role }) => role)).toEqual(["etcd", "manager", "node", "operator"]);
   expect(new Set(made.children.map(({ resource }) => resource.kind))).toEqual(new Set(["PodDisruptionBudget"]));
   const budget = made.children.find(({ object }) => object.metadata.name === "demo-nodes");
@@ -422,7 +422,7 @@ test("another cluster's volume beside it leaves what runs alone, too, but for ce
   const metadata = { name: "data-demo-nodes-7", annotations: { "pika.io/cluster-id": "a".repeat(32) } };
   const now = running({}, { claims: [{ metadata }] as never });
   const made = plan({ ...now, nowMs: now.nowMs + 60 * 86_400_000 });
-  expect(firstUnfinished(made.outcomes)).toMatchObject({ kind: "Wait", reason: "AdoptionMismatch" });
+  expect(chooseBlocker(made.outcomes)).toMatchObject({ kind: "Wait", reason: "AdoptionMismatch" });
   expect(made.certificates?.steps).toHaveLength(4);
   expect(new Set(made.children.map(({ resource }) => resource.kind))).toEqual(new Set(["PodDisruptionBudget"]));
   expect(made).toMatchObject({ desired: undefined, spread: undefined, update: undefined, claims: [], removals: [] });
@@ -432,14 +432,14 @@ test("a spec that cannot be done of a cluster of which nothing runs makes nothin
   for (const over of [{ clusterSecret: undefined, adminSecret: undefined }, {}]) {
     const made = plan(observe({ featureLevel: "9" }, over));
     expect(made).toMatchObject({ blueprint: undefined, certificates: undefined, children: [] });
-    expect(firstUnfinished(made.outcomes)).toMatchObject({ kind: "Fail", reason: "NotSupported" });
+    expect(chooseBlocker(made.outcomes)).toMatchObject({ kind: "Fail", reason: "NotSupported" });
   }
 });
 
 test("an operator that sees an older spec than the managers were told of makes nothing of it, but certificates", () => {
   const now = running();
   const { manager, live } = now;
-  if (manager.kind === "Away") throw new Error("a manager leads");
+  if (manager.kind === "Unavailable") throw new Error("a manager leads");
   const cluster = {
     ...manager.cluster,
     owner: live.metadata.uid ?? "",
@@ -469,7 +469,7 @@ test("an option that the cluster's version does not know is refused: its nodes w
     const observation = running({ version, nodes: { replicas: 3, config: { memoryBytes: "2Gi" } } });
     return planCluster({ observation, settings: newer, fresh, hashPassword });
   };
-  expect(firstUnfinished(planOf("0.1.0").outcomes)).toEqual({
+  expect(chooseBlocker(planOf("0.1.0").outcomes)).toEqual({
     kind: "Fail",
     reason: "InvalidSpec",
     message:
@@ -484,7 +484,7 @@ test("compression is a flag only where it is set, and needs version 0.6.0", () =
     return planCluster({ observation, settings: { ...settings, programVersion: "0.6.0" }, fresh, hashPassword });
   };
   const refusalOf = (version: string, compression: string) =>
-    firstUnfinished(planOf(version, { compression }).outcomes)?.message;
+    chooseBlocker(planOf(version, { compression }).outcomes)?.message;
   expect(planOf("0.6.0", {}).blueprint?.nodeFlags).toEqual({});
   expect(planOf("0.6.0", { compression: "zstd" }).blueprint?.nodeFlags).toEqual({ compression: "zstd" });
   expect(refusalOf("0.5.0", "zstd")).toContain("spec.nodes.config.compression came with version 0.6.0");

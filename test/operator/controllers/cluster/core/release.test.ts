@@ -8,7 +8,7 @@ import { type ClusterPlan, planCluster } from "../../../../../operator/controlle
 import { findVersionFault, releaseOf } from "../../../../../operator/controllers/cluster/core/release.ts";
 import type { StatefulSet } from "../../../../../operator/controllers/core/cluster-observation.ts";
 import type { OperatorSettings } from "../../../../../operator/controllers/core/settings.ts";
-import { firstUnfinished } from "../../../../../operator/controllers/core/task.ts";
+import { chooseBlocker } from "../../../../../operator/controllers/core/task.ts";
 import { STATEFUL_SETS } from "../../../../../operator/resources/kinds.ts";
 import {
   CLUSTER_ID,
@@ -88,8 +88,8 @@ test("a newer operator renews no pod of a cluster that 0.1.0 made, and gives non
   const observation = { ...clusterOf({}, status), sets, pods, manager: leads(3) };
   const fresh = { clusterId: "f".repeat(32), clusterSecret: "c", adminSecret: "a" };
   const plan = planCluster({ observation, settings: NEWER, fresh, hashPassword });
-  expect(firstUnfinished(plan.outcomes)).toBeUndefined();
-  expect(plan).toMatchObject({ update: { outdatedCount: 0 }, remade: undefined, desired: undefined, claims: [] });
+  expect(chooseBlocker(plan.outcomes)).toBeUndefined();
+  expect(plan).toMatchObject({ update: { outdatedCount: 0 }, recreate: undefined, desired: undefined, claims: [] });
   const planned = plan.children.flatMap(({ resource, object }) => (resource === STATEFUL_SETS ? [object] : []));
   const outlineOf = ({ spec }: Pick<StatefulSet, "spec">) => {
     const { replicas, updateStrategy, volumeClaimTemplates, template } = spec ?? {};
@@ -137,12 +137,12 @@ describe("a version that is newer than the operator", () => {
     const fresh = { clusterId: "f".repeat(32), clusterSecret: "c", adminSecret: "a" };
     const plan: ClusterPlan = planCluster({ observation, settings, fresh, hashPassword });
     expect(plan).toMatchObject({ blueprint: undefined, children: [], desired: undefined });
-    const unfinished = firstUnfinished(plan.outcomes);
-    expect(unfinished).toMatchObject({ kind: "Fail", reason: "UnsupportedVersion" });
-    const status = clusterStatusOf({ observation, plan, settings, unfinished });
+    const blocker = chooseBlocker(plan.outcomes);
+    expect(blocker).toMatchObject({ kind: "Fail", reason: "UnsupportedVersion" });
+    const status = clusterStatusOf({ observation, plan, settings, blocker });
     expect(status).toMatchObject({ version: "0.1.0", images: IMAGES });
     const never = clusterOf({ version: "0.2.0" }, {});
-    const statusOfNew = clusterStatusOf({ observation: never, plan, settings, unfinished });
+    const statusOfNew = clusterStatusOf({ observation: never, plan, settings, blocker });
     expect([statusOfNew.version, statusOfNew.images]).toEqual([undefined, undefined]);
   });
 });
@@ -154,9 +154,9 @@ test("a spec that is refused for something else goes to no version: who takes it
   );
   const fresh = { clusterId: "f".repeat(32), clusterSecret: "c", adminSecret: "a" };
   const plan = planCluster({ observation, settings: NEWER, fresh, hashPassword });
-  const unfinished = firstUnfinished(plan.outcomes);
-  expect(unfinished).toMatchObject({ reason: "NotSupported" });
-  const status = clusterStatusOf({ observation, plan, settings: NEWER, unfinished });
+  const blocker = chooseBlocker(plan.outcomes);
+  expect(blocker).toMatchObject({ reason: "NotSupported" });
+  const status = clusterStatusOf({ observation, plan, settings: NEWER, blocker });
   expect(status).toMatchObject({ version: "0.1.0", images: IMAGES });
 });
 

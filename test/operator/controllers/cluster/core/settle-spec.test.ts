@@ -11,7 +11,7 @@ import {
 } from "../../../../../operator/controllers/cluster/core/settle-spec.ts";
 import { findSecretFault } from "../../../../../operator/controllers/cluster/core/validate-cluster.ts";
 import type { ClusterObservation, LiveCluster } from "../../../../../operator/controllers/core/cluster-observation.ts";
-import { firstUnfinished } from "../../../../../operator/controllers/core/task.ts";
+import { chooseBlocker } from "../../../../../operator/controllers/core/task.ts";
 import * as scenes from "../../../../support/operator/cluster-observations.ts";
 import { clusterStatusOf } from "../../../../support/operator/reconciles.ts";
 
@@ -36,7 +36,7 @@ function look(settled: SettledSpec, over: Partial<ClusterObservation> = {}) {
   const pods = [...readyPods("etcd", 3), ...readyPods("manager", 3), ...readyPods("node", 3)];
   const observation = observe({}, { ...settled, pods, manager: leads(3), ...over });
   const plan = planCluster({ observation, settings, fresh, hashPassword });
-  const status = clusterStatusOf({ observation, plan, settings, unfinished: firstUnfinished(plan.outcomes) });
+  const status = clusterStatusOf({ observation, plan, settings, blocker: chooseBlocker(plan.outcomes) });
   const condition = (type: string) => status.conditions?.find((each) => each.type === type);
   return { observation, plan, status, condition };
 }

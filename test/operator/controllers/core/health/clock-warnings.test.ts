@@ -23,7 +23,7 @@ test("a wrong clock is named once, whatever its offset does, and the cluster sta
   const before = cluster.status;
   cluster.next(wrong(590_000));
   expect(isWritten(before, cluster.status)).toBe(true);
-  cluster.next({ manager: { kind: "Away", message: "" } });
+  cluster.next({ manager: { kind: "Unavailable", message: "" } });
   expect(cluster.states("ClockSkewed")).toEqual(["True ClockWrong"]);
   cluster.next(wrong(300_000, 2));
   expect(cluster.message("ClockSkewed")).toContain("cannot tell which clock is right");

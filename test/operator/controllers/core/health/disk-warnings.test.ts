@@ -51,7 +51,7 @@ test("the warning outlasts a restart of its node and an absence of the managers"
   const events = [
     ...cluster.next(withSecond(node(1, disk("Low"), { isAlive: false }))),
     ...cluster.next(withSecond(node(1, {}, { isReady: false }))),
-    ...cluster.next({ manager: { kind: "Away", message: "" } }),
+    ...cluster.next({ manager: { kind: "Unavailable", message: "" } }),
     ...cluster.next(withSecond(node(1, disk("Low")))),
   ];
   expect(events.filter((event) => event.includes("Disk"))).toEqual([]);

@@ -3,7 +3,7 @@ import type { TableReply } from "../../../../../node/meta/api/manager-api.ts";
 import { healthOfTable } from "../../../../../operator/controllers/core/health/health.ts";
 import { type ReportedStatus, reportedPartOf } from "../../../../../operator/controllers/core/health/notices.ts";
 import { warningsOfTable } from "../../../../../operator/controllers/core/health/warnings.ts";
-import { newsOfTable } from "../../../../../operator/controllers/status/core/news.ts";
+import { eventsOfTable } from "../../../../../operator/controllers/status/core/status-events.ts";
 import type { TableObservation } from "../../../../../operator/controllers/table/core/table-observation.ts";
 import { describeUneven } from "../../../../../operator/manager/insight/core/uneven-range.ts";
 import { tableReply } from "../../../../console/server/core/snapshots.ts";
@@ -26,11 +26,11 @@ test("an uneven range is one warning, also over an outage and an election of the
   let status: ReportedStatus = { conditions: [] };
   const news = replies.map((known) => {
     const before = status;
-    const manager = known ? leads(3) : { kind: "Away" };
+    const manager = known ? leads(3) : { kind: "Unavailable" };
     const observation = { live: { status }, spec: {}, manager } as unknown as TableObservation;
     const report = warningsOfTable(observation, known, healthOfTable(observation, known));
     status = { conditions: report.conditions, ...reportedPartOf(before, report) };
-    return newsOfTable(before, status, report.notices);
+    return eventsOfTable(before, status, report.notices);
   });
   const warning = (reason: string, command: string) => [
     { type: "Warning", reason, message: expect.stringMatching(`slot 3 .*\`kubectl pika ${command} t1\``) },

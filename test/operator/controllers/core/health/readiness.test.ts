@@ -3,7 +3,7 @@
 import { describe, expect, test } from "vitest";
 import type { NodeReply, TableReply } from "../../../../../node/meta/api/manager-api.ts";
 import { tableSpec } from "../../../../../operator/api/v1alpha1/pika-table.ts";
-import { firstUnfinished, retry } from "../../../../../operator/controllers/core/task.ts";
+import { chooseBlocker, retry } from "../../../../../operator/controllers/core/task.ts";
 import { planTable } from "../../../../../operator/controllers/table/core/plan-table.ts";
 import type { TableObservation } from "../../../../../operator/controllers/table/core/table-observation.ts";
 import {
@@ -51,7 +51,7 @@ describe("a cluster that was ready", () => {
 
   test("names them before an error of the operator, which keeps its reason", () => {
     const { plan } = reconcile({ manager: unled });
-    expect(firstUnfinished(plan?.outcomes ?? [], retry("Forbidden", "may not patch"))).toMatchObject({
+    expect(chooseBlocker(plan?.outcomes ?? [], retry("Forbidden", "may not patch"))).toMatchObject({
       reason: "Forbidden",
       message: expect.stringMatching(/^table orders: 256 of 256 .*; may not patch$/),
     });
@@ -99,8 +99,8 @@ describe("a table that was ready", () => {
     const { desired } = planTable(observation, hashPassword);
     const known = { name: "orders", ...desired, replicas: 2, isReady: false, notes: [], ...over } as TableReply;
     const spec = tableSpec.parse({ ...given, ...edit });
-    const { unfinished } = planTable({ ...observation, spec, manager: { ...manager, tables: [known] } }, hashPassword);
-    return `${unfinished?.reason}: ${unfinished?.message}`;
+    const { blocker } = planTable({ ...observation, spec, manager: { ...manager, tables: [known] } }, hashPassword);
+    return `${blocker?.reason}: ${blocker?.message}`;
   }
   const behind = ["demo-nodes-0"];
 

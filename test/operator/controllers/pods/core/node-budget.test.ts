@@ -25,7 +25,7 @@ function budgetWith(readySeconds: number | undefined, manager: ClusterObservatio
 
 const members = (...over: Partial<NodeReply>[]) =>
   leads(3, { members: [0, 1, 2].map((i) => memberReply(`demo-nodes-${i}`, over[i])) });
-const AWAY = observe().manager;
+const NONE_READY = observe().manager;
 
 test.each<[string, number | undefined, ClusterObservation["manager"], number]>([
   ["is not ready yet", undefined, members(), 0],
@@ -34,8 +34,8 @@ test.each<[string, number | undefined, ClusterObservation["manager"], number]>([
   ["is reached by all peers", 5, members(), 1],
   ["is reached by all peers that live", 5, members({ isAlive: false, unreachablePeers: [NEW] }), 1],
   ["has not been reached for five minutes", 300, members({ unreachablePeers: [NEW] }), 1],
-  ["has just become ready without a manager", 30, AWAY, 0],
-  ["has been ready for a minute without a manager", 60, AWAY, 1],
+  ["has just become ready without a manager", 30, NONE_READY, 0],
+  ["has been ready for a minute without a manager", 60, NONE_READY, 1],
 ])("the next drain while the last one's pod %s", (_, readySeconds, manager, allowed) => {
   expect(budgetWith(readySeconds, manager)).toBe(allowed);
 });

@@ -16,7 +16,7 @@ import { Reconciles } from "../../../../support/operator/reconciles.ts";
 
 const LEVEL: EngineReport = { engine: "LevelDB" };
 const ROCKS: EngineReport = { engine: "RocksDB" };
-const AWAY = { kind: "Away", message: "no manager is ready" } as const;
+const NONE_READY = { kind: "Unavailable", message: "no manager is ready" } as const;
 const HOUR_MS = 3_600_000;
 
 function clusterWith(engine?: string): Reconciles {
@@ -63,14 +63,14 @@ describe("the flag", () => {
     expect(nodeSetOf(cluster).spec?.template).toEqual(before.spec?.template);
     expect(cluster.states("EngineApplied")).toEqual(["False WaitingForFeatureLevel"]);
     expect(cluster.plan?.outcomes.at(-1)?.result).toMatchObject({ reason: "WaitingForFeatureLevel" });
-    cluster.next({ sets: [before], manager: AWAY });
+    cluster.next({ sets: [before], manager: NONE_READY });
     expect(flagOf(cluster)).toBeUndefined();
     cluster.next({ sets: [before], manager: managerOf(3, LEVEL, LEVEL, LEVEL) });
     expect(flagOf(cluster)).toBe("rocksdb");
     const after = nodeSetOf(cluster);
     const hashOf = (set: StatefulSet): unknown => set.spec?.template.metadata?.annotations?.[INPUT_HASH];
     expect(hashOf(after)).not.toBe(hashOf(before));
-    for (const manager of [AWAY, managerOf(3, ROCKS, null, null), managerOf(3, ROCKS, ROCKS, ROCKS)]) {
+    for (const manager of [NONE_READY, managerOf(3, ROCKS, null, null), managerOf(3, ROCKS, ROCKS, ROCKS)]) {
       cluster.next({ sets: [after], manager });
       expect(nodeSetOf(cluster).spec?.template).toEqual(after.spec?.template);
     }
@@ -167,7 +167,7 @@ describe("a node that converts", () => {
     expect(cluster.status.nodes?.converting).toEqual(["demo-nodes-2"]);
     const conditions = (cluster.status.conditions ?? []).map((condition) => ({ ...condition, message: "reworded" }));
     cluster.status = { ...cluster.status, conditions };
-    next(1, AWAY);
+    next(1, NONE_READY);
     next(2, managerOf(3, LEVEL, LEVEL, null));
     expect(cluster.states("Reconciling")).toEqual(["True ConvertingEngine"]);
   });
@@ -201,7 +201,7 @@ test("each blocker is a line of the condition and one Warning event", () => {
     cluster.next({ manager }).filter((event) => event.startsWith("Warning"));
   expect(warnings(managerOf(3, LEVEL, LEVEL, full))).toEqual(["Warning EngineBlocked"]);
   expect(cluster.states("EngineApplied")).toEqual(["False ConvertingEngine"]);
-  expect(warnings(AWAY)).toEqual([]);
+  expect(warnings(NONE_READY)).toEqual([]);
   expect(warnings(managerOf(3, ROCKS, full, full))).toEqual(["Warning EngineBlocked"]);
   expect(cluster.states("EngineApplied")).toEqual(["False EngineBlocked"]);
   expect(cluster.message("EngineApplied")).toMatch(
@@ -218,6 +218,6 @@ test("RocksDB is recommended at level 3 until the spec names an engine", () => {
   expect(cluster.states("Ready")).toEqual(ready);
   expect(cluster.message("EngineRecommended")).toMatch(/2 of 3 nodes.*checksums.*spec\.nodes\.storage\.engine/);
   cluster.spec = clusterWith("LevelDB").spec;
-  cluster.next({ manager: AWAY });
+  cluster.next({ manager: NONE_READY });
   expect(cluster.states("EngineRecommended")).toEqual([undefined]);
 });

@@ -237,7 +237,7 @@ describe("nothing is drained or retired", () => {
   });
 
   test("while no manager leads", () => {
-    const over = { manager: { kind: "Away", message: "" } };
+    const over = { manager: { kind: "Unavailable", message: "" } };
     const blocked = "no manager can report its replicas";
     expect(planOf(scene({ replicas: 3, size: 5, members: [], over }))).toEqual({ nodes: 5, steps: [], blocked });
     expect(planOf(scene({ replicas: 5, size: 5, members: [], over }))).toEqual({ nodes: 5, steps: [] });

@@ -4,7 +4,7 @@ import type {
   Pod,
   StatefulSet,
 } from "../../../../../operator/controllers/core/cluster-observation.ts";
-import { retry, type Unfinished } from "../../../../../operator/controllers/core/task.ts";
+import { type Blocker, retry } from "../../../../../operator/controllers/core/task.ts";
 import { planUpdate } from "../../../../../operator/controllers/pods/core/plan-update.ts";
 import type { ClusterBlueprint } from "../../../../../operator/resources/cluster-blueprint.ts";
 import { inputHash } from "../../../../../operator/resources/pod-inputs.ts";
@@ -55,7 +55,7 @@ interface Changes {
   readonly spec?: object;
   /** Pods that a newer template than theirs exists for, whatever their inputs. */
   readonly behind?: readonly string[];
-  readonly hold?: Unfinished;
+  readonly restartBlocker?: Blocker;
   /** When `kubectl rollout restart` was asked for, of all StatefulSets, and up to which time nobody does anything for it. */
   readonly restart?: { readonly at: string; readonly since?: string };
   /** Pods that were made after that. */
@@ -74,7 +74,7 @@ function plan({
   missing = [],
   open = [],
   spec = {},
-  hold,
+  restartBlocker,
   restart,
   restarted = [],
   over = {},
@@ -115,7 +115,7 @@ function plan({
     },
     status: { observedGeneration: 2, currentRevision: "r1", updateRevision: "r2" },
   })) as unknown as StatefulSet[];
-  const plan = planUpdate({ ...bare, pods, sets, ...over }, blueprint, hold);
+  const plan = planUpdate({ ...bare, pods, sets, ...over }, blueprint, restartBlocker);
   const { reason } = plan.result.kind === "Complete" ? { reason: "" } : plan.result;
   const batch = plan.next?.batch?.candidates.map(({ metadata }) => metadata.name);
   return { reason, open: [...plan.openSets], next: plan.next?.pod.metadata.name, isBroken: plan.next?.isBroken, batch };
@@ -144,11 +144,15 @@ describe("a rolling update", () => {
   });
 
   test("keeps the StatefulSet closed, or closes it, while the pod whose turn it is may not go", () => {
-    const hold = retry("RestartUnsafe", "4 slots would have no leader");
+    const restartBlocker = retry("RestartUnsafe", "4 slots would have no leader");
     for (const open of [[], ["demo-nodes"]]) {
-      expect(plan({ old: NODES, open, hold })).toMatchObject({ reason: "RestartUnsafe", open: [], next: undefined });
+      expect(plan({ old: NODES, open, restartBlocker })).toMatchObject({
+        reason: "RestartUnsafe",
+        open: [],
+        next: undefined,
+      });
     }
-    const isGone = { old: NODES.slice(0, 2), missing: ["demo-nodes-2"], open: ["demo-nodes"], hold };
+    const isGone = { old: NODES.slice(0, 2), missing: ["demo-nodes-2"], open: ["demo-nodes"], restartBlocker };
     expect(plan(isGone)).toMatchObject({ reason: "Updating", open: ["demo-nodes"] });
   });
 
@@ -243,7 +247,7 @@ describe("a rolling update", () => {
     expect(plan({ old: NODES, open, over: { manager: behind } }).next).toBeUndefined();
     const lost = leads(3, { slots: { total: 8, withLeader: 7, underReplicated: 1, lost: 1 } });
     expect(plan({ old: NODES, open, over: { manager: lost } }).next).toBe("demo-nodes-2");
-    const away = { kind: "Away", message: "no manager is ready" } as const;
+    const away = { kind: "Unavailable", message: "no manager is ready" } as const;
     expect(plan({ old: NODES, open, over: { manager: away } }).next).toBeUndefined();
     expect(plan({ old: NODES, spec: { update: { paused: true } } })).toMatchObject({ reason: "", next: undefined });
   });

@@ -9,7 +9,7 @@ import type {
   ClusterStatus,
 } from "../../../../../operator/controllers/core/cluster-observation.ts";
 import { reportCluster } from "../../../../../operator/controllers/status/core/cluster-status.ts";
-import { newsOfCluster } from "../../../../../operator/controllers/status/core/news.ts";
+import { eventsOfCluster } from "../../../../../operator/controllers/status/core/status-events.ts";
 import { ClaimWatch } from "../../../../../operator/controllers/volumes/claim-watch.ts";
 import { GROWTH_REFUSED, LAST_GROWTH } from "../../../../../operator/controllers/volumes/core/growth-marks.ts";
 import { MEMBERS, ZONE_LABEL } from "../../../../../operator/resources/child-names.ts";
@@ -99,8 +99,8 @@ class Growing {
       refused: new Set(refused.map(({ claim }) => claim.metadata.name ?? "")),
       unchangedMs: this.#watch.watch("demo", this.claims),
     };
-    const { status } = reportCluster({ observation, plan, settings, unfinished: undefined, claims });
-    const news = newsOfCluster(this.status, status).filter(({ reason }) => reason === "NodesAdded");
+    const { status } = reportCluster({ observation, plan, settings, blocker: undefined, claims });
+    const news = eventsOfCluster(this.status, status).filter(({ reason }) => reason === "NodesAdded");
     this.events.push(...news.map(({ message }) => message));
     this.status = status;
   }

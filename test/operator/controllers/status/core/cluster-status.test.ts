@@ -4,9 +4,9 @@ import { describe, expect, test } from "vitest";
 import type { NodeReply, StatusReply } from "../../../../../node/meta/api/manager-api.ts";
 import { planCluster } from "../../../../../operator/controllers/cluster/core/plan-cluster.ts";
 import type { Claim, ClusterObservation } from "../../../../../operator/controllers/core/cluster-observation.ts";
-import { firstUnfinished } from "../../../../../operator/controllers/core/task.ts";
+import { chooseBlocker } from "../../../../../operator/controllers/core/task.ts";
 import { reportCluster } from "../../../../../operator/controllers/status/core/cluster-status.ts";
-import { newsOfCluster } from "../../../../../operator/controllers/status/core/news.ts";
+import { eventsOfCluster } from "../../../../../operator/controllers/status/core/status-events.ts";
 import { withTransitionTimes } from "../../../../../operator/kube/core/status-change.ts";
 import { nodeSetName } from "../../../../../operator/resources/child-names.ts";
 import {
@@ -26,8 +26,8 @@ const fresh = { clusterId: "f".repeat(32), clusterSecret: base64("new"), adminSe
 
 function look(observation: ClusterObservation) {
   const plan = planCluster({ observation, settings, fresh, hashPassword });
-  const unfinished = firstUnfinished(plan.outcomes);
-  const { status, notices } = reportCluster({ observation, plan, settings, unfinished });
+  const blocker = chooseBlocker(plan.outcomes);
+  const { status, notices } = reportCluster({ observation, plan, settings, blocker });
   const condition = (type: string) => {
     const found = status.conditions?.find((one) => one.type === type);
     return found && `${found.status} ${found.reason}: ${found.message}`;
@@ -98,7 +98,7 @@ describe("what is missing", () => {
 
   test("is a failure where the cluster was ready, and of an etcd that somebody else runs", () => {
     expect(words(ready("True", "Ready"))).toContain("Ready False EtcdUnavailable");
-    const manager = { kind: "Away", code: "StoreUnavailable", message: "refused" } as const;
+    const manager = { kind: "Unavailable", code: "StoreUnavailable", message: "refused" } as const;
     const external = { etcd: { external: { endpoints: ["https://etcd.example:2379"] } } };
     expect(words({ pods: readyPods("manager", 3), manager }, external)).toContain("Ready Unknown EtcdUnavailable");
     // What waits for a person is the reason for all that is not there.
@@ -212,7 +212,7 @@ describe("DataAtRisk", () => {
   ])("stays as it was told while %s, and is no news", (_, spec, over) => {
     const { before, after } = knowing(spec, over);
     expect(after.conditions).toContainEqual(told);
-    expect(newsOfCluster(before, after).map(({ reason }) => reason)).not.toContain("SlotsLost");
+    expect(eventsOfCluster(before, after).map(({ reason }) => reason)).not.toContain("SlotsLost");
     expect(look(observe(spec, over)).condition("DataAtRisk")).toBeUndefined();
   });
 
@@ -239,7 +239,7 @@ describe("an update that was begun is not told as done", () => {
     const before = { ...observation.live.status, nodes, conditions: [updating(reason)] };
     const after = look({ ...observation, live: { ...observation.live, status: before } }).status;
     expect(after.conditions).toContainEqual(updating(reason));
-    const news = newsOfCluster(before, after).map((one) => one.reason);
+    const news = eventsOfCluster(before, after).map((one) => one.reason);
     expect(news.filter((told) => ["Updated", "OptionsApplied"].includes(told))).toEqual([]);
     return after;
   };
@@ -289,7 +289,7 @@ describe("storageBytes", () => {
 
   test("is told first when all nodes have come, and then whoever is missing", () => {
     const two = manager([1000, 1000]);
-    if (two.kind === "Away") throw new Error("it leads");
+    if (two.kind === "Unavailable") throw new Error("it leads");
     const status = { ...two.status, nodes: { ...two.status.nodes, desired: 3 } };
     const waiting = { ...two, status };
     expect(look(observe({}, { manager: waiting })).status.storageBytes).toBeUndefined();
@@ -340,10 +340,10 @@ test("an administrator's password that may not be what its writer meant is named
     /spec\.auth\.adminSecretRef: the value of k in Secret s begins with a/,
   );
   const { status } = given;
-  expect(newsOfCluster(undefined, status).map(({ type, reason }) => `${type} ${reason}`)).toContain(
+  expect(eventsOfCluster(undefined, status).map(({ type, reason }) => `${type} ${reason}`)).toContain(
     "Warning PasswordDoubtful",
   );
-  expect(newsOfCluster(status, status)).toEqual([]);
+  expect(eventsOfCluster(status, status)).toEqual([]);
   expect(look(observe({}, {})).condition("PasswordDoubtful")).toBeUndefined();
 });
 
@@ -355,7 +355,7 @@ function lookAgain(first: ClusterObservation, next: ClusterObservation) {
   const seen = look({ ...next, live: { ...next.live, status } });
   return {
     ...seen,
-    news: newsOfCluster(status, seen.status, seen.notices).map(({ reason, message }) => `${reason}: ${message}`),
+    news: eventsOfCluster(status, seen.status, seen.notices).map(({ reason, message }) => `${reason}: ${message}`),
   };
 }
 

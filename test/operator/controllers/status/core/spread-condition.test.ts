@@ -2,8 +2,8 @@ import { expect, test } from "vitest";
 import type { ReplicaSpread } from "../../../../../node/meta/api/machines-api.ts";
 import { planCluster } from "../../../../../operator/controllers/cluster/core/plan-cluster.ts";
 import { healthOfCluster } from "../../../../../operator/controllers/core/health/health.ts";
-import { newsOfCluster } from "../../../../../operator/controllers/status/core/news.ts";
 import { spreadConditions } from "../../../../../operator/controllers/status/core/spread-condition.ts";
+import { eventsOfCluster } from "../../../../../operator/controllers/status/core/status-events.ts";
 import {
   CLUSTER_ID,
   hashPassword,
@@ -68,8 +68,8 @@ test("shared machines give one warning, and a message that each move leaves alon
     { status: "False", message: expect.stringMatching(/table h\n`kubectl pika status` lists 1 more/) },
   ]);
   expect(later).toEqual(first);
-  expect(newsOfCluster({}, first ?? {})).toMatchObject([{ type: "Warning", reason: "SharedMachine" }]);
-  expect(newsOfCluster(first, later ?? {})).toEqual([]);
+  expect(eventsOfCluster({}, first ?? {})).toMatchObject([{ type: "Warning", reason: "SharedMachine" }]);
+  expect(eventsOfCluster(first, later ?? {})).toEqual([]);
 });
 
 test.each([

@@ -3,8 +3,8 @@
 import { expect, test } from "vitest";
 import type { TableReply } from "../../../../../node/meta/api/manager-api.ts";
 import { tableSpec } from "../../../../../operator/api/v1alpha1/pika-table.ts";
-import { newsOfTable } from "../../../../../operator/controllers/status/core/news.ts";
 import { reportOrphans } from "../../../../../operator/controllers/status/core/orphaned-tables.ts";
+import { eventsOfTable } from "../../../../../operator/controllers/status/core/status-events.ts";
 import { planTable } from "../../../../../operator/controllers/table/core/plan-table.ts";
 import type {
   TableObservation,
@@ -61,7 +61,7 @@ function store(spec: object, percent?: number): TableReply {
 test("a Range table is sent with its real slots, and comes to rest", () => {
   expect(plan(see(RANGES)).desired?.spec).toMatchObject({ slots: 3, orderedKeys: true, splitKeys: ["g", "n"] });
   const settled = see({ ...RANGES, slots: 8 }, { known: store(RANGES, 100) });
-  expect(plan(settled)).toMatchObject({ desired: undefined, unfinished: undefined });
+  expect(plan(settled)).toMatchObject({ desired: undefined, blocker: undefined });
   expect(statusOf(settled)).toMatchObject({ distribution: "Range", slots: { summary: "3/3" } });
 });
 
@@ -69,8 +69,8 @@ test.each([
   ["distribution", RANGES],
   ["orderedKeys", ORDERED],
 ])("%s is not sent to managers of 0.2.0, which would drop it", (field, spec) => {
-  const { desired, unfinished } = plan(see(spec, { level: 2 }));
-  expect([desired, unfinished?.message]).toEqual([undefined, expect.stringMatching(`^spec.${field} .*level 3`)]);
+  const { desired, blocker } = plan(see(spec, { level: 2 }));
+  expect([desired, blocker?.message]).toEqual([undefined, expect.stringMatching(`^spec.${field} .*level 3`)]);
   expect(plan(see({ orderedKeys: false }, { level: 2 })).desired).toEqual(plan(see({})).desired);
 });
 
@@ -85,7 +85,7 @@ test.each([
 ])("an existing table with other ranges is not adopted: %#", (has, wants, message) => {
   expect(plan(see(wants, { known: { ...store(has), owner: "former" } }))).toMatchObject({
     desired: undefined,
-    unfinished: { kind: "Fail", reason: "Immutable", message: expect.stringMatching(message) },
+    blocker: { kind: "Fail", reason: "Immutable", message: expect.stringMatching(message) },
   });
 });
 
@@ -104,7 +104,7 @@ test("a build has a percentage, a condition and two events, and the table stays 
     status = statusOf(see(spec, { known: store(spec, percent), status }));
     expect([conditionOf(status, "Ready")?.status, status.orderedKeys?.percent]).toEqual(["True", percent]);
     const { status: holds = "-", reason = "-" } = conditionOf(status, "OrderedKeysReady") ?? {};
-    return [holds, reason, ...newsOfTable(before, status).map((news) => `event ${news.reason}`)].join(" ");
+    return [holds, reason, ...eventsOfTable(before, status).map((news) => `event ${news.reason}`)].join(" ");
   };
   expect([0, 60, 100, 50, 100, undefined, undefined].map(step)).toEqual([
     "False IndexBuilding event IndexBuilding",
@@ -119,7 +119,7 @@ test("a build has a percentage, a condition and two events, and the table stays 
 
 test("while no manager answers, the last report stays", () => {
   const status = statusOf(see(RANGES, { known: store(RANGES, 40) }));
-  const away = statusOf({ ...see(RANGES, { status }), manager: { kind: "Away", message: "down" } });
+  const away = statusOf({ ...see(RANGES, { status }), manager: { kind: "Unavailable", message: "down" } });
   expect(away).toMatchObject({ distribution: "Range", orderedKeys: { percent: 40 } });
   expect(conditionOf(away, "OrderedKeysReady")).toEqual(conditionOf(status, "OrderedKeysReady"));
 });

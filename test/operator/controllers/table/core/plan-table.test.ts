@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import type { NodeReply, StatusReply, TableReply } from "../../../../../node/meta/api/manager-api.ts";
 import { tableSpec } from "../../../../../operator/api/v1alpha1/pika-table.ts";
-import { newsOfTable } from "../../../../../operator/controllers/status/core/news.ts";
+import { eventsOfTable } from "../../../../../operator/controllers/status/core/status-events.ts";
 import { listBindings } from "../../../../../operator/controllers/table/core/plan-binding.ts";
 import { acceptedLevelOf, planTable } from "../../../../../operator/controllers/table/core/plan-table.ts";
 import type { LiveTable, TableObservation } from "../../../../../operator/controllers/table/core/table-observation.ts";
@@ -98,7 +98,7 @@ test.each<[string, object, Partial<TableObservation>, string, string]>([
     "Retry",
     "Applying",
   ],
-  ["no manager", {}, { manager: { kind: "Away", message: "m" } }, "Retry", "ManagerUnavailable"],
+  ["no manager", {}, { manager: { kind: "Unavailable", message: "m" } }, "Retry", "ManagerUnavailable"],
   [
     "an older one",
     { tableName: "t" },
@@ -107,7 +107,7 @@ test.each<[string, object, Partial<TableObservation>, string, string]>([
     "Conflict",
   ],
 ])("what is in the way: %s", (_, spec, over, kind, reason) => {
-  expect(plan(observeTable(spec, over)).unfinished).toMatchObject({ kind, reason });
+  expect(plan(observeTable(spec, over)).blocker).toMatchObject({ kind, reason });
   expect(plan(observeTable(spec, over)).desired).toBeUndefined();
 });
 
@@ -139,7 +139,7 @@ test("what is awaited is stalled after the cluster's deadline, from the last edi
 });
 
 test("a suspended cluster's table is as it should be, however long and whatever was awaited before", () => {
-  const manager = { kind: "Away", reason: "Suspended", message: "its PikaCluster is suspended" } as const;
+  const manager = { kind: "Unavailable", reason: "Suspended", message: "its PikaCluster is suspended" } as const;
   const observation = observeTable({}, { manager, cluster: observe({ nodes: {}, suspend: true }).live });
   const since = {
     status: "True",
@@ -188,7 +188,7 @@ test("the manager is told once, with the password's hash, and takes it over from
     password: { k: base64("p") },
     manager: { kind: "Leads", status: leads(3).status, clusterId: CLUSTER_ID, tables: [known], nodes: [] },
   });
-  expect(plan(observation)).toMatchObject({ desired: undefined, unfinished: undefined });
+  expect(plan(observation)).toMatchObject({ desired: undefined, blocker: undefined });
   expect(tableStatusOf(observation, plan(observation))).toMatchObject({
     observedGeneration: 2,
     replicas: 2,
@@ -216,7 +216,9 @@ test("of a suspended cluster no slot is led once its own status says so, whateve
       {},
       {
         cluster: { ...cluster, status: { ...cluster.status, slots } },
-        manager: suspend ? { kind: "Away", reason: "Suspended", message } : { kind: "Away", message: "m" },
+        manager: suspend
+          ? { kind: "Unavailable", reason: "Suspended", message }
+          : { kind: "Unavailable", message: "m" },
       },
     );
     const known = { total: 4, withLeader: 4, underReplicated: 0, migrating: 0, summary: "4/4" };
@@ -294,8 +296,8 @@ test.each([{ leaders: "Together" }, { placement: { zones: ["a"] } }])("%j is tol
     const { live: cluster } = observe({ nodes: {}, featureLevel: held });
     return plan(observeTable(spec, { cluster: { ...cluster, status: { clusterID: CLUSTER_ID, featureLevel } } }));
   };
-  expect(at("1")).toMatchObject({ desired: undefined, unfinished: { reason: "WaitingForFeatureLevel" } });
-  expect(at("1", "1").unfinished).toMatchObject({
+  expect(at("1")).toMatchObject({ desired: undefined, blocker: { reason: "WaitingForFeatureLevel" } });
+  expect(at("1", "1").blocker).toMatchObject({
     kind: "Fail",
     message: expect.stringMatching(/^spec.(leaders|placement): .* holds the cluster at 1/),
   });
@@ -311,12 +313,12 @@ function observeConsistent(featureLevel: string, held = ""): TableObservation {
 test("a consistent table is sent from level 3 on, with the managers' default of replicas", () => {
   expect(plan(observeConsistent("2"))).toMatchObject({
     desired: undefined,
-    unfinished: {
+    blocker: {
       reason: "WaitingForFeatureLevel",
       message: expect.stringMatching(/^spec.consistency needs feature level 3/),
     },
   });
-  expect(plan(observeConsistent("2", "2")).unfinished).toMatchObject({
+  expect(plan(observeConsistent("2", "2")).blocker).toMatchObject({
     kind: "Fail",
     message: expect.stringMatching(/^spec.consistency: .* holds the cluster at 2/),
   });
@@ -336,7 +338,7 @@ test("a change of mode and a lost majority are reasons of conditions, and one ev
     const status = withTransitionTimes(now.live.status, tableStatusOf(now, plan(now)), now.nowMs);
     observation = { ...now, live: { ...now.live, status } };
     const reasons = ["Ready", "Available"].map((name) => status.conditions?.find(({ type }) => type === name)?.reason);
-    return [...reasons, ...newsOfTable(now.live.status, status).map(({ type, reason }) => `${type} ${reason}`)];
+    return [...reasons, ...eventsOfTable(now.live.status, status).map(({ type, reason }) => `${type} ${reason}`)];
   };
   const lost = { isReady: false, slots: { ...slots, withLeader: 0, underReplicated: 64, withoutMajority: 64 } };
   // While the nodes start for the first time, a missing majority is no incident.
@@ -411,7 +413,7 @@ test("a table that fills its node is one event, and its words change only by ste
       manager: { kind: "Leads", status: leads(3).status, clusterId: CLUSTER_ID, tables: [known], nodes } as never,
     };
     const { status, notices } = reportTable(now, plan(now));
-    for (const { type, reason } of newsOfTable(now.live.status, status, notices))
+    for (const { type, reason } of eventsOfTable(now.live.status, status, notices))
       if (type === "Warning") events.push(reason);
     observation = { ...now, live: { ...now.live, status } };
     return status.conditions?.find(({ type }) => type === "NodeNearlyFull")?.message;

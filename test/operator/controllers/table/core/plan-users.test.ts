@@ -5,7 +5,7 @@ import type { TableReply } from "../../../../../node/meta/api/manager-api.ts";
 import { decodeValues } from "../../../../../operator/api/v1alpha1/passwords.ts";
 import { tableSpec } from "../../../../../operator/api/v1alpha1/pika-table.ts";
 import { retry } from "../../../../../operator/controllers/core/task.ts";
-import { newsOfSpec, newsOfTable } from "../../../../../operator/controllers/status/core/news.ts";
+import { eventsOfSpec, eventsOfTable } from "../../../../../operator/controllers/status/core/status-events.ts";
 import { listBindings, planBinding } from "../../../../../operator/controllers/table/core/plan-binding.ts";
 import { planTable } from "../../../../../operator/controllers/table/core/plan-table.ts";
 import type { TableObservation } from "../../../../../operator/controllers/table/core/table-observation.ts";
@@ -87,12 +87,12 @@ const usersOf = (request: { readonly spec: TableReply["spec"] } | undefined) =>
 
 function newsBetween(before: TableObservation, now: TableObservation) {
   const { status, notices } = reportTable(now, planTable(now, hashPassword));
-  return newsOfTable(statusOf(before), status, notices);
+  return eventsOfTable(statusOf(before), status, notices);
 }
 
 test("a table with users comes to rest and is ready", () => {
   const settled = see(SPEC, { known: store(see(SPEC)) });
-  expect(plan(settled)).toMatchObject({ desired: undefined, unfinished: undefined, isSaid: true });
+  expect(plan(settled)).toMatchObject({ desired: undefined, blocker: undefined, isApplied: true });
   expect(statusOf(settled).conditions?.map(({ type }) => type)).toEqual(["Ready", "Available", "ReplicationHealthy"]);
 });
 
@@ -104,14 +104,12 @@ test.each([
 ])("%s waits for feature level 3, except in a cluster that is still empty", (field, spec) => {
   expect(plan(see(spec, { featureLevel: "2" }))).toMatchObject({
     desired: undefined,
-    unfinished: {
+    blocker: {
       reason: "WaitingForFeatureLevel",
       message: expect.stringContaining(`spec.${field} needs feature level 3`),
     },
   });
-  expect(plan(see(spec, { featureLevel: "2", cluster: { featureLevel: "2" } })).unfinished?.reason).toBe(
-    "NotSupported",
-  );
+  expect(plan(see(spec, { featureLevel: "2", cluster: { featureLevel: "2" } })).blocker?.reason).toBe("NotSupported");
   expect(plan(see(spec, { featureLevel: "1", acceptedLevel: 3 })).desired?.spec).toHaveProperty(field);
 });
 
@@ -123,18 +121,18 @@ test.each<[string, object, object]>([
 ])("%s of %j waits for feature level 4, and the other fields do not", (field, spec, applied) => {
   const known = store(see({}));
   const waiting = plan(see(spec, { known }));
-  expect(waiting.unfinished).toMatchObject({
+  expect(waiting.blocker).toMatchObject({
     reason: "WaitingForFeatureLevel",
     message: expect.stringContaining(`spec.${field} needs feature level 4`),
   });
   expect((waiting.desired ?? known).spec).toEqual({ ...known.spec, ...applied });
-  expect(plan(see(spec, { known, cluster: { featureLevel: "3" } })).unfinished?.reason).toBe("NotSupported");
+  expect(plan(see(spec, { known, cluster: { featureLevel: "3" } })).blocker?.reason).toBe("NotSupported");
   expect(plan(see(spec, { known, featureLevel: "4" })).desired?.spec).toEqual({ ...known.spec, ...spec });
 });
 
 test("a change of the priority is an event", () => {
   const { spec } = store(see({}));
-  expect(newsOfSpec({ ...spec, priority: "Low" }, spec)).toMatchObject([
+  expect(eventsOfSpec({ ...spec, priority: "Low" }, spec)).toMatchObject([
     { reason: "PriorityChanged", message: "priority changed from Low to Normal" },
   ]);
 });
@@ -174,7 +172,7 @@ test.each<[string, object, Scene, string]>([
   const passwordHashes = [`hash of ${password ?? "t"}`];
   expect(desired?.spec).toEqual({ ...known.spec, clientRouting: "Redirect", passwordHashes });
   const after = see(spec, { ...scene, known: { ...known, ...desired } });
-  expect(plan(after)).toMatchObject({ desired: undefined, unfinished: { reason } });
+  expect(plan(after)).toMatchObject({ desired: undefined, blocker: { reason } });
   expect(listBindings(after, plan(after))[0]?.passwords?.[0]).toBe(password);
 });
 
@@ -293,7 +291,7 @@ test("the status shows the use of the quota, and a condition while it holds clie
   const away: TableObservation = {
     ...full,
     live: { ...full.live, status: statusOf(full) },
-    manager: { kind: "Away", message: "" },
+    manager: { kind: "Unavailable", message: "" },
   };
   expect([statusOf(away).quota?.usedPercent, conditionOf(away, "QuotaReached")?.reason]).toEqual([75, "TableFull"]);
 });
@@ -351,7 +349,7 @@ test("the start of evictions is one event, also with managers that report only a
     return steps.map((step, index) => {
       const before = status;
       status = statusOf({ ...step, live: { ...step.live, status }, nowMs: NOW_MS + 60_000 * index });
-      return newsOfTable(before, status).filter(({ reason }) => reason === "EvictionStarted").length;
+      return eventsOfTable(before, status).filter(({ reason }) => reason === "EvictionStarted").length;
     });
   };
   const starts = [undefined, 1000, 1000, undefined, 9000];
@@ -368,7 +366,7 @@ test("a quota that evicts is not sent while no node is alive, because restored m
   expect(plan(fresh).desired).toBeDefined();
   expect(plan({ ...fresh, manager: { ...manager, status } })).toMatchObject({
     desired: undefined,
-    unfinished: { message: expect.stringContaining("waiting for a node") },
+    blocker: { message: expect.stringContaining("waiting for a node") },
   });
   expect(plan({ ...see(SPEC), manager: { ...manager, status } }).desired).toBeDefined();
 });

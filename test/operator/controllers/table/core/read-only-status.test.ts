@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import type { TableReply } from "../../../../../node/meta/api/manager-api.ts";
 import type { ReadOnlyStatus } from "../../../../../node/meta/tables/read-only.ts";
 import { tableSpec } from "../../../../../operator/api/v1alpha1/pika-table.ts";
-import { newsOfSpec, newsOfTable } from "../../../../../operator/controllers/status/core/news.ts";
+import { eventsOfSpec, eventsOfTable } from "../../../../../operator/controllers/status/core/status-events.ts";
 import { planTable } from "../../../../../operator/controllers/table/core/plan-table.ts";
 import type {
   TableObservation,
@@ -14,7 +14,7 @@ import { CLUSTER_ID, hashPassword, leads, NOW_MS, observe } from "../../../../su
 import { tableStatusOf } from "../../../../support/operator/reconciles.ts";
 
 const ON = { readOnly: true };
-const AWAY = { kind: "Away", message: "down" } as const;
+const NONE_READY = { kind: "Unavailable", message: "down" } as const;
 
 interface Scene {
   readonly known?: TableReply;
@@ -55,7 +55,7 @@ test("the condition and Ready are true only once it is in force, and the conditi
   const step = (spec: object, known: TableReply): string => {
     const before = status;
     status = statusOf(see(spec, { known, status }));
-    const events = newsOfTable(before, status).filter(({ action }) => action === "Update");
+    const events = eventsOfTable(before, status).filter(({ action }) => action === "Update");
     const { status: holds = "-", reason = "-" } = conditionOf(status) ?? {};
     return [conditionOf(status, "Ready")?.status, holds, reason, ...events.map((news) => news.reason)].join(" ");
   };
@@ -76,7 +76,7 @@ test("the condition and Ready are true only once it is in force, and the conditi
     "False - -",
     "True - -",
   ]);
-  expect(newsOfSpec(store(ON).spec, store({}).spec)).toMatchObject([{ reason: "WritesAllowed" }]);
+  expect(eventsOfSpec(store(ON).spec, store({}).spec)).toMatchObject([{ reason: "WritesAllowed" }]);
 });
 
 test("after it was switched off and on, it waits until the managers have this generation", () => {
@@ -98,7 +98,7 @@ test("below feature level 4 it is not sent, and the condition says why", () => {
 
 test("its wait does not hide that of a restore", () => {
   const known = { ...store(ON, "Applying"), restore: { state: "restoring" } } as const;
-  expect(plan(see(ON, { known })).unfinished).toBeUndefined();
+  expect(plan(see(ON, { known })).blocker).toBeUndefined();
 });
 
 test.each([
@@ -106,5 +106,5 @@ test.each([
   ["Applying", "False"],
 ] as const)("without managers, %s stays %s", (state, holds) => {
   const status = statusOf(see(ON, { known: store(ON, state) }));
-  expect(conditionOf(statusOf({ ...see(ON, { status }), manager: AWAY }))?.status).toBe(holds);
+  expect(conditionOf(statusOf({ ...see(ON, { status }), manager: NONE_READY }))?.status).toBe(holds);
 });

@@ -1,7 +1,7 @@
 import { beforeAll, expect, test } from "vitest";
 import { planCluster } from "../../../../../operator/controllers/cluster/core/plan-cluster.ts";
 import type { ClusterObservation } from "../../../../../operator/controllers/core/cluster-observation.ts";
-import { firstUnfinished } from "../../../../../operator/controllers/core/task.ts";
+import { chooseBlocker } from "../../../../../operator/controllers/core/task.ts";
 import { ClientCertificateReader } from "../../../../../operator/controllers/tls/client-certificate-reader.ts";
 import { findUnusedCopy, tlsConfigOf } from "../../../../../operator/controllers/tls/core/client-tls.ts";
 import { findIssuanceFault } from "../../../../../operator/controllers/tls/core/issuance.ts";
@@ -56,11 +56,11 @@ function look(observation: ClusterObservation, programVersion = NEW.programVersi
   const settings = { ...NEW, programVersion };
   const fresh = { clusterId: "", clusterSecret: "", adminSecret: "" };
   const plan = planCluster({ observation, settings, fresh, hashPassword });
-  const unfinished = firstUnfinished(plan.outcomes);
-  const status = clusterStatusOf({ observation, plan, settings, unfinished });
+  const blocker = chooseBlocker(plan.outcomes);
+  const status = clusterStatusOf({ observation, plan, settings, blocker });
   const copy = plan.children.find(({ object }) => object.metadata.name === "demo-tls-clients")?.object.data;
   const condition = (type: string) => status.conditions?.find((each) => each.type === type);
-  return { plan, unfinished, status, copy, condition };
+  return { plan, blocker, status, copy, condition };
 }
 
 test("a certificate is copied, and its name of the Service is told", () => {
@@ -82,7 +82,7 @@ test.each<[string, () => Promise<Secret | undefined>]>([
   const given = await make();
   const atFirst = look(seen({ mode: "Required", secretRef }, { given }));
   expect(atFirst.plan.children).toEqual([]);
-  expect(atFirst.unfinished).toMatchObject({ kind: "Wait", message: expect.stringContaining(words) });
+  expect(atFirst.blocker).toMatchObject({ kind: "Wait", message: expect.stringContaining(words) });
   const later = look(seen({ mode: "Required", secretRef }, { given, kept: good }));
   expect(later.copy).toEqual(good.data);
   expect(later.plan.blueprint).toBeDefined();
@@ -93,7 +93,7 @@ test.each<[string, () => Promise<Secret | undefined>]>([
 });
 
 test("a mode without a certificate is refused", () => {
-  expect(look(seen({ mode: "Preferred" }, {})).unfinished).toMatchObject({ kind: "Fail", reason: "InvalidSpec" });
+  expect(look(seen({ mode: "Preferred" }, {})).blocker).toMatchObject({ kind: "Fail", reason: "InvalidSpec" });
 });
 
 test.each<[TestLeaf, string | undefined]>([
@@ -175,7 +175,7 @@ test("client certificates restart the nodes with the flag, and need version 0.3.
   expect(flags).toEqual(["/etc/pika/client-tls/client-ca.crt", undefined]);
   const [one, other] = [plan, without].map(({ blueprint }) => blueprint && inputHash(blueprint, "node"));
   expect(one).not.toBe(other);
-  expect(look(observation).unfinished).toMatchObject({
+  expect(look(observation).blocker).toMatchObject({
     reason: "NotSupported",
     message: expect.stringMatching(/^spec.tls.clientCertificates came with version 0.3.0/),
   });
@@ -187,7 +187,7 @@ test.each([
 ])("with the client CAs %s no node starts to require certificates, and those that do keep their CAs", (ca, reason) => {
   const given = ca === undefined ? {} : { ca };
   const first = look(seenMutual(MUTUAL, given), "0.3.0");
-  expect([first.unfinished?.reason, first.plan.blueprint]).toEqual([reason, undefined]);
+  expect([first.blocker?.reason, first.plan.blueprint]).toEqual([reason, undefined]);
   const { copy, condition, status } = look(seenMutual(MUTUAL, { ...given, kept: authority.ca }), "0.3.0");
   expect([clientCaOf(copy), status.tls?.clients?.requiresCertificate]).toEqual([authority.ca, true]);
   expect(condition("CertificatesValid")).toMatchObject({
@@ -215,7 +215,7 @@ test("a Certificate that is not ready is reported; it stops a cluster only if th
   );
   const issuance = { name: "demo-clients", fault: faultOf(waiting) };
   const first = look(seen(tls, {}, { issuance }));
-  expect([first.unfinished?.reason, first.plan.children, first.status.tls?.certificateName]).toEqual([
+  expect([first.blocker?.reason, first.plan.children, first.status.tls?.certificateName]).toEqual([
     "CertificateNotReady",
     [],
     "demo-clients",

@@ -164,7 +164,7 @@ describe("volumes of nodes that go", () => {
       },
     ],
     ["the pod is still there", DELETE, { pods: readyPods("node", 3) }],
-    ["no manager leads", DELETE, { manager: { kind: "Away", message: "" } }],
+    ["no manager leads", DELETE, { manager: { kind: "Unavailable", message: "" } }],
     [
       "the manager is another cluster's",
       DELETE,

@@ -200,7 +200,7 @@ test("the condition stays the same near the threshold and while nothing is known
   expect(first.conditions).toHaveLength(1);
   expect(next({ usedShare: 0.61 })).toEqual(first.conditions);
   expect(next({ node: { isAlive: false } })).toEqual(first.conditions);
-  expect(next({}, { manager: { kind: "Away", message: "" } })).toEqual(first.conditions);
+  expect(next({}, { manager: { kind: "Unavailable", message: "" } })).toEqual(first.conditions);
   expect(next({ usedShare: 0.59 })).toEqual([]);
 });
 

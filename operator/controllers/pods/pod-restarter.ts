@@ -9,15 +9,15 @@ import type { RestartSafetyReply } from "../../../node/meta/api/manager-api.ts";
 import { statusOf } from "../../kube/api-error.ts";
 import { PIKA_CLUSTERS, PODS } from "../../resources/kinds.ts";
 import type { OperatorRuntime } from "../../runtime/operator-runtime.ts";
-import { readNow } from "../cluster/presence.ts";
-import { POLL_MS, retry, type Unfinished } from "../core/task.ts";
+import { readUncached } from "../cluster/presence.ts";
+import { type Blocker, POLL_MS, retry } from "../core/task.ts";
 import { forbiddenOf, isRightMissing } from "../forbidden.ts";
-import { mayPass } from "../manager-looks.ts";
+import { isTransient } from "../manager-poller.ts";
 import type { ManagerPort } from "../manager-port.ts";
 import { restartBatch } from "./batch-restarter.ts";
-import type { RenewStep } from "./core/plan-update.ts";
+import type { PodRestart } from "./core/plan-update.ts";
 import { findRefusal } from "./pod-refusals.ts";
-import type { RenewCall } from "./renew-call.ts";
+import type { RestartCall } from "./restart-call.ts";
 
 /** A refusing webhook or a second budget needs a person, so these are retried slowly. */
 const REFUSED_RETRY_MS = 10_000;
@@ -26,45 +26,45 @@ const REFUSED_RETRY_MS = 10_000;
  * Why the pod may not restart now: the managers, a budget, or Kubernetes would refuse its replacement. Changes nothing.
  * A check that fails holds only this pod.
  */
-export async function findHold(step: RenewStep, call: RenewCall): Promise<Unfinished | undefined> {
+export async function findRestartBlocker(step: PodRestart, call: RestartCall): Promise<Blocker | undefined> {
   try {
-    const { hold } = await judgeRestart(step, call);
-    return hold ?? (await evict(step, call, true)).hold ?? (await foreseeRefusal(step, call));
+    const { blocker } = await judgeRestart(step, call);
+    return blocker ?? (await evict(step, call, true)).blocker ?? (await foreseeRefusal(step, call));
   } catch (error) {
     return retry("Failed", messageOf(error), REFUSED_RETRY_MS);
   }
 }
 
 async function foreseeRefusal(
-  { pod, set }: RenewStep,
-  { runtime, signal }: RenewCall,
-): Promise<Unfinished | undefined> {
+  { pod, set }: PodRestart,
+  { runtime, signal }: RestartCall,
+): Promise<Blocker | undefined> {
   if (!set) return undefined;
   const { name = "" } = pod.metadata;
-  const words = await findRefusal({ set, name, leaving: pod }, { client: runtime.client, signal });
-  if (words === undefined) return undefined;
+  const refusal = await findRefusal({ set, name, leaving: pod }, { client: runtime.client, signal });
+  if (refusal === undefined) return undefined;
   return retry(
     "PodsRefused",
-    `${name} is not restarted, because Kubernetes would refuse its replacement: ${words}`,
+    `${name} is not restarted, because Kubernetes would refuse its replacement: ${refusal}`,
     REFUSED_RETRY_MS,
   );
 }
 
 /** Why it was not evicted, if it was not. */
-export async function renewPod(step: RenewStep, call: RenewCall): Promise<Unfinished | undefined> {
+export async function restartPod(step: PodRestart, call: RestartCall): Promise<Blocker | undefined> {
   const { runtime, cluster, signal } = call;
   const name = step.pod.metadata.name ?? "";
-  const { hold, interrupted } = await judgeRestart(step, call);
-  if (hold) return hold;
+  const { blocker, interrupted } = await judgeRestart(step, call);
+  if (blocker) return blocker;
   // A stale cache would restart pods into an old spec. Restarts are rare, so the extra read costs little.
-  const now = await readNow(cluster, runtime, signal);
+  const now = await readUncached(cluster, runtime, signal);
   if (now?.metadata.generation !== cluster.metadata.generation) {
     return retry("Updating", "the PikaCluster was changed meanwhile");
   }
-  if (!(await isThere(step.pod, runtime, signal))) return undefined;
+  if (!(await podExists(step.pod, runtime, signal))) return undefined;
   if (!runtime.isLeading) return undefined;
   const eviction = await evict(step, call, false);
-  if (!eviction.isDone) return eviction.hold;
+  if (!eviction.isDone) return eviction.blocker;
   const pause = interrupted > 0 ? `; ${interrupted} slots without another in-sync replica are interrupted` : "";
   runtime.events.record({
     resource: PIKA_CLUSTERS,
@@ -80,21 +80,21 @@ export async function renewPod(step: RenewStep, call: RenewCall): Promise<Unfini
 
 /** Whether the managers and the spec let a node go, and how many slots that interrupts. */
 async function judgeRestart(
-  { pod, role, isBroken }: RenewStep,
-  { port, spec }: RenewCall,
-): Promise<{ readonly hold?: Unfinished; readonly interrupted: number }> {
+  { pod, role, isBroken }: PodRestart,
+  { port, spec }: RestartCall,
+): Promise<{ readonly blocker?: Blocker; readonly interrupted: number }> {
   if (role !== "node" || isBroken) return { interrupted: 0 };
   const name = pod.metadata.name ?? "";
   const safety = port && (await askSafety(port, name));
   if (!safety)
-    return { hold: retry("Updating", `no manager can confirm that ${name} is safe to restart`), interrupted: 0 };
+    return { blocker: retry("Updating", `no manager can confirm that ${name} is safe to restart`), interrupted: 0 };
   const { isSafe, blockerCount, blockers } = safety;
   if (isSafe) return { interrupted: 0 };
   if (spec.update.allowInterruption) return { interrupted: blockerCount };
   const [first] = blockers;
   const why = first ? ` (${first.table} slot ${first.slot}: ${first.reason})` : "";
-  const hold = retry("RestartUnsafe", `${name}: ${blockerCount} slots would refuse writes${why}`);
-  return { hold, interrupted: blockerCount };
+  const blocker = retry("RestartUnsafe", `${name}: ${blockerCount} slots would refuse writes${why}`);
+  return { blocker, interrupted: blockerCount };
 }
 
 /** The API server's words for a 429 that comes from a PodDisruptionBudget, and not from a webhook or a rate limit. */
@@ -105,10 +105,10 @@ const BUDGET_REFUSAL = /violate the pod's disruption budget/;
  * an update. Kubernetes answers 500 for a pod with two budgets, so a budget that answers 429 is the cluster's, if it has one.
  */
 async function evict(
-  { pod, hasBudget }: RenewStep,
-  { runtime, signal }: RenewCall,
+  { pod, hasBudget }: PodRestart,
+  { runtime, signal }: RestartCall,
   isDryRun: boolean,
-): Promise<{ readonly isDone: boolean; readonly hold?: Unfinished }> {
+): Promise<{ readonly isDone: boolean; readonly blocker?: Blocker }> {
   try {
     return { isDone: await runtime.client.evict(PODS, pod, { signal, isDryRun }) };
   } catch (error) {
@@ -116,12 +116,12 @@ async function evict(
     if (status === undefined) throw error;
     if (hasBudget && status === 429 && BUDGET_REFUSAL.test(messageOf(error))) {
       const message = `${pod.metadata.name} is next, and waits until the cluster's PodDisruptionBudget allows its restart`;
-      return { isDone: false, hold: retry("Updating", message) };
+      return { isDone: false, blocker: retry("Updating", message) };
     }
     const missing = isRightMissing(error) ? forbiddenOf(error) : undefined;
     const why = `${pod.metadata.name} may not be evicted now: ${messageOf(error)}`;
     const afterMs = status === 429 ? POLL_MS : REFUSED_RETRY_MS;
-    return { isDone: false, hold: missing ?? retry("EvictionBlocked", why, afterMs) };
+    return { isDone: false, blocker: missing ?? retry("EvictionBlocked", why, afterMs) };
   }
 }
 
@@ -133,7 +133,7 @@ async function askSafety(port: ManagerPort, node: string): Promise<RestartSafety
   try {
     return await port.restartSafety(node);
   } catch (error) {
-    if (mayPass(error)) return undefined;
+    if (isTransient(error)) return undefined;
     if (codeOf(error) === "NotFound") return UNKNOWN;
     throw error;
   }
@@ -144,8 +144,8 @@ async function askSafety(port: ManagerPort, node: string): Promise<RestartSafety
  * refuses that by the UID, but only after it has booked the name as leaving in the budget, where the successor then counts
  * as gone for two minutes and nothing else may go.
  */
-async function isThere(
-  { metadata }: RenewStep["pod"],
+async function podExists(
+  { metadata }: PodRestart["pod"],
   runtime: OperatorRuntime,
   signal: AbortSignal,
 ): Promise<boolean> {

@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
 import { OperatingError } from "../../../../node/base/errors.ts";
 import { clusterSpec } from "../../../../operator/api/v1alpha1/pika-cluster.ts";
-import type { Unfinished } from "../../../../operator/controllers/core/task.ts";
-import type { RenewCall } from "../../../../operator/controllers/pods/renew-call.ts";
-import { findHold, renewPod } from "../../../../operator/controllers/pods/renewer.ts";
+import type { Blocker } from "../../../../operator/controllers/core/task.ts";
+import { findRestartBlocker, restartPod } from "../../../../operator/controllers/pods/pod-restarter.ts";
+import type { RestartCall } from "../../../../operator/controllers/pods/restart-call.ts";
 import { ApiError } from "../../../../operator/kube/api-error.ts";
 import type { Resource } from "../../../../operator/kube/core/api-object.ts";
 
@@ -51,17 +51,17 @@ function open(scene: Scene) {
     spec: clusterSpec.parse({ nodes: {}, update: { allowInterruption } }),
     signal: new AbortController().signal,
   };
-  return { call: call as unknown as RenewCall, evicted, told };
+  return { call: call as unknown as RestartCall, evicted, told };
 }
 
-const reasonOf = (held: Unfinished | undefined) => (held?.kind === "Retry" ? held.reason : undefined);
+const reasonOf = (held: Blocker | undefined) => (held?.kind === "Retry" ? held.reason : undefined);
 
 async function renew(scene: Scene, isBroken = false) {
   const { call, evicted, told } = open(scene);
   const step = { pod, role: "node", isBroken } as const;
-  const asked = reasonOf(await findHold(step, call));
+  const asked = reasonOf(await findRestartBlocker(step, call));
   expect([evicted, told]).toEqual([[], []]);
-  const reason = reasonOf(await renewPod(step, call));
+  const reason = reasonOf(await restartPod(step, call));
   // What may not go is known before anything is opened for it.
   if (reason === "RestartUnsafe" || reason === "EvictionBlocked") expect(asked).toBe(reason);
   return { evicted: evicted.length, reason, told: told.join() };
@@ -100,7 +100,7 @@ test("a wait for the cluster's own budget is a step of the update, and any other
   const judge = async (words: string, hasBudget: boolean): Promise<string | undefined> => {
     const refusal = new ApiError(words, { status: 429, reason: "TooManyRequests" });
     const { call } = open({ isSafe: true, allowInterruption: true, refusal });
-    return reasonOf(await findHold({ pod, role: "node", isBroken: false, hasBudget }, call));
+    return reasonOf(await findRestartBlocker({ pod, role: "node", isBroken: false, hasBudget }, call));
   };
   const budget = "Cannot evict pod as it would violate the pod's disruption budget.";
   expect(await judge(budget, true)).toBe("Updating");
@@ -115,7 +115,7 @@ test.each([
 ])("a pod stays for %s, in the words of the API server", async (_, status, words, reason) => {
   const scene = { isSafe: true, allowInterruption: true, refusal: new ApiError(words, { status, reason: "" }) };
   expect(await renew(scene)).toMatchObject({ evicted: 0, reason });
-  const held = await findHold({ pod, role: "node", isBroken: false }, open(scene).call);
+  const held = await findRestartBlocker({ pod, role: "node", isBroken: false }, open(scene).call);
   expect(held).toMatchObject({ reason, message: expect.stringContaining(words) });
 });
 
@@ -129,17 +129,17 @@ test("a pod stays where a quota would refuse its successor, and is not evicted f
   const get = async () => ({ ...pod, spec: { containers: [] } });
   const client = { ...call.runtime.client, create, get };
   const set = { metadata: { namespace: "team", name: "demo-nodes" } };
-  const asking = { ...call, runtime: { ...call.runtime, client } } as unknown as RenewCall;
-  const held = await findHold({ pod, role: "node", isBroken: false, set }, asking);
+  const asking = { ...call, runtime: { ...call.runtime, client } } as unknown as RestartCall;
+  const held = await findRestartBlocker({ pod, role: "node", isBroken: false, set }, asking);
   expect(held).toMatchObject({ reason: "PodsRefused", message: expect.stringContaining(words) });
   expect(evicted).toEqual([]);
 });
 
 test("what cannot be found out of a pod holds it, and is no failure of all else that is planned", async () => {
   const unsaid = { silence: new OperatingError("ManagerUnproven", "who is that?") };
-  for (const trouble of [unsaid, { refusal: new OperatingError("ApiUnreachable", "no answer") }]) {
-    const { call } = open({ isSafe: true, allowInterruption: true, ...trouble });
-    expect(await findHold({ pod, role: "node", isBroken: false }, call)).toMatchObject({ reason: "Failed" });
+  for (const failure of [unsaid, { refusal: new OperatingError("ApiUnreachable", "no answer") }]) {
+    const { call } = open({ isSafe: true, allowInterruption: true, ...failure });
+    expect(await findRestartBlocker({ pod, role: "node", isBroken: false }, call)).toMatchObject({ reason: "Failed" });
   }
 });
 

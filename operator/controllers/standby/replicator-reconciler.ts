@@ -43,16 +43,16 @@ const FIELD = "spec.replicaOf";
 const NO_MACHINE_CREDENTIALS = { name: "AWS_EC2_METADATA_DISABLED", value: "true" };
 
 /** The plan with the replicator's fault. It stays unfinished until the standby is filled, and during a promotion. */
-export async function keepReplicator(
+export async function ensureReplicator(
   observation: TableObservation,
   plan: TablePlan,
   deps: ReplicatorDeps,
 ): Promise<TablePlan> {
-  const replicatorFault = await new ReplicatorKeeper(observation, deps).keep(plan.known).catch(describeFailure);
+  const replicatorFault = await new ReplicatorReconciler(observation, deps).ensure(plan.known).catch(describeFailure);
   const wait = awaitStandby(observation, { ...plan, replicatorFault });
   // Followers fall behind now and then while slots are copied.
-  const isMinor = plan.unfinished === undefined || plan.unfinished.reason === "ReplicasBehind";
-  return { ...plan, replicatorFault, ...(wait && isMinor && { unfinished: wait }) };
+  const isMinor = plan.blocker === undefined || plan.blocker.reason === "ReplicasBehind";
+  return { ...plan, replicatorFault, ...(wait && isMinor && { blocker: wait }) };
 }
 
 /** A failure must not stop the reconcile, which may have a promotion to pass on. */
@@ -64,7 +64,7 @@ function describeFailure(error: unknown): Why | undefined {
   return { reason, message: `${FIELD}: ${message}` };
 }
 
-class ReplicatorKeeper {
+class ReplicatorReconciler {
   readonly #observation: TableObservation;
   readonly #deps: ReplicatorDeps;
   readonly #namespace: string;
@@ -76,13 +76,13 @@ class ReplicatorKeeper {
   }
 
   /** Why the replicator cannot be created, updated or started. */
-  async keep(known: TableReply | undefined): Promise<Why | undefined> {
+  async ensure(known: TableReply | undefined): Promise<Why | undefined> {
     const observation = this.#observation;
     const { spec, cluster, manager, nowMs } = observation;
     const { runtime } = this.#deps;
     if (!runtime.isLeading) return undefined;
     const deployment = this.#deployment();
-    const isSuspended = manager.kind === "Away" && manager.reason === SUSPENDED;
+    const isSuspended = manager.kind === "Unavailable" && manager.reason === SUSPENDED;
     if (!spec.replicaOf || !isStandbyDue(observation, known) || !cluster || isSuspended) {
       if (deployment && !deployment.metadata.deletionTimestamp) await runtime.children.remove(deployment, this.#call());
       return undefined;

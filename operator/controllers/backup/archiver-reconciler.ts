@@ -18,7 +18,7 @@ import type { OperatorRuntime } from "../../runtime/operator-runtime.ts";
 import { BY_CLUSTER, type NamespaceCaches } from "../caches.ts";
 import { applyChildren, ownerOf, refusalOf } from "../child-applier.ts";
 import type { ClusterObservation } from "../core/cluster-observation.ts";
-import { retry, type Unfinished, waitFor } from "../core/task.ts";
+import { type Blocker, retry, waitFor } from "../core/task.ts";
 import { describeForbidden } from "../forbidden.ts";
 import type { ManagerPort } from "../manager-port.ts";
 import { podsOf } from "../pods/core/node-sets.ts";
@@ -35,14 +35,14 @@ export interface ArchiverCall {
   readonly signal: AbortSignal;
 }
 
-const NO_DEFINITION: Unfinished = {
+const NO_DEFINITION: Blocker = {
   kind: "Wait",
   reason: "DefinitionMissing",
   message: "the CustomResourceDefinition pikabackups.pika.io is not installed: apply the output of `pika crds`",
 };
 
 /** Undefined for a cluster without `spec.backup`. */
-export async function keepArchiver(
+export async function ensureArchiver(
   observation: ClusterObservation,
   call: ArchiverCall,
 ): Promise<ArchiverFacts | undefined> {
@@ -54,7 +54,7 @@ export async function keepArchiver(
   if (!backup) return undefined;
   return {
     fault,
-    holdFault: await hold(observation, call),
+    holdFault: await declareBackups(observation, call),
     deployment: caches.children.get(DEPLOYMENTS.plural)?.get(namespace, nameOf(name, "archiver")) as
       | Deployment
       | undefined,
@@ -62,16 +62,12 @@ export async function keepArchiver(
   };
 }
 
-function describeFailure(error: unknown): Unfinished {
+function describeFailure(error: unknown): Blocker {
   if (!(error instanceof OperatingError)) throw error;
   return refusalOf(error) ?? retry("Failed", messageOf(error));
 }
 
-async function run(
-  { live }: ClusterObservation,
-  backup: BackupSpec,
-  call: ArchiverCall,
-): Promise<Unfinished | undefined> {
+async function run({ live }: ClusterObservation, backup: BackupSpec, call: ArchiverCall): Promise<Blocker | undefined> {
   const { runtime, caches, blueprint, signal } = call;
   if (!blueprint || !runtime.isLeading) return undefined;
   if (!runsAtLeast(blueprint, BACKUP_SINCE)) {
@@ -90,15 +86,15 @@ async function run(
   if (typeof hash !== "string") return hash;
   // Until a manager has led, the Secrets that the pod mounts may not exist.
   if (live.status?.epoch === undefined) return undefined;
-  const { trouble } = await applyChildren(archiverChildren(blueprint, backup, hash), {
+  const { blocker } = await applyChildren(archiverChildren(blueprint, backup, hash), {
     writer: runtime.children,
     caches,
     owner: ownerOf(live),
     inherited: inheritedOf(blueprint.spec),
-    isOwnerThere: async () => true,
+    ownerExists: async () => true,
     signal,
   });
-  return trouble;
+  return blocker;
 }
 
 /** Looks only at the caches, so a cluster that never had an archiver costs no request. */
@@ -119,7 +115,7 @@ async function remove(
 }
 
 /** Why PikaBackups do not work, if they do not. */
-async function hold({ live, manager }: ClusterObservation, call: ArchiverCall): Promise<Unfinished | undefined> {
+async function declareBackups({ live, manager }: ClusterObservation, call: ArchiverCall): Promise<Blocker | undefined> {
   const { backups } = call.caches;
   const forbidden = describeForbidden(PIKA_BACKUPS, backups);
   // An empty list would release the backups of objects that the operator cannot see.

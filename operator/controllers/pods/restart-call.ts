@@ -5,7 +5,7 @@ import type { OperatorRuntime } from "../../runtime/operator-runtime.ts";
 import type { ClusterSpec } from "../core/cluster-observation.ts";
 import type { ManagerPort } from "../manager-port.ts";
 
-export interface RenewCall {
+export interface RestartCall {
   readonly runtime: OperatorRuntime;
   readonly port: ManagerPort | undefined;
   readonly cluster: KubeObject;

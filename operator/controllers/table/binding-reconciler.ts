@@ -15,7 +15,7 @@ import { PIKA_TABLES } from "../../resources/kinds.ts";
 import type { OperatorRuntime } from "../../runtime/operator-runtime.ts";
 import { BY_CLUSTER, type NamespaceCaches } from "../caches.ts";
 import { CONFLICT_RETRY_MS, ownerOf, refusalOf } from "../child-applier.ts";
-import { retry, type Unfinished } from "../core/task.ts";
+import { type Blocker, retry } from "../core/task.ts";
 import { textsOf } from "../tls/certificate-reader.ts";
 import { type Binding, isOrphanOf, listBindings, planBinding, servedCertificateOf } from "./core/plan-binding.ts";
 import type { TablePlan } from "./core/plan-table.ts";
@@ -28,24 +28,24 @@ interface BindingDeps {
 }
 
 /** The plan, with the names of the Secrets that there are afterwards and with the first thing that stands in their way. */
-export async function keepBinding(
+export async function ensureBindings(
   observation: TableObservation,
   plan: TablePlan,
   deps: BindingDeps,
 ): Promise<TablePlan> {
-  const keeper = new BindingKeeper(observation, deps);
+  const reconciler = new BindingReconciler(observation, deps);
   const bindings = listBindings(observation, plan);
-  const trouble = deps.runtime.isLeading ? await keeper.keep(bindings) : undefined;
+  const blocker = deps.runtime.isLeading ? await reconciler.ensure(bindings) : undefined;
   // One that could not be removed stays in the status, which is how it is found again.
   const before = observation.live.status?.binding?.name;
   const wanted = bindings.find(({ user }) => user === undefined)?.name;
   const left = bindings.some(({ name }) => name === before) ? undefined : before;
-  const binding = [wanted, left].find((name) => name !== undefined && keeper.names.has(name));
-  const userBindings = [...keeper.names].filter((name) => name !== binding).toSorted();
-  return { ...plan, binding, userBindings, unfinished: plan.unfinished ?? trouble };
+  const binding = [wanted, left].find((name) => name !== undefined && reconciler.names.has(name));
+  const userBindings = [...reconciler.names].filter((name) => name !== binding).toSorted();
+  return { ...plan, binding, userBindings, blocker: plan.blocker ?? blocker };
 }
 
-class BindingKeeper {
+class BindingReconciler {
   /** The names of the Secrets that the table and its users have, as far as is known. */
   readonly names: Set<string>;
   readonly #observation: TableObservation;
@@ -67,16 +67,16 @@ class BindingKeeper {
   }
 
   /** What is wrong with one Secret does not stop the others. */
-  async keep(bindings: readonly Binding[]): Promise<Unfinished | undefined> {
-    const troubles: (Unfinished | undefined)[] = [];
+  async ensure(bindings: readonly Binding[]): Promise<Blocker | undefined> {
+    const blockers: (Blocker | undefined)[] = [];
     for (const name of this.#listExisting().difference(new Set(bindings.map((binding) => binding.name)))) {
-      troubles.push(await attempt("spec.connectionSecret", () => this.#remove(name)));
+      blockers.push(await attempt("spec.connectionSecret", () => this.#remove(name)));
     }
     for (const binding of bindings) {
       const { fault, field, passwords } = binding;
-      troubles.push(fault ?? (passwords && (await attempt(field, () => this.#write(binding)))));
+      blockers.push(fault ?? (passwords && (await attempt(field, () => this.#write(binding)))));
     }
-    return troubles.find((trouble) => trouble !== undefined);
+    return blockers.find((blocker) => blocker !== undefined);
   }
 
   /** The status names the last ones; the cache also has one whose maker died before it wrote the status. */
@@ -94,7 +94,7 @@ class BindingKeeper {
     this.names.delete(name);
   }
 
-  async #write(binding: Binding): Promise<Unfinished | undefined> {
+  async #write(binding: Binding): Promise<Blocker | undefined> {
     const { name, field, isSpreading } = binding;
     const served = servedCertificateOf(this.#observation);
     const certificate = served === undefined ? undefined : await this.#read(served);
@@ -145,7 +145,7 @@ class BindingKeeper {
 }
 
 /** Returns what the API server refuses, and throws other failures. */
-async function attempt(field: string, run: () => Promise<Unfinished | undefined>): Promise<Unfinished | undefined> {
+async function attempt(field: string, run: () => Promise<Blocker | undefined>): Promise<Blocker | undefined> {
   try {
     return await run();
   } catch (error) {

@@ -4,8 +4,11 @@ import { describe, expect, test } from "vitest";
 import type { TableReply } from "../../../../node/meta/api/manager-api.ts";
 import type { StandbyStatus } from "../../../../node/meta/api/standby-api.ts";
 import { tableSpec } from "../../../../operator/api/v1alpha1/pika-table.ts";
-import { keepReplicator, type ReplicatorDeps } from "../../../../operator/controllers/standby/replicator-keeper.ts";
-import { newsOfTable } from "../../../../operator/controllers/status/core/news.ts";
+import {
+  ensureReplicator,
+  type ReplicatorDeps,
+} from "../../../../operator/controllers/standby/replicator-reconciler.ts";
+import { eventsOfTable } from "../../../../operator/controllers/status/core/status-events.ts";
 import { planTable } from "../../../../operator/controllers/table/core/plan-table.ts";
 import type { TableObservation, TableStatus } from "../../../../operator/controllers/table/core/table-observation.ts";
 import type { KubeObject } from "../../../../operator/kube/core/api-object.ts";
@@ -67,10 +70,10 @@ class Reconciles {
   async next(spec: object, scene: Scene, over: Partial<TableObservation> = {}): Promise<string> {
     const before = this.status;
     const observation = { ...see(spec, { ...scene, status: before }), ...over };
-    const planned = await keepReplicator(observation, planTable(observation, hashPassword), this.#deps());
+    const planned = await ensureReplicator(observation, planTable(observation, hashPassword), this.#deps());
     this.status = tableStatusOf(observation, planned);
     const reasonOf = (type: string) => this.status.conditions?.find((one) => one.type === type)?.reason ?? "-";
-    const events = newsOfTable(before, this.status).filter(({ action }) => /^(Replicate|Promote)$/.test(action));
+    const events = eventsOfTable(before, this.status).filter(({ action }) => /^(Replicate|Promote)$/.test(action));
     const reasons = ["Ready", "Replicating", "Promoted"].map(reasonOf);
     return [...reasons, ...events.map(({ type, reason }) => `${type}:${reason}`)].join(" ");
   }
@@ -108,7 +111,7 @@ describe("the plan", () => {
     ["a standby that a PikaTable without replicaOf would adopt", {}, { known: store(FOLLOW, FOLLOWING) }, "Immutable"],
     ["other slots after the promotion", { slots: 4 }, { known: store(PROMOTE, PROMOTED) }, "Immutable"],
   ])("sends nothing for %s", (_what, spec, scene, reason) => {
-    expect(plan(spec, scene)).toMatchObject({ desired: undefined, unfinished: { reason } });
+    expect(plan(spec, scene)).toMatchObject({ desired: undefined, blocker: { reason } });
   });
 
   test("passes a promotion on while the password's Secret is missing", () => {
@@ -164,7 +167,7 @@ test("the reached moment is written every 20 seconds, and outlives a manager", a
 test("a suspension deletes the replicator", async () => {
   const reconciles = new Reconciles();
   await reconciles.next(FOLLOW, { known: store(FOLLOW, FOLLOWING) });
-  const manager = { kind: "Away", reason: "Suspended", message: "suspended" } as const;
+  const manager = { kind: "Unavailable", reason: "Suspended", message: "suspended" } as const;
   expect([await reconciles.next(FOLLOW, {}, { manager }), reconciles.deployment]).toEqual([
     "Suspended Suspended -",
     undefined,

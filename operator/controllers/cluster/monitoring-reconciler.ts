@@ -23,7 +23,7 @@ import type { OperatorSettings } from "../core/settings.ts";
 import { isRightMissing } from "../forbidden.ts";
 import type { MonitoringFacts } from "../status/core/monitoring-status.ts";
 
-export interface MonitoringKeeperDeps {
+export interface MonitoringDeps {
   readonly runtime: Pick<OperatorRuntime, "children" | "reader">;
   readonly caches: { of(namespace: string): Pick<NamespaceCaches, "children"> };
   readonly settings: Pick<OperatorSettings, "runbookBaseUrl">;
@@ -51,17 +51,17 @@ interface Outcome {
   readonly fault?: Why;
 }
 
-export class MonitoringKeeper {
-  readonly #deps: MonitoringKeeperDeps;
+export class MonitoringReconciler {
+  readonly #deps: MonitoringDeps;
   /** By the key of the PikaCluster. */
   readonly #checked = new Map<string, Checked>();
 
-  constructor(deps: MonitoringKeeperDeps) {
+  constructor(deps: MonitoringDeps) {
     this.#deps = deps;
   }
 
   /** What the API server refuses or fails to answer is returned, and not thrown. */
-  async keep(cluster: Cluster, signal: AbortSignal): Promise<MonitoringFacts | undefined> {
+  async ensure(cluster: Cluster, signal: AbortSignal): Promise<MonitoringFacts | undefined> {
     const { live } = cluster;
     // No child exists before the cluster has its identity.
     if (live.status?.clusterID === undefined) return undefined;

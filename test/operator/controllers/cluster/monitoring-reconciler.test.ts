@@ -1,5 +1,8 @@
 import { beforeEach, expect, test } from "vitest";
-import { MONITORING_POLL_MS, MonitoringKeeper } from "../../../../operator/controllers/cluster/monitoring-keeper.ts";
+import {
+  MONITORING_POLL_MS,
+  MonitoringReconciler,
+} from "../../../../operator/controllers/cluster/monitoring-reconciler.ts";
 import {
   type MonitoringFacts,
   monitoringConditions,
@@ -24,7 +27,7 @@ const BACKUP = { url: "s3://bucket/prefix" };
 
 let api: MemoryApi;
 let clock: VirtualClock;
-let keeper: MonitoringKeeper;
+let reconciler: MonitoringReconciler;
 let restartOperator: () => void;
 let generation: number;
 let written: MonitoringFacts | undefined;
@@ -39,7 +42,7 @@ beforeEach(() => {
   const children = new Map(["configmaps", "services"].map((plural) => [plural, new ObjectStore()]));
   const settings = { runbookBaseUrl: "https://example.com/pika" };
   restartOperator = () => {
-    keeper = new MonitoringKeeper({ runtime, caches: { of: () => ({ children }) }, settings, clock });
+    reconciler = new MonitoringReconciler({ runtime, caches: { of: () => ({ children }) }, settings, clock });
   };
   restartOperator();
   generation = 0;
@@ -51,7 +54,7 @@ async function reconcile(spec: object) {
   const { live, spec: parsed } = observe(spec);
   const status = { clusterID: CLUSTER_ID, ...(written && { monitoring: written.names }) };
   const cluster = { live: { ...live, metadata: { ...live.metadata, generation }, status }, spec: parsed };
-  written = await keeper.keep(cluster, new AbortController().signal);
+  written = await reconciler.ensure(cluster, new AbortController().signal);
   return monitoringConditions(written)[0];
 }
 

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { newsOfCluster, newsOfTable } from "../../../../../operator/controllers/status/core/news.ts";
+import { eventsOfCluster, eventsOfTable } from "../../../../../operator/controllers/status/core/status-events.ts";
 import type { Condition } from "../../../../../operator/kube/core/status-change.ts";
 
 const is = (type: string, status: Condition["status"], reason: string): Condition => ({
@@ -52,43 +52,43 @@ describe("progress", () => {
     ],
     ["is suspended", [ready()], [ready("Suspended")], ["Normal Suspended: Suspended, in words"]],
   ])("%s", (_, before, after, expected) => {
-    expect(told(newsOfTable(before && { conditions: before }, { conditions: after }))).toEqual(expected);
+    expect(told(eventsOfTable(before && { conditions: before }, { conditions: after }))).toEqual(expected);
   });
 });
 
 describe("of a cluster", () => {
   test("its creation is told with its identity, once", () => {
-    expect(told(newsOfCluster(undefined, status(...starts("Creating"))))).toEqual([
+    expect(told(eventsOfCluster(undefined, status(...starts("Creating"))))).toEqual([
       "Normal Created: created the cluster c1",
     ]);
-    expect(newsOfCluster(status(...starts("Creating")), status(...starts("Creating")))).toEqual([]);
+    expect(eventsOfCluster(status(...starts("Creating")), status(...starts("Creating")))).toEqual([]);
   });
 
   test("an update is told when it begins and when it is done, an edit of live options as what it is", () => {
     const rolling = is("Updating", "True", "RollingUpdate");
-    const begun = newsOfCluster(status(ready()), status(...waits("Updating"), rolling));
+    const begun = eventsOfCluster(status(ready()), status(...waits("Updating"), rolling));
     expect(told(begun)).toEqual([
       "Normal RollingUpdate: RollingUpdate, in words",
       "Normal Updating: Updating, in words",
     ]);
     const further = { ...rolling, message: "two left" };
-    expect(newsOfCluster(status(...waits("Updating"), rolling), status(...waits("Updating"), further))).toEqual([]);
-    const done = newsOfCluster(status(...waits("Updating"), rolling), status(ready()));
+    expect(eventsOfCluster(status(...waits("Updating"), rolling), status(...waits("Updating"), further))).toEqual([]);
+    const done = eventsOfCluster(status(...waits("Updating"), rolling), status(ready()));
     expect(told(done)).toEqual(["Normal Updated: all pods match the spec", "Normal Ready: Ready, in words"]);
     const applying = is("Updating", "True", "ApplyingOptions");
-    expect(told(newsOfCluster(status(ready(), applying), status(ready())))).toEqual([
+    expect(told(eventsOfCluster(status(ready(), applying), status(ready())))).toEqual([
       "Normal OptionsApplied: all nodes use the current options",
     ]);
   });
 
   test("new numbers of nodes and new passwords are events", () => {
     const nodes = (current: number) => ({ ...status(ready()), nodes: { current } });
-    expect(told(newsOfCluster(nodes(3), nodes(5)))).toEqual(["Normal Scaled: 3 → 5 nodes"]);
-    expect(newsOfCluster(nodes(0), nodes(3))).toEqual([]);
+    expect(told(eventsOfCluster(nodes(3), nodes(5)))).toEqual(["Normal Scaled: 3 → 5 nodes"]);
+    expect(eventsOfCluster(nodes(0), nodes(3))).toEqual([]);
     const credentials = (word: "True" | "False") => status(ready(), is("CredentialsApplied", word, "Any"));
-    expect(told(newsOfCluster(credentials("False"), credentials("True")))).toEqual([
+    expect(told(eventsOfCluster(credentials("False"), credentials("True")))).toEqual([
       "Normal CredentialsApplied: all nodes use the current passwords",
     ]);
-    expect(newsOfCluster(status(ready()), credentials("True"))).toEqual([]);
+    expect(eventsOfCluster(status(ready()), credentials("True"))).toEqual([]);
   });
 });

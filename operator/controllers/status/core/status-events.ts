@@ -23,7 +23,7 @@ import { READ_ONLY } from "../../table/core/read-only-status.ts";
 import { ACCESS_AT_RISK, FIELDS_REFUSED } from "../../table/core/table-conditions.ts";
 import { MONITORING_APPLIED } from "./monitoring-status.ts";
 
-export interface News {
+export interface StatusEvent {
   readonly type: "Normal" | "Warning";
   readonly reason: EventReason | typeof MAJORITY_LOST | ReportedName;
   readonly action: string;
@@ -39,7 +39,7 @@ interface ReportedCluster extends ReportedStatus {
 }
 
 /** The operator's own conditions that have an event when they begin or change their reason. Findings have notices. */
-const BEGINS: Readonly<Partial<Record<ConditionType, News["type"]>>> = {
+const BEGINS: Readonly<Partial<Record<ConditionType, StatusEvent["type"]>>> = {
   Updating: "Normal",
   PasswordDoubtful: "Warning",
   MemoryAtRisk: "Warning",
@@ -59,36 +59,40 @@ interface ReportedTable extends ReportedStatus {
   readonly standby?: { readonly promotedTime?: string | undefined } | undefined;
 }
 
-export function newsOfTable(
+export function eventsOfTable(
   before: ReportedTable | undefined,
   after: ReportedTable,
   notices: readonly Notice[] = [],
-): News[] {
-  const news = [
-    ...newsOfNotices(before, after, notices),
-    ...newsOfBegins(before, after),
-    ...newsOfMajority(before, after),
-    ...newsOfRestore(before, after),
-    ...newsOfStandby(before, after),
-    ...newsOfIndex(before, after),
-    ...newsOfReadOnly(before, after),
-    ...newsOfDynamicUsers(before, after),
-    ...newsOfEviction(before, after),
+): StatusEvent[] {
+  const events = [
+    ...eventsOfNotices(before, after, notices),
+    ...eventsOfBegins(before, after),
+    ...eventsOfMajority(before, after),
+    ...eventsOfRestore(before, after),
+    ...eventsOfStandby(before, after),
+    ...eventsOfIndex(before, after),
+    ...eventsOfReadOnly(before, after),
+    ...eventsOfDynamicUsers(before, after),
+    ...eventsOfEviction(before, after),
   ];
   // A refused field had its event before Ready named it.
   return withProgress(
-    news,
-    newsOfProgress(before, after).filter(({ reason }) => reason !== find(after, FIELDS_REFUSED)?.reason),
+    events,
+    eventsOfProgress(before, after).filter(({ reason }) => reason !== find(after, FIELDS_REFUSED)?.reason),
   );
 }
 
 /** A problem such as a full disk also changes the reason of `Ready`, and gets only one event. */
-function withProgress(news: readonly News[], progress: readonly News[]): News[] {
-  const warned = new Set(news.filter(({ type }) => type === "Warning").map(({ reason }) => reason));
-  return [...news, ...progress.filter(({ reason }) => !warned.has(reason))];
+function withProgress(events: readonly StatusEvent[], progress: readonly StatusEvent[]): StatusEvent[] {
+  const warned = new Set(events.filter(({ type }) => type === "Warning").map(({ reason }) => reason));
+  return [...events, ...progress.filter(({ reason }) => !warned.has(reason))];
 }
 
-function newsOfNotices(before: ReportedStatus | undefined, after: ReportedStatus, notices: readonly Notice[]): News[] {
+function eventsOfNotices(
+  before: ReportedStatus | undefined,
+  after: ReportedStatus,
+  notices: readonly Notice[],
+): StatusEvent[] {
   return findNewNotices(before, after, notices).map(({ reason, message }) => ({
     type: "Warning",
     reason: reportedReason(reason),
@@ -98,47 +102,47 @@ function newsOfNotices(before: ReportedStatus | undefined, after: ReportedStatus
 }
 
 /** The events for a spec that the managers have just accepted in place of `before`. */
-export function newsOfSpec(before: RequestedSpec, after: RequestedSpec): News[] {
+export function eventsOfSpec(before: RequestedSpec, after: RequestedSpec): StatusEvent[] {
   const [quota, users] = [describeQuotaChange(before.quota, after.quota), describeLoginChange(before, after)];
   const priority = describePriorityChange(before.priority, after.priority);
-  const news = { type: "Normal", action: "Update" } as const;
+  const common = { type: "Normal", action: "Update" } as const;
   return [
-    ...(quota === undefined ? [] : [{ ...news, reason: "QuotaChanged" as const, message: quota }]),
-    ...(priority === undefined ? [] : [{ ...news, reason: "PriorityChanged" as const, message: priority }]),
+    ...(quota === undefined ? [] : [{ ...common, reason: "QuotaChanged" as const, message: quota }]),
+    ...(priority === undefined ? [] : [{ ...common, reason: "PriorityChanged" as const, message: priority }]),
     ...(before.readOnly && !after.readOnly
-      ? [{ ...news, reason: "WritesAllowed" as const, message: "the table is no longer read-only" }]
+      ? [{ ...common, reason: "WritesAllowed" as const, message: "the table is no longer read-only" }]
       : []),
-    ...(users === undefined ? [] : [{ ...news, reason: "UsersChanged" as const, message: users }]),
+    ...(users === undefined ? [] : [{ ...common, reason: "UsersChanged" as const, message: users }]),
   ];
 }
 
-function newsOfReadOnly(before: ReportedStatus | undefined, after: ReportedStatus): News[] {
+function eventsOfReadOnly(before: ReportedStatus | undefined, after: ReportedStatus): StatusEvent[] {
   const is = find(after, READ_ONLY);
   if (is?.status !== "True" || find(before, READ_ONLY)?.status === "True") return [];
   return [{ type: "Normal", reason: reportedReason(is.reason), action: "Update", message: is.message }];
 }
 
-function newsOfDynamicUsers(before: ReportedTable | undefined, after: ReportedTable): News[] {
+function eventsOfDynamicUsers(before: ReportedTable | undefined, after: ReportedTable): StatusEvent[] {
   const change = describeMembership(before?.dynamicUsers ?? [], after.dynamicUsers ?? []);
   if (change === undefined) return [];
   return [{ type: "Normal", reason: "UsersChanged", action: "Update", message: `ACL SETUSER users: ${change}` }];
 }
 
-function newsOfEviction(before: ReportedTable | undefined, { quota }: ReportedTable): News[] {
+function eventsOfEviction(before: ReportedTable | undefined, { quota }: ReportedTable): StatusEvent[] {
   const time = quota?.evictionStartTime;
   if (time === undefined || time === before?.quota?.evictionStartTime) return [];
   const message = `the table started to evict keys at ${time}, to stay within quota.maxBytes (${quota?.summary})`;
   return [{ type: "Normal", reason: "EvictionStarted", action: "Evict", message }];
 }
 
-function newsOfRestore(before: ReportedTable | undefined, after: ReportedTable): News[] {
+function eventsOfRestore(before: ReportedTable | undefined, after: ReportedTable): StatusEvent[] {
   const { time = "the requested moment", completionTime } = after.restore ?? {};
   if (completionTime === undefined || before?.restore?.completionTime !== undefined) return [];
   const message = `the restore to ${time} completed at ${completionTime}. Users made by ACL SETUSER are not restored: the Job's log names them`;
   return [{ type: "Normal", reason: "Restored", action: "Restore", message }];
 }
 
-function newsOfStandby(before: ReportedTable | undefined, after: ReportedTable): News[] {
+function eventsOfStandby(before: ReportedTable | undefined, after: ReportedTable): StatusEvent[] {
   const promoted = find(after, PROMOTED);
   if (promoted?.status === "True") {
     if (before?.standby?.promotedTime !== undefined) return [];
@@ -154,19 +158,19 @@ function newsOfStandby(before: ReportedTable | undefined, after: ReportedTable):
 }
 
 /** A replica that restarts or moves is no news here. */
-function newsOfIndex(before: ReportedStatus | undefined, after: ReportedStatus): News[] {
+function eventsOfIndex(before: ReportedStatus | undefined, after: ReportedStatus): StatusEvent[] {
   const [was, is] = [find(before, ORDERED_KEYS_READY), find(after, ORDERED_KEYS_READY)];
-  const news = { type: "Normal", action: "Index" } as const;
+  const common = { type: "Normal", action: "Index" } as const;
   if (is === undefined) {
     // While its cluster is gone, a table has no such condition either.
     const isKnown = find(after, "Available") !== undefined;
-    return was && isKnown ? [{ ...news, reason: "IndexRemoved", message: "the ordered index is switched off" }] : [];
+    return was && isKnown ? [{ ...common, reason: "IndexRemoved", message: "the ordered index is switched off" }] : [];
   }
   const isNew = was === undefined || (was.reason === INDEX_BUILDING && is.status === "True");
-  return isNew ? [{ ...news, reason: reportedReason(is.reason), message: is.message }] : [];
+  return isNew ? [{ ...common, reason: reportedReason(is.reason), message: is.message }] : [];
 }
 
-function newsOfBackup(before: ReportedStatus | undefined, after: ReportedStatus): News[] {
+function eventsOfBackup(before: ReportedStatus | undefined, after: ReportedStatus): StatusEvent[] {
   const [was, is] = [find(before, BACKUP_HEALTHY), find(after, BACKUP_HEALTHY)];
   if (is === undefined || is.status === "Unknown" || is.reason === was?.reason) return [];
   return [
@@ -179,27 +183,27 @@ function newsOfBackup(before: ReportedStatus | undefined, after: ReportedStatus)
   ];
 }
 
-function newsOfMajority(before: ReportedStatus | undefined, after: ReportedStatus): News[] {
+function eventsOfMajority(before: ReportedStatus | undefined, after: ReportedStatus): StatusEvent[] {
   const is = find(after, "Available");
   const wasLost = find(before, "Available")?.reason === MAJORITY_LOST;
   // A suspension stops the nodes on purpose.
   if (is === undefined || is.status === "Unknown" || find(after, "Suspended")) return [];
   if (wasLost === (is.reason === MAJORITY_LOST)) return [];
-  const news = { action: "Reconcile" };
+  const common = { action: "Reconcile" };
   return wasLost
     ? [
         {
-          ...news,
+          ...events,
           type: "Normal",
           reason: "MajorityRestored",
           message: "every slot has a majority of its replicas again",
         },
       ]
-    : [{ ...news, type: "Warning", reason: MAJORITY_LOST, message: is.message }];
+    : [{ ...common, type: "Warning", reason: MAJORITY_LOST, message: is.message }];
 }
 
 /** The event for a new reason of `Ready`, on any resource. */
-export function newsOfProgress(before: ReportedStatus | undefined, after: ReportedStatus): News[] {
+export function eventsOfProgress(before: ReportedStatus | undefined, after: ReportedStatus): StatusEvent[] {
   const was = find(before, "Ready");
   const is = find(after, "Ready");
   if (is === undefined || was?.reason === is.reason) return [];
@@ -209,13 +213,13 @@ export function newsOfProgress(before: ReportedStatus | undefined, after: Report
   const isError = rowOf(is.reason)?.severity === "error" && is.reason !== "SlotsWithoutLeader";
   const isAlarming = isStalled || isError || is.reason === "RestoreFailed";
   if (was === undefined && is.status !== "True" && !isAlarming) return [];
-  const news = { action: "Reconcile", message: is.message };
+  const common = { action: "Reconcile", message: is.message };
   if (is.status !== "True")
-    return [{ ...news, type: isAlarming ? "Warning" : "Normal", reason: reportedReason(is.reason) }];
-  if (find(before, "Stalled") === undefined) return [{ ...news, type: "Normal", reason: reportedReason(is.reason) }];
+    return [{ ...common, type: isAlarming ? "Warning" : "Normal", reason: reportedReason(is.reason) }];
+  if (find(before, "Stalled") === undefined) return [{ ...common, type: "Normal", reason: reportedReason(is.reason) }];
   return [
     {
-      ...news,
+      ...events,
       type: "Normal",
       reason: "Healed",
       message: `${was?.reason ?? "the stall"} is over: ${is.message}`,
@@ -223,14 +227,14 @@ export function newsOfProgress(before: ReportedStatus | undefined, after: Report
   ];
 }
 
-export function newsOfCluster(
+export function eventsOfCluster(
   before: ReportedCluster | undefined,
   after: ReportedCluster,
   notices: readonly Notice[] = [],
-): News[] {
-  const news: News[] = [];
-  const add = (reason: News["reason"], message: string, type: News["type"] = "Normal") =>
-    news.push({ type, reason, action: "Reconcile", message });
+): StatusEvent[] {
+  const events: StatusEvent[] = [];
+  const add = (reason: StatusEvent["reason"], message: string, type: StatusEvent["type"] = "Normal") =>
+    events.push({ type, reason, action: "Reconcile", message });
   if (before?.clusterID === undefined && after.clusterID !== undefined) {
     add("Created", `created the cluster ${after.clusterID}`);
   }
@@ -238,8 +242,12 @@ export function newsOfCluster(
   if (step && (after.nodes?.desired ?? 0) > (before?.nodes?.desired ?? 0)) add("NodesAdded", step.message);
   const [had, has] = [before?.nodes?.current, after.nodes?.current];
   if (had !== undefined && has !== undefined && had > 0 && had !== has) add("Scaled", `${had} → ${has} nodes`);
-  news.push(...newsOfNotices(before, after, notices), ...newsOfBegins(before, after), ...newsOfMoves(before, after));
-  news.push(...newsOfMajority(before, after), ...newsOfBackup(before, after));
+  events.push(
+    ...eventsOfNotices(before, after, notices),
+    ...eventsOfBegins(before, after),
+    ...eventsOfMoves(before, after),
+  );
+  events.push(...eventsOfMajority(before, after), ...eventsOfBackup(before, after));
   for (const type of ["ReplicasSpread", MONITORING_APPLIED]) {
     const is = find(after, type);
     if (is?.status === "False" && is.reason !== find(before, type)?.reason)
@@ -260,27 +268,27 @@ export function newsOfCluster(
   if (find(before, "DiskSpaceLow") && !find(after, "DiskSpaceLow") && !find(after, "Suspended")) {
     add("DiskSpaceRecovered", "all nodes have enough disk space again");
   }
-  return withProgress(news, newsOfProgress(before, after));
+  return withProgress(events, eventsOfProgress(before, after));
 }
 
-function newsOfMoves(before: ReportedCluster | undefined, after: ReportedCluster): News[] {
-  const news: News[] = [];
-  const add = (reason: News["reason"], message: string, type: News["type"] = "Normal") =>
-    news.push({ type, reason, action: "Move", message });
+function eventsOfMoves(before: ReportedCluster | undefined, after: ReportedCluster): StatusEvent[] {
+  const events: StatusEvent[] = [];
+  const add = (reason: StatusEvent["reason"], message: string, type: StatusEvent["type"] = "Normal") =>
+    events.push({ type, reason, action: "Move", message });
   if (after.move && !before?.move) add("MovesStarted", "replicas are moving; status.move.percent shows the progress");
   const { reason = "", message = "" } = find(after, "Balanced") ?? {};
   const isBlocked = (rowOf(reason)?.severity ?? "info") !== "info";
   if (isBlocked && find(before, "Balanced")?.reason !== reason) add(reportedReason(reason), message, "Warning");
   if (!isBlocked && before?.move && !after.move) add("MovesEnded", `the moves have finished: ${message}`);
-  return news;
+  return events;
 }
 
-function newsOfBegins(before: ReportedStatus | undefined, after: ReportedStatus): News[] {
+function eventsOfBegins(before: ReportedStatus | undefined, after: ReportedStatus): StatusEvent[] {
   return Object.entries(BEGINS).flatMap(([condition, type]) => {
     const is = find(after, condition);
     if (is?.status !== "True" || is.reason === find(before, condition)?.reason) return [];
-    const news = { reason: reportedReason(is.reason), action: "Reconcile", message: is.message };
-    return [{ ...news, type: SCALE_OUT_WAITS.includes(is.reason) ? "Normal" : type }];
+    const common = { reason: reportedReason(is.reason), action: "Reconcile", message: is.message };
+    return [{ ...common, type: SCALE_OUT_WAITS.includes(is.reason) ? "Normal" : type }];
   });
 }
 

@@ -16,9 +16,9 @@ import type { OperatorRuntime } from "../../runtime/operator-runtime.ts";
 import type { Caches } from "../caches.ts";
 import { ownerOf, refusalOf } from "../child-applier.ts";
 import type { ClusterObservation } from "../core/cluster-observation.ts";
-import { readNow } from "./presence.ts";
+import { readUncached } from "./presence.ts";
 
-export interface ReadOnlyTokenKeeperDeps {
+export interface ReadOnlyTokenDeps {
   readonly runtime: Pick<OperatorRuntime, "children" | "client" | "events">;
   readonly caches: Pick<Caches, "of">;
   readonly clock: Clock;
@@ -26,17 +26,17 @@ export interface ReadOnlyTokenKeeperDeps {
 
 const REFUSED_RETRY_MS = 60_000;
 
-export class ReadOnlyTokenKeeper {
-  readonly #deps: ReadOnlyTokenKeeperDeps;
+export class ReadOnlyTokenReconciler {
+  readonly #deps: ReadOnlyTokenDeps;
   /** The last fault, by the key of the PikaCluster. Each is reported once. */
   readonly #faults = new Map<string, { readonly message: string; readonly dueMs: number }>();
 
-  constructor(deps: ReadOnlyTokenKeeperDeps) {
+  constructor(deps: ReadOnlyTokenDeps) {
     this.#deps = deps;
   }
 
   /** A request that fails is repeated by a later reconcile. */
-  async keep(observation: ClusterObservation, signal: AbortSignal): Promise<void> {
+  async ensure(observation: ClusterObservation, signal: AbortSignal): Promise<void> {
     const { runtime, caches, clock } = this.#deps;
     const { live, spec } = observation;
     const secret = planSecret(observation);
@@ -47,12 +47,12 @@ export class ReadOnlyTokenKeeper {
       const message = `the cluster has no current read-only token: ${why}`;
       this.#faults.set(keyOf(live), { message, dueMs: clock.monotonicMs() + retryMs });
       if (message === last?.message) return;
-      const news = { type: "Warning", reason, action: "Reconcile", message } as const;
-      runtime.events.record({ resource: PIKA_CLUSTERS, object: live, ...news });
+      const event = { type: "Warning", reason, action: "Reconcile", message } as const;
+      runtime.events.record({ resource: PIKA_CLUSTERS, object: live, ...event });
     };
     try {
       // The cache may already know that a deleted cluster's Secret is gone, and not yet that the cluster is.
-      if (!store.byKey(keyOf(secret.object)) && !(await readNow(live, runtime, signal))) return;
+      if (!store.byKey(keyOf(secret.object)) && !(await readUncached(live, runtime, signal))) return;
       const call = { owner: ownerOf(live), resource: SECRETS, store, inherited: inheritedOf(spec), signal };
       const result = await runtime.children.apply(secret.object, call);
       if (result.kind === "FieldConflict") report("FieldConflict", result.message, 0);

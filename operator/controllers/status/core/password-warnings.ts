@@ -12,13 +12,13 @@ import { makeCondition } from "../../core/conditions.ts";
 import type { TableObservation } from "../../table/core/table-observation.ts";
 
 /** Names the first such password. */
-export function doubtOfTable({ spec, password, userSecrets }: TableObservation): Condition[] {
+export function judgeTablePasswords({ spec, password, userSecrets }: TableObservation): Condition[] {
   const ref = spec.passwordSecretRef;
   const own = ref
-    ? doubt(`spec.passwordSecretRef: the value of ${ref.key} in Secret ${ref.name}`, password?.[ref.key])
+    ? judgePassword(`spec.passwordSecretRef: the value of ${ref.key} in Secret ${ref.name}`, password?.[ref.key])
     : [];
   const ofUsers = (spec.users ?? []).flatMap(({ passwordSecretRef: { name, key } }, index) =>
-    doubt(
+    judgePassword(
       `spec.users[${index}].passwordSecretRef: the value of ${key} in Secret ${name}`,
       userSecrets?.get(name)?.[key],
     ),
@@ -26,15 +26,18 @@ export function doubtOfTable({ spec, password, userSecrets }: TableObservation):
   return [...own, ...ofUsers].slice(0, 1);
 }
 
-export function doubtOfCluster({ live, spec, adminSecret, userSecrets }: ClusterObservation): Condition[] {
+export function judgeAdminPassword({ live, spec, adminSecret, userSecrets }: ClusterObservation): Condition[] {
   const ref = spec.auth?.adminSecretRef;
   if (!ref)
-    return doubt(`the value of ${ADMIN_KEY} in Secret ${secretNames.admin(live.metadata.name ?? "")}`, adminSecret);
+    return judgePassword(
+      `the value of ${ADMIN_KEY} in Secret ${secretNames.admin(live.metadata.name ?? "")}`,
+      adminSecret,
+    );
   const where = `spec.auth.adminSecretRef: the value of ${ref.key} in Secret ${ref.name}`;
-  return doubt(where, userSecrets.get(ref.name)?.[ref.key]);
+  return judgePassword(where, userSecrets.get(ref.name)?.[ref.key]);
 }
 
-function doubt(where: string, encoded = ""): Condition[] {
+function judgePassword(where: string, encoded = ""): Condition[] {
   const found = findPasswordDoubt(Buffer.from(encoded, "base64").toString("utf8"));
   if (found === undefined) return [];
   return [makeCondition("PasswordDoubtful", true, { reason: "PasswordDoubtful", message: `${where} ${found}` })];

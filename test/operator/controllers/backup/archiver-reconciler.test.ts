@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import type { BackupRequest } from "../../../../node/meta/api/backup-api.ts";
-import { type ArchiverCall, keepArchiver } from "../../../../operator/controllers/backup/archiver-keeper.ts";
+import { type ArchiverCall, ensureArchiver } from "../../../../operator/controllers/backup/archiver-reconciler.ts";
 import { ObjectStore } from "../../../../operator/kube/object-store.ts";
 import { leads, observe } from "../../../support/operator/cluster-observations.ts";
 
@@ -30,7 +30,7 @@ test.each<[string, (store: ObjectStore) => void, object]>([
     connect: () => ({ holdBackups: async (held: readonly BackupRequest[]) => declared.push(held) }),
   };
   const manager = { ...leads(3), backups: { backups: [], isHeldKnown: false } };
-  const facts = await keepArchiver(
+  const facts = await ensureArchiver(
     observe({ backup: { url: "s3://bucket" } }, { manager }),
     call as unknown as ArchiverCall,
   );
@@ -44,7 +44,7 @@ test("an archiver of 0.3.0 is not given a flag that it lacks", async () => {
     caches: { backups: new ObjectStore(), children: new Map(), pods: new ObjectStore() },
   };
   const observation = observe({ backup: { url: "s3://bucket", addressingStyle: "Path" } });
-  expect((await keepArchiver(observation, call as unknown as ArchiverCall))?.fault).toMatchObject({
+  expect((await ensureArchiver(observation, call as unknown as ArchiverCall))?.fault).toMatchObject({
     reason: "NotSupported",
     message: expect.stringContaining("spec.backup.addressingStyle needs version 0.4.0"),
   });

@@ -14,7 +14,7 @@ import { CERTIFICATES } from "../../resources/kinds.ts";
 import type { OperatorRuntime } from "../../runtime/operator-runtime.ts";
 import { CONFLICT_RETRY_MS, ownerOf, refusalOf } from "../child-applier.ts";
 import type { ClusterObservation } from "../core/cluster-observation.ts";
-import { retry, type Unfinished } from "../core/task.ts";
+import { type Blocker, retry } from "../core/task.ts";
 import { isRightMissing } from "../forbidden.ts";
 import type { Issuance } from "./core/client-certificate-facts.ts";
 import { findIssuanceFault, ISSUANCE_POLL_MS } from "./core/issuance.ts";
@@ -30,7 +30,7 @@ export interface IssuanceCall {
 const FIELD = "spec.tls.certManager";
 
 /** Undefined if the cluster neither has nor wants a Certificate. What the API server refuses is returned, and not thrown. */
-export async function keepIssuance(
+export async function ensureIssuance(
   { live, spec }: Pick<ClusterObservation, "live" | "spec">,
   { runtime, clusterDomain, externalHosts, signal }: IssuanceCall,
 ): Promise<Issuance | undefined> {
@@ -59,7 +59,7 @@ export async function keepIssuance(
   }
 }
 
-function describeFailure(error: OperatingError): Unfinished {
+function describeFailure(error: OperatingError): Blocker {
   if (statusOf(error) === 404) {
     const message = `${FIELD}: the CustomResourceDefinition certificates.cert-manager.io is not installed: install cert-manager, or use spec.tls.secretRef`;
     return retry("CertManagerMissing", message, ISSUANCE_POLL_MS);

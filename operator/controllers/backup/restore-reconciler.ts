@@ -24,7 +24,7 @@ import type { OperatorRuntime } from "../../runtime/operator-runtime.ts";
 import { BY_CLUSTER, type NamespaceCaches } from "../caches.ts";
 import { CONFLICT_RETRY_MS, ownerOf, refusalOf } from "../child-applier.ts";
 import { SUSPENDED } from "../core/conditions.ts";
-import { fail, retry, type Unfinished, waitFor } from "../core/task.ts";
+import { type Blocker, fail, retry, waitFor } from "../core/task.ts";
 import { describeForbidden } from "../forbidden.ts";
 import type { TablePlan } from "../table/core/plan-table.ts";
 import { type TableObservation, tableNameOf } from "../table/core/table-observation.ts";
@@ -42,7 +42,7 @@ export interface RestoreDeps {
 }
 
 /** The plan, which stays unfinished while the table is closed for a restore. */
-export async function keepRestore(
+export async function ensureRestore(
   observation: TableObservation,
   plan: TablePlan,
   deps: RestoreDeps,
@@ -50,9 +50,9 @@ export async function keepRestore(
   const isDue = isRestoreDue(observation, plan.known);
   let wait = isDue ? undefined : findOtherRestore(plan.known);
   try {
-    const keeper = new RestoreKeeper(observation, deps);
-    if (isDue) wait = await keeper.run(plan);
-    else if (isJobSpent(observation)) await keeper.removeJob();
+    const reconciler = new RestoreReconciler(observation, deps);
+    if (isDue) wait = await reconciler.run(plan);
+    else if (isJobSpent(observation)) await reconciler.removeJob();
   } catch (error) {
     const refusal = statusOf(error) === 409 ? retry(RESTORING, "the Job has just changed") : refusalOf(error);
     if (!refusal) throw error;
@@ -60,11 +60,11 @@ export async function keepRestore(
     if (isDue) wait = { ...refusal, message: `spec.restore: ${refusal.message}` };
   }
   // Followers fall behind now and then while the restore writes.
-  const isMinor = plan.unfinished === undefined || plan.unfinished.reason === "ReplicasBehind";
-  return wait && isMinor ? { ...plan, unfinished: wait } : plan;
+  const isMinor = plan.blocker === undefined || plan.blocker.reason === "ReplicasBehind";
+  return wait && isMinor ? { ...plan, blocker: wait } : plan;
 }
 
-class RestoreKeeper {
+class RestoreReconciler {
   readonly #observation: TableObservation;
   readonly #deps: RestoreDeps;
   readonly #namespace: string;
@@ -76,15 +76,15 @@ class RestoreKeeper {
   }
 
   /** What the restore waits for. */
-  async run({ known, isSaid }: TablePlan): Promise<Unfinished> {
+  async run({ known, isApplied }: TablePlan): Promise<Blocker> {
     const { spec, manager, nowMs } = this.#observation;
-    if (manager.kind === "Away" && manager.reason === SUSPENDED) {
+    if (manager.kind === "Unavailable" && manager.reason === SUSPENDED) {
       await this.removeJob();
       return waitFor(SUSPENDED, `${manager.message}; the restore resumes with it`);
     }
-    const isServed = isSaid && known !== undefined && known.slots.withLeader === known.slots.total;
+    const isServed = isApplied && known !== undefined && known.slots.withLeader === known.slots.total;
     const fault =
-      isServed && spec.restore && this.#deps.runtime.isLeading ? await this.#keepJob(spec.restore) : undefined;
+      isServed && spec.restore && this.#deps.runtime.isLeading ? await this.#ensureJob(spec.restore) : undefined;
     return fault ?? judgeRestore(known?.restore, this.#facts(), nowMs);
   }
 
@@ -94,7 +94,7 @@ class RestoreKeeper {
     await this.#deps.runtime.children.remove(job, this.#call(JOBS));
   }
 
-  async #keepJob(restore: RestoreSpec): Promise<Unfinished | undefined> {
+  async #ensureJob(restore: RestoreSpec): Promise<Blocker | undefined> {
     const { live, spec, cluster, clusterDomain, nowMs } = this.#observation;
     const { runtime, caches, omitsUserIds, signal } = this.#deps;
     const forbidden = describeForbidden(JOBS, this.#call(JOBS).store);
@@ -145,7 +145,7 @@ class RestoreKeeper {
   async #checkClientCertificate(
     { clientCertificateSecretRef: ref }: RestoreSpec,
     isRequired: boolean,
-  ): Promise<Unfinished | undefined> {
+  ): Promise<Blocker | undefined> {
     const field = "spec.restore.clientCertificateSecretRef";
     if (!ref) {
       const message = `${field} is needed, because the cluster requires client certificates: name a Secret with tls.crt and tls.key`;

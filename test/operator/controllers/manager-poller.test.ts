@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { OperatingError } from "../../../node/base/errors.ts";
-import { type Asker, ManagerLooks } from "../../../operator/controllers/manager-looks.ts";
+import { type Caller, ManagerPoller } from "../../../operator/controllers/manager-poller.ts";
 import type { ManagerPort } from "../../../operator/controllers/manager-port.ts";
 import { settle, VirtualClock } from "../../support/clocks/virtual-clock.ts";
 
@@ -37,7 +37,7 @@ function setUp() {
     }
   }
   const port = new Port() as unknown as ManagerPort;
-  const looks = new ManagerLooks(clock);
+  const poller = new ManagerPoller(clock);
   const hold = () => {
     isHeld = true;
   };
@@ -46,63 +46,63 @@ function setUp() {
     for (const resolve of pending) resolve();
     pending = [];
   };
-  return { clock, calls, port, looks, hold, letGo };
+  return { clock, calls, port, poller, hold, letGo };
 }
 
-const asker = (object: string) => ({ cluster: "team/demo", object });
+const caller = (object: string) => ({ cluster: "team/demo", object });
 const READS = ["status", "cluster", "nodes", "tables"];
 
 test("many that ask within a second share one look, and one under way however long it takes", async () => {
-  const { clock, calls, port, looks, hold, letGo } = setUp();
+  const { clock, calls, port, poller, hold, letGo } = setUp();
   hold();
-  const all = Promise.all(Array.from({ length: 50 }, (_, i) => looks.look(port, asker(`table ${i}`))));
+  const all = Promise.all(Array.from({ length: 50 }, (_, i) => poller.poll(port, caller(`table ${i}`))));
   await clock.advanceAsync(3000);
-  const late = looks.look(port, asker("late"));
+  const late = poller.poll(port, caller("late"));
   letGo();
   const answers = new Set((await all).map(({ status }) => status));
   expect(answers).toEqual(new Set([(await late).status]));
   expect(calls).toEqual(READS);
-  await looks.look(port, asker("later"));
+  await poller.poll(port, caller("later"));
   await clock.advanceAsync(999);
-  await looks.look(port, asker("later"));
+  await poller.poll(port, caller("later"));
   expect(calls).toEqual([...READS, ...READS]);
   await clock.advanceAsync(1);
-  await looks.look(port, asker("later"));
+  await poller.poll(port, caller("later"));
   expect(calls).toHaveLength(12);
 });
 
 test("a failure is shared like an answer, and the next look asks again", async () => {
-  const { clock, port, looks } = setUp();
+  const { clock, port, poller } = setUp();
   let tries = 0;
   const broken = new Proxy(port, {
     get: (target, name) =>
       name === "nodes" ? async () => Promise.reject(new Error(`try ${++tries}`)) : Reflect.get(target, name),
   });
-  const failures = await Promise.allSettled([looks.look(broken, asker("a")), looks.look(broken, asker("b"))]);
+  const failures = await Promise.allSettled([poller.poll(broken, caller("a")), poller.poll(broken, caller("b"))]);
   expect(failures.map(({ status }) => status)).toEqual(["rejected", "rejected"]);
   expect(tries).toBe(1);
   await clock.advanceAsync(1000);
-  await expect(looks.look(broken, asker("a"))).rejects.toThrow("try 2");
+  await expect(poller.poll(broken, caller("a"))).rejects.toThrow("try 2");
 });
 
 test("managers are briefly away for fifteen seconds since the first look that failed, where the next may not", async () => {
-  const { clock, port, looks } = setUp();
+  const { clock, port, poller } = setUp();
   const unavailable = new OperatingError("ManagerUnavailable", "no manager answered");
   const away = { ...port, status: async () => Promise.reject(unavailable) } as unknown as ManagerPort;
   const fail = async () => {
-    await expect(looks.look(away, asker("a"))).rejects.toThrow("no manager");
-    return looks.isBrief("team/demo", unavailable);
+    await expect(poller.poll(away, caller("a"))).rejects.toThrow("no manager");
+    return poller.isBrief("team/demo", unavailable);
   };
-  expect(looks.isBrief("team/demo", unavailable)).toBe(false);
+  expect(poller.isBrief("team/demo", unavailable)).toBe(false);
   expect(await fail()).toBe(true);
-  expect(looks.isBrief("team/demo", new OperatingError("StoreUnavailable", "no etcd"))).toBe(false);
-  expect(looks.isBrief("team/demo", new Error("?"))).toBe(false);
+  expect(poller.isBrief("team/demo", new OperatingError("StoreUnavailable", "no etcd"))).toBe(false);
+  expect(poller.isBrief("team/demo", new Error("?"))).toBe(false);
   await clock.advanceAsync(14_999);
   expect(await fail()).toBe(true);
   await clock.advanceAsync(1001);
   expect(await fail()).toBe(false);
   await clock.advanceAsync(1001);
-  await looks.look(port, asker("a"));
+  await poller.poll(port, caller("a"));
   await clock.advanceAsync(1001);
   expect(await fail()).toBe(true);
 });
@@ -112,35 +112,35 @@ test.each<[string, Partial<Record<keyof ManagerPort, () => Promise<unknown>>>]>(
   ["another one leads since its status", { tables: async () => [{}, { isSettling: true }] }],
   ["another one leads since its status, and there are no tables", { nodes: async () => [{ isSettling: true }] }],
 ])("a manager that was just elected and knows little is briefly away: %s", async (_, over) => {
-  const { clock, port, looks } = setUp();
+  const { clock, port, poller } = setUp();
   const young = new Proxy(port, {
     get: (target, name) => over[name as keyof ManagerPort] ?? Reflect.get(target, name),
   });
-  const failure = await looks.look(young, asker("a")).catch((error: unknown) => error);
+  const failure = await poller.poll(young, caller("a")).catch((error: unknown) => error);
   expect(failure).toMatchObject({ code: "ManagerSettling" });
-  expect(looks.isBrief("team/demo", failure)).toBe(true);
+  expect(poller.isBrief("team/demo", failure)).toBe(true);
   await clock.advanceAsync(1000);
-  expect(await looks.look(port, asker("a"))).toMatchObject({ nodes: [], tables: [] });
+  expect(await poller.poll(port, caller("a"))).toMatchObject({ nodes: [], tables: [] });
 });
 
 test("who told a manager something gets a look that began later, at once or at the others' time", async () => {
-  const { clock, calls, port, looks } = setUp();
-  const [mine, other] = [asker("mine"), asker("other")];
-  const before = await looks.look(port, mine);
+  const { clock, calls, port, poller } = setUp();
+  const [mine, other] = [caller("mine"), caller("other")];
+  const before = await poller.poll(port, mine);
   await clock.advanceAsync(200);
-  await looks.noting(port, mine).putTable("t", {} as never);
-  expect([looks.behindMs(mine), looks.behindMs(other)]).toEqual([800, 0]);
-  expect((await looks.look(port, other)).status).toBe(before.status);
+  await poller.trackWrites(port, mine).putTable("t", {} as never);
+  expect([poller.behindMs(mine), poller.behindMs(other)]).toEqual([800, 0]);
+  expect((await poller.poll(port, other)).status).toBe(before.status);
   await clock.advanceAsync(1);
-  const after = await looks.look(port, mine);
+  const after = await poller.poll(port, mine);
   expect(after.status).not.toBe(before.status);
-  expect((await looks.look(port, other)).status).toBe(after.status);
-  expect(looks.behindMs(mine)).toBe(0);
+  expect((await poller.poll(port, other)).status).toBe(after.status);
+  expect(poller.behindMs(mine)).toBe(0);
   expect(calls.filter((name) => name === "status")).toHaveLength(2);
 });
 
 test("of a draining node what it holds is asked for, too", async () => {
-  const { clock, port, looks } = setUp();
+  const { clock, port, poller } = setUp();
   const nodes = [1, 2, 3, 4, 5, 6].map((n) => ({
     id: `n${n}`,
     state: n === 1 ? "active" : "draining",
@@ -155,21 +155,21 @@ test("of a draining node what it holds is asked for, too", async () => {
     },
   };
   const draining = new Proxy(port, { get: (target, name) => over[String(name)] ?? Reflect.get(target, name) });
-  const look = await looks.look(draining, asker("a"));
+  const poll = await poller.poll(draining, caller("a"));
   expect(asked).toEqual(["n2", "n3", "n4", "n5"]);
-  expect(look.nodes.map((node) => "tables" in node)).toEqual([false, true, true, true, true, false]);
+  expect(poll.nodes.map((node) => "tables" in node)).toEqual([false, true, true, true, true, false]);
   await clock.advanceAsync(1);
 });
 
 test("what has happened since a look outdates it for whom it is about, one under way, too", async () => {
-  const { clock, calls, port, looks, hold, letGo } = setUp();
+  const { clock, calls, port, poller, hold, letGo } = setUp();
   hold();
-  const first = looks.look(port, asker("mine"));
+  const first = poller.poll(port, caller("mine"));
   await clock.advanceAsync(10);
-  looks.outdate(asker("mine"));
+  poller.invalidate(caller("mine"));
   await clock.advanceAsync(10);
-  const second = looks.look(port, asker("mine"));
-  const shared = looks.look(port, asker("other"));
+  const second = poller.poll(port, caller("mine"));
+  const shared = poller.poll(port, caller("other"));
   letGo();
   expect((await second).status).not.toBe((await first).status);
   expect((await shared).status).toBe((await second).status);
@@ -177,35 +177,39 @@ test("what has happened since a look outdates it for whom it is about, one under
 });
 
 test("a word whose outcome is unknown counts as said; questions do not", async () => {
-  const { clock, port, looks } = setUp();
-  await looks.look(port, asker("mine"));
+  const { clock, port, poller } = setUp();
+  await poller.poll(port, caller("mine"));
   await clock.advanceAsync(1);
-  await looks.noting(port, asker("mine")).restartSafety("n");
-  expect(looks.behindMs(asker("mine"))).toBe(0);
-  await expect(looks.noting(port, asker("mine")).putCluster({} as never)).rejects.toThrow("refused");
-  expect(looks.behindMs(asker("mine"))).toBe(999);
-  looks.forget("team/demo");
-  expect(looks.behindMs(asker("mine"))).toBe(0);
+  await poller.trackWrites(port, caller("mine")).restartSafety("n");
+  expect(poller.behindMs(caller("mine"))).toBe(0);
+  await expect(poller.trackWrites(port, caller("mine")).putCluster({} as never)).rejects.toThrow("refused");
+  expect(poller.behindMs(caller("mine"))).toBe(999);
+  poller.forget("team/demo");
+  expect(poller.behindMs(caller("mine"))).toBe(0);
 });
 
 /** Looks as objects at rest do, the first time after a while, until the time is over. */
-async function rest(world: ReturnType<typeof setUp>, askers: readonly { asker: Asker; afterMs: number }[], ms: number) {
-  const { clock, looks, port } = world;
-  const due = askers.map(({ asker: one, afterMs }) => ({ one, atMs: clock.monotonicMs() + afterMs }));
+async function rest(
+  world: ReturnType<typeof setUp>,
+  askers: readonly { caller: Caller; afterMs: number }[],
+  ms: number,
+) {
+  const { clock, poller, port } = world;
+  const due = askers.map(({ caller: one, afterMs }) => ({ one, atMs: clock.monotonicMs() + afterMs }));
   const endMs = clock.monotonicMs() + ms;
   for (;;) {
     const [next] = due.toSorted((a, b) => a.atMs - b.atMs);
     if (!next || next.atMs > endMs) return;
     await clock.advanceAsync(next.atMs - clock.monotonicMs());
-    await looks.look(port, next.one);
-    next.atMs = clock.monotonicMs() + looks.restMs(next.one.cluster);
+    await poller.poll(port, next.one);
+    next.atMs = clock.monotonicMs() + poller.idleDelayMs(next.one.cluster);
   }
 }
 const countIn = (calls: readonly string[]): number => calls.filter((name) => name === "status").length;
 
 test("a cluster and its tables at rest share one look in five seconds, whenever each began", async () => {
   const world = setUp();
-  const askers = [0, 2100, 3300].map((afterMs, i) => ({ asker: asker(`object ${i}`), afterMs }));
+  const askers = [0, 2100, 3300].map((afterMs, i) => ({ caller: caller(`object ${i}`), afterMs }));
   await rest(world, askers, 10_000);
   const before = countIn(world.calls);
   await rest(world, askers, 60_000);
@@ -218,25 +222,25 @@ test("of many clusters each is looked at less often: all together forty times a 
   const clusters = Array.from({ length: 400 }, (_, i) => ({ cluster: `team/c-${i}`, object: "a" }));
   await rest(
     world,
-    clusters.map((one, i) => ({ asker: one, afterMs: i })),
+    clusters.map((one, i) => ({ caller: one, afterMs: i })),
     20_000,
   );
   const before = countIn(world.calls);
   await rest(
     world,
-    clusters.map((one, i) => ({ asker: one, afterMs: i })),
+    clusters.map((one, i) => ({ caller: one, afterMs: i })),
     30_000,
   );
   expect(countIn(world.calls) - before - clusters.length).toBeLessThanOrEqual(1200);
-  for (const { cluster } of clusters) world.looks.forget(cluster);
-  expect(world.looks.restMs("team/c-7")).toBeLessThanOrEqual(6000);
+  for (const { cluster } of clusters) world.poller.forget(cluster);
+  expect(world.poller.idleDelayMs("team/c-7")).toBeLessThanOrEqual(6000);
 });
 
 test("another port is asked at once", async () => {
-  const { calls, port, looks } = setUp();
-  await looks.look(port, asker("a"));
+  const { calls, port, poller } = setUp();
+  await poller.poll(port, caller("a"));
   const before = calls.length;
-  await looks.look(looks.noting(port, asker("a")), asker("a"));
+  await poller.poll(poller.trackWrites(port, caller("a")), caller("a"));
   await settle();
   expect(calls.length).toBe(before + 4);
 });
