@@ -1,6 +1,6 @@
 /**
  * Runs after `npm install`. RocksDB's binaries are optional packages that ask for Node 22, so an npm that runs on Node 20
- * skips them, although this program brings its own Node. This fetches the one for this platform in that case.
+ * skips them, although this program brings its own Node. This script then fetches the binary for this platform.
  * It is plain JavaScript because that older Node runs it. It never fails the installation: nodes can fall back to LevelDB.
  */
 

@@ -1,14 +1,14 @@
 /**
- * Where the program starts: it hears SIGTERM and SIGINT from the first moment on, and only then loads the rest, which takes
- * a while. As process 1 of a container a signal without a listener is dropped by the kernel: a pod that was to end while
- * its program was being loaded would run on until the grace period is over. The only file that touches the environment.
+ * The program's entry point, and the only file that reads the environment. It installs the SIGTERM and SIGINT handlers before it
+ * loads the rest, which takes a while. The kernel drops a signal for a container's PID 1 that has no handler, so a pod deleted
+ * during loading would otherwise run until the end of its grace period.
  */
 
 import { constants } from "node:os";
 import { measurePlace } from "../node/base/process/place.ts";
 import { settingsForSmallMemory } from "./small-memory.ts";
 
-// This comes before the listeners, since a signal that they had taken would be forgotten by the new start. The pid stays.
+// Re-execute before installing the signal handlers, because a signal that they had caught would be lost by execve. The pid stays.
 const small = settingsForSmallMemory({ flags: process.execArgv, environment: process.env }, measurePlace().memoryBytes);
 if (small) {
   process.execve?.(process.execPath, [process.execPath, ...small.flags, ...process.argv.slice(1)], small.environment);

@@ -1,6 +1,6 @@
 /**
- * The program: joins the data plane and the control plane and hands both to the command line. The only file that
- * imports both. Each process loads its own part alone: that is most of a start, and memory that the others need not have.
+ * Wires the data plane and the control plane into the command line. No other file imports both.
+ * Each process loads only the modules that it needs, because loading takes most of the startup time and costs memory.
  */
 
 import { spawn } from "node:child_process";
@@ -46,7 +46,7 @@ function readVersion(): string {
     : "unknown";
 }
 
-/** This program again, with the flags of Node that it runs with. */
+/** Starts this program as a detached process, with the same Node flags. */
 function spawnSelf(args: readonly string[], logFile: string, env?: NodeJS.ProcessEnv) {
   const log = openSync(logFile, "a");
   const program = [...process.execArgv, process.argv[1] ?? join(ROOT, "bin/pika-start.ts")];
@@ -138,7 +138,7 @@ function createDeps(output: Output, signal: AbortSignal, environment: NodeJS.Pro
     hashPassword: (password) => createHash("sha256").update(password).digest("hex"),
     onReload: (reload) => {
       process.on("SIGHUP", reload);
-      // Who supervises a cluster goes on without a reader: a pipe that ends first, a terminal that is closed.
+      // A cluster's supervisor must keep running after its output pipe or its terminal is closed.
       process.stdout.off("error", endWithoutOutput).on("error", () => {});
     },
     listBackups: async (query) => (await import("../backup/cli/list-backups.ts")).listBackups(query, verbDeps),
@@ -176,8 +176,8 @@ const followServer: ProgramDeps["followServer"] = async (options, deps) => {
 };
 
 /**
- * Ends the process if something still holds it after a moment, with the exit code that it has by then.
- * A closed etcd client keeps its reconnect timers for up to 30 s, and its socket to a member that no longer answers for minutes.
+ * Forces an exit with the current exit code if open handles still keep the process alive after a short delay.
+ * A closed etcd client keeps its reconnect timers for up to 30 s, and its socket to an unresponsive member for minutes.
  */
 function exitSoon(): void {
   new SystemClock().after(EXIT_DELAY_MS, () => process.exit());
@@ -261,7 +261,7 @@ function listProcesses(version: string, environment: NodeJS.ProcessEnv): Process
   ];
 }
 
-/** The options of a node, with the defaults that the limits of this place leave: what `--help` shows. */
+/** A node's options as `--help` shows them, with defaults that fit this process's limits on memory and open files. */
 function optionsHere(): OptionTable {
   const place = measurePlace();
   const cacheBytes = memoryBudget(place.memoryBytes, 0).cacheBytes;
@@ -273,7 +273,10 @@ function optionsHere(): OptionTable {
   };
 }
 
-/** A reader of our output that goes away (`pika status | head`) is no error and keeps the verb's exit code. A full disk is one. */
+/**
+ * Exits when stdout cannot be written. A closed pipe (`pika status | head`) keeps the verb's exit code.
+ * Other errors, such as a full disk, give 1.
+ */
 function endWithoutOutput(error: Error): void {
   if (codeOf(error) === "EPIPE") process.exit(process.exitCode ?? 0);
   process.stderr.write(`pika: the output cannot be written: ${messageOf(error)}\n`);
@@ -281,8 +284,8 @@ function endWithoutOutput(error: Error): void {
 }
 
 /**
- * Ends with 0 where all was done, 2 where the command line is wrong, 1 where something failed, or with the code that the verb has set.
- * @param signal aborts when the program is asked to stop; its reason has the exit code of what is left undone by that.
+ * Runs the command line. The exit code is 0 on success, 2 for a usage error, 1 for a failure, or the code that the verb has set.
+ * @param signal aborts when the program is asked to stop. Its reason carries the exit code for an interrupted verb.
  */
 export async function runProgram(signal: AbortSignal, environment: NodeJS.ProcessEnv): Promise<void> {
   process.stdout.on("error", endWithoutOutput);
@@ -291,7 +294,7 @@ export async function runProgram(signal: AbortSignal, environment: NodeJS.Proces
     await main(signal, environment);
     process.exitCode ??= 0;
   } catch (error) {
-    // What the node still waits for would keep the process alive.
+    // The node failed to stop, and its pending operations would keep the process alive.
     if (codeOf(error) === "NotStopped") process.exit(1);
     const usageCode = exitCodeOf(error);
     if (usageCode !== undefined && !signal.aborted) process.exitCode = usageCode === 0 ? 0 : USAGE_ERROR;
@@ -302,7 +305,7 @@ export async function runProgram(signal: AbortSignal, environment: NodeJS.Proces
   }
 }
 
-/** The exit code for an error of the command-line parser, or for a reason to exit. */
+/** The exit code carried by an error of the command-line parser, or by the stop signal's abort reason. */
 function exitCodeOf(error: unknown): number | undefined {
   return error instanceof Error && "exitCode" in error && typeof error.exitCode === "number"
     ? error.exitCode

@@ -1,14 +1,18 @@
 /**
- * The launcher and the image start Node with settings for 512 MiB and more. Neither V8 nor the allocator can change them
- * later, and the image has no shell that could choose. So a process with less memory restarts itself with those given here.
+ * The launcher and the image start Node with settings for at least 512 MiB of memory. V8 and the allocator cannot change these
+ * settings later, and the image has no shell to choose others. A process with less memory therefore re-executes itself with the
+ * smaller settings in this file.
  */
 
 const SMALL_BELOW_BYTES = 512 * 1024 * 1024;
 
-/** Young objects take three times this many MiB. */
+/** V8's semi-space size in MiB. The young generation takes three times as much. */
 const SEMI_SPACE = { usual: "--max-semi-space-size=16", small: "--max-semi-space-size=4" };
 
-/** The small one keeps the sockets' buffers of 64 KiB out of the heap, where a few large commands would leave some 10 MiB of gaps. */
+/**
+ * malloc's mmap threshold. The small value keeps 64 KiB socket buffers out of the heap, where a few large commands would leave
+ * about 10 MiB of gaps.
+ */
 const MAPPED_FROM_BYTES = { usual: "131072", small: "32768" };
 
 export interface StartSettings {
@@ -17,7 +21,10 @@ export interface StartSettings {
   readonly environment: NodeJS.ProcessEnv;
 }
 
-/** The settings to start anew with, or undefined where the present ones stay. Only the usual values are exchanged. */
+/**
+ * Returns the settings to re-execute with, or undefined to keep the current ones.
+ * Only the launcher's default values are replaced.
+ */
 export function settingsForSmallMemory(
   { flags, environment }: StartSettings,
   memoryBytes: number,

@@ -1,6 +1,6 @@
 /**
- * How a verb finds its cluster, as a port. `pika` looks on this machine or at `--manager`, and `kubectl pika` asks Kubernetes.
- * The verbs that both programs have are written once, against this.
+ * The interface through which a verb finds its cluster. `pika` uses this machine or `--manager`, and `kubectl pika` asks
+ * Kubernetes. The verbs that both programs share depend only on this interface.
  */
 
 import type { Readable, Writable } from "node:stream";
@@ -12,17 +12,17 @@ import type { Address, Side } from "../redis/address.ts";
 import type { LogSource } from "./logs/log-source.ts";
 import type { ReportPart } from "./report/report-part.ts";
 
-/** For verbs that pass bytes through or read the keyboard. `process` is one. */
+/** The standard streams, for verbs that pass bytes through or read the keyboard. `process` satisfies this interface. */
 export interface Stdio {
   readonly stdin: Readable & { readonly isTTY?: boolean };
   readonly stdout: Writable & { readonly isTTY?: boolean };
   readonly stderr: Writable;
 }
 
-/** Who logs in to which table. */
+/** The table to log in to, and the identity to use. */
 export interface TableLogin {
   readonly side: Side;
-  /** Absent: `default`, or the cluster's only table. */
+  /** Defaults to the table `default`, or to the cluster's only table. */
   readonly table?: string | undefined;
   /** A declared user of the table, by its name in `spec.users`. Absent: the table's own login. */
   readonly user?: string | undefined;
@@ -37,30 +37,30 @@ export interface TableAccess {
   readonly address: Address;
 }
 
-/** A cluster as people name it. */
+/** How to refer to a cluster in messages and suggested commands. */
 export interface ClusterDescription {
   readonly name: string;
   readonly program: "pika" | "kubectl pika";
   readonly place: string;
-  /** The words that select this cluster in a command. They hold no secret. */
+  /** The command-line arguments that select this cluster. They contain no secret. */
   readonly flags: readonly string[];
   readonly namespace?: string;
   /** The PikaTable of a table. */
   readonly findResource?: (table: string) => Promise<{ name: string; namespace: string } | undefined>;
 }
 
-/** Every method throws an OperatingError that says what is missing. */
+/** Access to one cluster. On failure, each method throws an OperatingError that says what is missing. */
 export interface FoundCluster {
   describe(): ClusterDescription;
   connectManagers(): Promise<ManagerClient>;
-  /** What is known about its processes that no manager knows. */
+  /** Findings about the cluster's processes that the managers cannot see. */
   listFindings(): Promise<readonly Finding[]>;
   openTable(login: TableLogin): Promise<TableAccess>;
   /** Sets or replaces the promotion of a standby, and does not wait for it. */
   requestPromotion(table: string, promotion: Promotion): Promise<void>;
-  /** The logs that exist now. A log that was listed before is the same object. */
+  /** Lists the current logs. Repeated calls return the same object for the same log. */
   listLogs(): Promise<readonly LogSource[]>;
-  /** What a report holds besides the managers' state and the logs. */
+  /** The parts of `pika report` other than the managers' state and the logs. */
   listReportParts(): Promise<readonly ReportPart[]>;
 }
 

@@ -1,23 +1,23 @@
-/** The flags that say which cluster a verb means, and the managers that they lead to. */
+/** The flags that select a verb's cluster, and the lookup of that cluster's managers. */
 
 import { type Command, Option } from "commander";
 import { OperatingError } from "../../node/base/errors.ts";
 import { DEFAULT_DATA_DIR, listClusters, StateDirectory } from "./local/state-directory.ts";
 
-/** Where managers are, and by what they are known. */
+/** The managers' URLs, and the credentials for connecting to them. */
 export interface ManagerAccess {
   readonly urls: readonly string[];
-  /** It holds the cluster secret, or the read-only token. */
+  /** The file with the cluster secret or the read-only token. */
   readonly secretFile: string;
-  /** It is used if `secretFile` cannot be read. */
+  /** The fallback if `secretFile` cannot be read. */
   readonly readOnlyTokenFile?: string;
-  /** Directory with ca.crt, tls.crt and tls.key, for https: */
+  /** The directory with ca.crt, tls.crt and tls.key, for HTTPS. */
   readonly innerTlsDir?: string;
-  /** File of the authorities, for https: without a certificate of one's own. */
+  /** The file with the CA certificates, for HTTPS without a client certificate. */
   readonly caFile?: string;
 }
 
-/** Which cluster is meant. */
+/** The flags that select a cluster. */
 export interface ClusterFlags {
   readonly dataDir: string;
   readonly manager: string[];
@@ -26,7 +26,7 @@ export interface ClusterFlags {
   readonly caFile?: string;
 }
 
-/** A list is given by commas or by repeating the option. */
+/** Parses a list option, which can be comma-separated or repeated. */
 export function collect(text: string, previous: readonly string[] = []): readonly string[] {
   const parts = text.split(",").map((part) => part.trim());
   return [...previous, ...parts.filter((part) => part !== "")];

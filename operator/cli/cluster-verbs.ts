@@ -21,7 +21,7 @@ export interface ClusterVerbDeps extends StepDeps {
   readonly setExitCode: (code: number) => void;
 }
 
-/** A verb, and the way to the managers that its options mean. */
+/** A verb, and a function that connects to the managers that its options select. */
 interface Verb {
   readonly command: Command;
   readonly connect: () => Promise<ManagerClient>;
@@ -63,7 +63,7 @@ function addStatus(program: Command, finder: ClusterFinder, deps: ClusterVerbDep
     .addOptions(command, "managers")
     .addOption(outputFormat())
     .action(async (name: string | undefined, flags: StatusFlags) => {
-      // Any error leaves this code.
+      // Set the exit code first, so that any error below exits with "unknown".
       if (flags.check) deps.setExitCode(CHECK_CODES.unknown);
       const code = await showStatus(await finder.find(name, command), flags, deps.output);
       if (flags.check) deps.setExitCode(code);
@@ -89,7 +89,7 @@ async function showStatus(cluster: FoundCluster, flags: StatusFlags, output: Out
   }
 }
 
-/** While no manager answers, the state of the processes is all that can be shown. */
+/** Adds the findings about processes to the error of a manager outage, during which nothing else can be shown. */
 async function explainOutage(error: unknown, cluster: FoundCluster): Promise<unknown> {
   const code = codeOf(error) ?? "";
   if (!["ManagerUnavailable", "NoLeader", "StoreUnavailable"].includes(code)) return error;

@@ -24,7 +24,7 @@ export interface CompareOptions {
   readonly expiryToleranceMs: number;
   /** How long a key that differs is compared again. */
   readonly settleMs: number;
-  /** How many keys the output names. */
+  /** The maximum number of keys that the output lists. */
   readonly findingLimit: number;
   readonly skipsFunctions: boolean;
   readonly isJson: boolean;

@@ -1,6 +1,6 @@
 /**
- * `pika crds`: the CustomResourceDefinitions of this version as YAML, for `kubectl apply --server-side -f -`. Each says
- * the version that it is of: an older chart leaves a newer definition alone.
+ * `pika crds`: the CustomResourceDefinitions of this version as YAML, for `kubectl apply --server-side -f -`.
+ * Each has a version label, so that an older chart does not overwrite a newer definition.
  */
 
 import { stringify } from "yaml";

@@ -1,4 +1,4 @@
-/** The command line of `pika export`. What it does is in migrate/rdb, which is loaded only when it runs. */
+/** The command line of `pika export`. The work is done in migrate/rdb, which is loaded only when the verb runs. */
 
 import type { Command } from "commander";
 import type { Address, GivenEnd } from "../redis/address.ts";

@@ -19,18 +19,18 @@ export interface ImportOptions {
   readonly isDryRun?: boolean;
   readonly skipsFunctions?: boolean;
   readonly stateFile: string | undefined;
-  /** How long an end may be down. */
+  /** How long to retry while the source or the target is down. */
   readonly patienceSeconds: number;
-  /** Limits the scans. Undefined for no limit. */
+  /** The rate limit for scanning keys. Undefined for no limit. */
   readonly maxKeysPerSecond?: number | undefined;
 }
 
 export interface FollowOptions extends Omit<ImportOptions, "isReplacing"> {
   /** Whether the import may begin with a target that has keys, and delete those that the source lacks. */
   readonly deletesExtra: boolean;
-  /** The target, if the user wants it overwritten although that looks like a mistake. */
+  /** The value of `--overwrite`: the target's name, by which the user confirms an overwrite that looks like a mistake. */
   readonly overwritten?: string | undefined;
-  /** Names the changed keys instead of the source itself. */
+  /** If set, the names of changed keys come from this archive and not from the source server. */
   readonly archive?: FeedArchive | undefined;
 }
 
@@ -52,7 +52,7 @@ export interface FileImportOptions {
   readonly patienceSeconds: number;
 }
 
-/** What the verbs that copy data need. */
+/** The dependencies of the verbs that copy data. */
 export interface CopyVerbDeps extends ImportDeps {
   readonly output: Output;
   readonly environment: Readonly<Record<string, string | undefined>>;
@@ -62,7 +62,7 @@ export interface CopyVerbDeps extends ImportDeps {
 export interface ImportVerbDeps extends CopyVerbDeps {
   /** Returns whether the target has all that the source has. */
   readonly importServer: (options: ImportOptions, deps: ImportDeps) => Promise<boolean>;
-  /** Both return whether the target has all that the source has, when the import has finished. */
+  /** `followServer` and `finishImport` wait for the import to finish, and return whether the target has all of the source's data. */
   readonly followServer: (options: FollowOptions, deps: ImportDeps) => Promise<boolean>;
   readonly finishImport: (options: FinishOptions, deps: ImportDeps) => Promise<boolean>;
   /** Returns whether the target has all that the file has. */
@@ -71,7 +71,7 @@ export interface ImportVerbDeps extends CopyVerbDeps {
 
 /** Lets a verb take a table of a cluster instead of a URL. */
 export interface TableEnd {
-  /** For the argument. */
+  /** The help text of the table argument. */
   readonly help: string;
   addOptions(command: Command): void;
   /** @param command the verb that is running, with its options. */
@@ -97,9 +97,12 @@ interface ImportFlags extends EndFlags {
   readonly dryRun: boolean;
 }
 
-/** The verb came to its end, and something was not copied. */
+/** The exit code of a verb that finished but did not copy all data. */
 export const INCOMPLETE = 3;
-/** A container ends with its import, which would kill a `finish` under `kubectl exec` before it has exited with its own code. */
+/**
+ * How long an import with `--follow` waits before it exits. Its exit stops the container, which would kill an `import finish`
+ * under `kubectl exec` before that command has returned its exit code.
+ */
 const LINGER_MS = 1000;
 const DEFAULT_PATIENCE_SECONDS = 120;
 
@@ -217,7 +220,7 @@ export function createPatienceOption(ends: string): Option {
 
 /** Adds the options for the password and the TLS of each side, and keeps passwords out of usage errors. */
 export function addEndOptions(command: Command, sides: readonly Side[]): void {
-  // The errors of the command line repeat what was typed.
+  // Usage errors echo the arguments, so mask the credentials in URLs.
   command.configureOutput({ outputError: (text, write) => write(text.replaceAll(/\/\/.*@/g, "//…@")) });
   for (const side of sides) {
     command

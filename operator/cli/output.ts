@@ -1,7 +1,7 @@
 /**
- * What the command line says to people: lines, aligned tables, one status line that is written over.
- * On something that is no terminal there is no status line, only lines when something changed.
- * No text that it is given reaches the terminal with a control character other than a line feed or a tab.
+ * The command line's output: lines, aligned tables, and one status line that is overwritten in place.
+ * If the output is not a terminal, each change of the status is printed as a new line.
+ * All control characters except line feeds and tabs are escaped.
  */
 
 import { escapeControls, escapeOutput } from "../../node/base/text/escape-controls.ts";
@@ -27,7 +27,7 @@ export class Output {
     this.#drawStatus();
   }
 
-  /** A line that holds other people's text. Its line breaks are escaped too. */
+  /** Prints untrusted text as one line. Its line breaks are escaped too. */
   plainLine(text: string): void {
     this.line(escapeControls(text));
   }

@@ -37,7 +37,7 @@ export interface ProcessVerb {
   readonly options: OptionTable;
   /** Reads its options from flags and environment, and runs until the signal aborts. */
   readonly run: (layers: readonly OptionLayer[], signal: AbortSignal) => Promise<void>;
-  /** It fails if it is asked to stop early, because others wait for its work. */
+  /** The process runs to completion. Stopping it early is a failure, because other processes wait for its work. */
   readonly endsByItself?: boolean;
 }
 
@@ -61,7 +61,7 @@ export interface ProgramDeps
     paths: readonly string[],
     report: { readonly isJson: boolean; readonly allowsNone: boolean; readonly line: (text: string) => void },
   ) => Promise<void>;
-  /** Starts `pika up` with these arguments in the background, output to the file; its process id. */
+  /** Starts `pika up` in the background with its output in `logFile`, and returns its pid. */
   readonly detach: (args: readonly string[], logFile: string) => number;
 }
 
@@ -273,7 +273,7 @@ function addProcess(program: Command, verb: ProcessVerb, deps: ProgramDeps): voi
       { describe: environmentName, values: fromEnvironment },
     ];
     return verb.run(layers, deps.signal).catch((error: unknown) => {
-      // A server that is asked to stop has not failed, however far its start had come.
+      // A stop signal is not a failure for a server, even during startup.
       if (verb.endsByItself || codeOf(error) !== "Stopped") throw error;
     });
   });

@@ -4,7 +4,7 @@ const LF = 10;
 /** The rest of a longer line is dropped. */
 export const MAX_LINE_BYTES = 1024 * 1024;
 
-/** Each line without its end. The last one need not have an end. */
+/** Yields each line without its line ending. The last line may be unterminated. */
 export async function* splitLines(chunks: AsyncIterable<Buffer>, maxBytes = MAX_LINE_BYTES): AsyncGenerator<string> {
   let pieces: Buffer[] = [];
   let sizeBytes = 0;

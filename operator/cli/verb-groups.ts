@@ -3,7 +3,7 @@
 import { type Command, Help } from "commander";
 import { assert } from "../../node/base/assert.ts";
 
-/** In the order in which they are listed. */
+/** The groups' headings, in display order. */
 const GROUPS = {
   local: "Run a cluster on this machine",
   inspect: "Inspect a cluster",
@@ -28,7 +28,7 @@ export function groupHelp(program: Command): void {
   for (const verb of program.commands) assert(headings.includes(verb.helpGroup()), "every verb is added with a group");
   program.configureHelp({
     ...program.configureHelp(),
-    // Commander would print the groups in the order of their first verbs.
+    // Sort the groups, which Commander would otherwise print in the order in which their first verbs were added.
     groupItems: (...items) => {
       const groups = [...new Help().groupItems(...items)];
       return new Map(groups.sort(([one], [other]) => headings.indexOf(one) - headings.indexOf(other)));

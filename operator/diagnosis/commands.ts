@@ -2,7 +2,7 @@
 
 export interface CommandTarget {
   readonly program: "pika" | "kubectl pika";
-  /** The words that select the cluster. They are shown, so they hold no secret. */
+  /** The arguments that select the cluster. They are printed, so they must contain no secret. */
   readonly flags: readonly string[];
 }
 
@@ -12,10 +12,13 @@ const CLUSTER_VERBS: readonly string[] = [
   ...["failover", "handover", "rebalance", "move", "cancel", "drain", "retire", "accept-loss"],
   ...["backup create", "backup list", "backup verify"],
 ];
-/** These take such flags only in the plugin. */
+/** The verbs that take cluster-selecting flags only in `kubectl pika`. */
 const PLUGIN_VERBS: readonly string[] = ["restart", "lost-writes", "import", "export", "compare"];
 
-/** Other commands, such as `pika up` or `pika backup run`, stay as they are. */
+/**
+ * Rewrites each cluster command in `text` with the target's program and flags.
+ * Other commands, such as `pika up` or `pika backup run`, stay as they are.
+ */
 export function renderCommands(text: string, target: CommandTarget): string {
   const verbs = target.program === "pika" ? CLUSTER_VERBS : [...CLUSTER_VERBS, ...PLUGIN_VERBS];
   return text.replaceAll(/`pika ([^`\n]+)`/g, (whole, line: string) =>
@@ -28,7 +31,7 @@ export function formatCommand({ program, flags }: CommandTarget, verb: string): 
   return [program, verb, ...flags.map(quoteWord)].join(" ");
 }
 
-/** For a POSIX shell. */
+/** Quotes a word for a POSIX shell, if necessary. */
 function quoteWord(word: string): string {
   return /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
 }

@@ -1,7 +1,8 @@
 /**
  * Turns the state of a cluster into findings, the most harmful first. Pure.
- * Invariants: slots that are not served always yield an error that ranks first, unless the manager is settling. One fault
- * yields one finding: a rule leaves out what another finding causes or says better.
+ * Invariants:
+ * 1. Unserved slots always yield an error that ranks first, unless the manager is settling.
+ * 2. One fault yields one finding. A rule omits a symptom that another finding explains or describes better.
  */
 
 import type { Finding } from "../../node/meta/api/findings-api.ts";
@@ -31,7 +32,7 @@ import { findStandbyFaults } from "./rules/standbys.ts";
 import { findFragility, findModeChanges, findQuotas, findRestores } from "./rules/tables.ts";
 import { nameTables } from "./wording.ts";
 
-/** These run for the cluster, and again for each table with only that table and its nodes. */
+/** Rules that run for the cluster, and again for each table with only that table and its nodes. */
 export const SHARED_RULES: readonly Rule[] = [
   findSlotFaults,
   findOutages,
@@ -53,7 +54,7 @@ export const SHARED_RULES: readonly Rule[] = [
   findEngineBlockers,
   findChosenStates,
 ];
-/** These run once. A table gets those of their findings that name it. */
+/** Rules that run once for the cluster. A table inherits the resulting findings that concern it. */
 const CLUSTER_RULES: readonly Rule[] = [
   findStoreFault,
   findMemberCount,
@@ -68,14 +69,14 @@ const CLUSTER_RULES: readonly Rule[] = [
   findOlderEngine,
 ];
 
-/** The limit is for each reason, so that a thousand alike findings push no other reason off the list. */
+/** The limit applies per reason, so that a thousand similar findings cannot push other reasons off the list. */
 export const MAX_FINDINGS_OF_REASON = 50;
 const RANKS = new Map(Object.keys(REASONS).map((reason, rank) => [reason, rank]));
 
 export interface Diagnosis {
-  /** The findings of the whole cluster. Tables with the same fault share one. */
+  /** The findings of the whole cluster. Tables with the same fault share one finding. */
   readonly ofCluster: () => Finding[];
-  /** What affects one of `facts.tables`, including the faults of the nodes that hold it. */
+  /** The findings of one table in `facts.tables`, including the faults of the nodes that hold its replicas. */
   readonly ofTable: (table: TableFacts) => Finding[];
 }
 

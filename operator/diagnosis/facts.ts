@@ -1,4 +1,4 @@
-/** What the diagnosis is made from, and what its rules see of that. Pure. */
+/** The input types of the diagnosis and of its rules. Pure. */
 
 import type { NamedBackup } from "../../node/meta/api/backup-api.ts";
 import type { Finding } from "../../node/meta/api/findings-api.ts";
@@ -19,9 +19,9 @@ export interface ClusterFacts {
   readonly backups: readonly NamedBackup[];
   /** Findings that need the manager's own state, such as why a failover is blocked. */
   readonly reported: readonly Finding[];
-  /** The findings of the last diagnosis. A load near a threshold keeps its finding until it is well below. */
+  /** The findings of the last diagnosis, for hysteresis: a finding stays until the load is well below its threshold. */
   readonly previous: readonly PreviousFinding[];
-  /** The nodes that hold replicas of a table, by name, each with the number of its slots that the node leads. */
+  /** Maps the name of each node with a replica of the table to the number of the table's slots that it leads. */
   readonly holdersOf: (table: TableFacts) => ReadonlyMap<string, number>;
 }
 
@@ -29,9 +29,12 @@ export interface Member extends NodeReply {
   readonly word: NodeStateWord;
 }
 
-/** For a table's findings, `tables` is that table, `nodes` are its holders, and their `leads` count only its slots. */
+/**
+ * The input of a rule. When one table is diagnosed, `tables` has only that table, `nodes` only the nodes with its replicas, and
+ * `leads` counts only its slots.
+ */
 export interface RuleInput extends ClusterFacts {
-  /** Without retired ones. */
+  /** The nodes that are not retired. */
   readonly nodes: readonly Member[];
 }
 
@@ -41,7 +44,7 @@ export function namesOf(named: readonly { readonly name: string }[]): string[] {
   return named.map(({ name }) => name);
 }
 
-/** The last report of a node that is down is no longer true. */
+/** The nodes that are up. The last report of any other node is stale. */
 export function listRunning({ nodes }: RuleInput): Member[] {
   return nodes.filter(({ isAlive, word }) => isAlive && word !== "down");
 }

@@ -1,4 +1,4 @@
-/** Builds a finding from its reason's row, and prints one as a line. Pure. */
+/** Builds a finding with the defaults from reasons.ts, and formats a finding as one line. Pure. */
 
 import type { Finding } from "../../node/meta/api/findings-api.ts";
 import { REASONS, type Reason } from "./reasons.ts";

@@ -9,7 +9,8 @@ export interface Health {
 }
 
 /**
- * The most harmful finding gives the sentence, and the worst severity the level. Remarks (`info`) do not count.
+ * Summarizes findings. The sentence comes from the most harmful finding, and the level from the worst severity.
+ * Remarks (`info`) do not count.
  * @param calm the sentence if there is no problem.
  */
 export function judgeHealth(findings: readonly Finding[], calm: string): Health {

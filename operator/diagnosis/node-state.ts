@@ -16,7 +16,7 @@ export function nodeStateOf(node: NodeReply, nodes: readonly NodeReply[]): NodeS
   return node.liveness === undefined && isLostToPeers(node, nodes) ? "down" : "ready";
 }
 
-/** For managers before 0.4.0, whose list of nodes does not say it. */
+/** Whether most live peers cannot reach the node. This is a fallback for managers before 0.4.0, which do not report `liveness`. */
 function isLostToPeers({ id }: NodeReply, nodes: readonly NodeReply[]): boolean {
   const peers = nodes.filter((peer) => peer.id !== id && peer.isAlive && peer.state !== "retired");
   return 2 * peers.filter(({ unreachablePeers }) => unreachablePeers.includes(id)).length > peers.length;

@@ -18,7 +18,7 @@ export interface Replies {
   readonly nodes: readonly NodeReply[];
   readonly tables: readonly TableReply[];
   readonly backups?: readonly NamedBackup[] | undefined;
-  /** What the reader last reported. It provides the hysteresis that a manager before 0.4.0 does not. */
+  /** The findings that the caller reported last. They provide the hysteresis that a manager before 0.4.0 lacks. */
   readonly previous?: readonly PreviousFinding[];
 }
 
@@ -36,7 +36,7 @@ export function readFindings(replies: Replies): Finding[] {
   return mergeFindings(diagnoseReplies(replies).ofCluster(), notes);
 }
 
-/** The same for one table. Texts about the table itself leave out its name. */
+/** One table's findings, the most harmful first. Texts about the table itself omit its name. */
 export function readTableFindings(replies: Omit<Replies, "tables">, table: TableReply): Finding[] {
   if (table.findings !== undefined) return table.findings;
   const notes = table.notes.map((text) => showNote(text, table.isReady, [table.name]));
@@ -65,7 +65,7 @@ function diagnoseReplies({ status, nodes, tables, backups = [], previous = [] }:
   });
 }
 
-/** What such a manager reports in fields of their own, and what no rule can find in its replies. */
+/** Builds the findings that no rule can derive, from the dedicated status fields of a manager before 0.4.0. */
 function listReported(status: StatusReply, tables: readonly TableReply[]): Finding[] {
   const unserved = namesOf(tables.filter(({ slots }) => slots.withLeader < slots.total));
   return [
@@ -79,7 +79,10 @@ function listReported(status: StatusReply, tables: readonly TableReply[]): Findi
   ];
 }
 
-/** The replies name only a table's leaders. A node that is down counts as a holder of every table that misses a replica. */
+/**
+ * Estimates which nodes hold a table's replicas, because the replies name only its leaders.
+ * A node that is down is assumed to hold every table that lacks a replica.
+ */
 function guessHolders({ id, slots }: TableFacts, nodes: readonly NodeReply[]): Map<string, number> {
   const isWhole = slots.withLeader === slots.total && slots.underReplicated === 0;
   return new Map(

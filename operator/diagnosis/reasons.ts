@@ -6,13 +6,13 @@
 import type { Severity } from "../../node/meta/api/findings-api.ts";
 
 export interface ReasonRow {
-  /** The usual one. A rule may choose another. */
+  /** The default severity. A rule may override it. */
   readonly severity: Severity;
-  /** The text of a finding about tables leaves out their names, which the cluster's list puts before it. */
+  /** The kind of subject. The text of a "table" finding omits the table names, and the cluster-wide list adds them as a prefix. */
   readonly about: "cluster" | "node" | "table";
-  /** The type of the resource's condition that it feeds. */
+  /** The type of the status condition that this finding affects. */
   readonly condition?: string;
-  /** It is repeated in `notes`, because readers before 0.4.0 learn of it only there. */
+  /** The finding is also listed in `notes`, the only place where API clients before 0.4.0 can see it. */
   readonly isNote?: true;
   /** A path below docs/. */
   readonly manual: string;
@@ -83,7 +83,7 @@ const ROWS = {
     meaning: "Slots of a consistent table are electing a leader.",
   },
 
-  // Nodes fail, or commands do.
+  // Nodes or commands fail.
   NodeDown: {
     severity: "error",
     about: "node",
@@ -267,7 +267,7 @@ const ROWS = {
     meaning: "After a restore of the metadata, a node keeps data of tables whose ids now belong to other tables.",
   },
 
-  // One table is held back.
+  // The service of a single table is limited.
   TableFull: {
     severity: "error",
     about: "table",
@@ -425,7 +425,8 @@ const ROWS = {
     meaning: "A manager before 0.4.0 serves no findings. This is one of its notes, unchanged.",
   },
 
-  // Only `pika status` finds these, on its machine or in Kubernetes. It lists them after the manager's problems.
+  // Only `pika status` detects the following reasons, from local state or from Kubernetes.
+  // It lists them after the manager's findings.
   RestoreProcessFailed: {
     severity: "error",
     about: "cluster",

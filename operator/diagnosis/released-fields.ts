@@ -1,11 +1,11 @@
-/** The fields in which managers said what is wrong before 0.4.0, derived from the findings. Pure. */
+/** Derives from the findings the status fields in which managers reported problems before 0.4.0. Pure. */
 
 import type { Finding } from "../../node/meta/api/findings-api.ts";
 import type { StatusReply } from "../../node/meta/api/manager-api.ts";
 import { describeFinding } from "./finding.ts";
 import { rowOf } from "./reasons.ts";
 
-/** A status has at most so many notes. Each table has all of its own. */
+/** The limit on notes in the cluster's status. A table's own notes are not limited. */
 export const MAX_NOTES = 100;
 
 const WRITE_FAULTS: ReadonlySet<string> = new Set(["DiskFull", "DiskWriteFailed", "DataDamaged", "PeerUnreachable"]);

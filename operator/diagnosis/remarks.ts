@@ -2,12 +2,12 @@
 
 import type { Finding } from "../../node/meta/api/findings-api.ts";
 
-/** A settling manager is no remark, because it qualifies all other findings. */
+/** Whether a finding is only informational. `ManagerSettling` does not count, because it makes all other findings uncertain. */
 export function isRemark({ reason, severity }: Finding): boolean {
   return severity === "info" && reason !== "ManagerSettling";
 }
 
-/** Among the problems and among the remarks, `ranked` keeps its order and comes before `more`. */
+/** Joins two lists, with all problems before all remarks. Within each group, `ranked` keeps its order and precedes `more`. */
 export function mergeFindings(ranked: readonly Finding[], more: readonly Finding[]): Finding[] {
   return [...ranked, ...more].sort((a, b) => Number(isRemark(a)) - Number(isRemark(b)));
 }

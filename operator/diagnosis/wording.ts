@@ -18,7 +18,7 @@ export function countOf(count: number, noun: string): string {
   return `${count} ${noun}${count === 1 ? "" : "s"}`;
 }
 
-/** A first word that may be a name or a field keeps its case. */
+/** Capitalizes the first word, unless it looks like a name or a field. */
 export function capitalize(text: string): string {
   return text.replace(/^[a-z](?=[a-z]*[ :,])/, (letter) => letter.toUpperCase());
 }

@@ -1,4 +1,7 @@
-/** `kubectl pika changes`: runs `pika changes` in the archiver's pod. A lasting consumer needs `--url`, and runs on this machine. */
+/**
+ * `kubectl pika changes`: runs `pika changes` in the archiver's pod.
+ * `--follow` and `--cursor-file` need `--url` instead, and then the command runs on this machine.
+ */
 
 import type { Command } from "commander";
 import { formatTypedTime } from "../../node/base/text/typed-time.ts";

@@ -1,4 +1,4 @@
-/** The objects and the ports of one PikaCluster, through the API server. What it reads of Secrets stays in memory. */
+/** Access to one PikaCluster's objects and pod ports through the API server. The contents of Secrets stay in memory. */
 
 import type { Clock } from "../../node/base/clock.ts";
 import { codeOf, OperatingError } from "../../node/base/errors.ts";
@@ -9,7 +9,7 @@ import type { Kubectl } from "./kubectl.ts";
 import { PortRelay, type RelayTarget } from "./port-relay.ts";
 
 export class ClusterLink {
-  /** As it was when the command began. */
+  /** The PikaCluster as it was when the command started. */
   readonly object: ClusterObject;
   readonly name: string;
   readonly namespace: string;
@@ -25,7 +25,7 @@ export class ClusterLink {
     this.clock = clock;
   }
 
-  /** kubectl's flag for the cluster's children. @param roles empty: all. */
+  /** kubectl's `--selector` flag for the cluster's child objects. @param roles the roles to select; empty for all. */
   selector(roles: readonly string[] = []): string {
     return `--selector=${CLUSTER_LABEL}=${this.name}${roles.length > 0 ? `,${COMPONENT_LABEL} in (${roles})` : ""}`;
   }
@@ -39,7 +39,7 @@ export class ClusterLink {
     return all.filter(({ spec }) => spec.clusterRef.name === this.name);
   }
 
-  /** Its values as text; undefined if it does not exist. */
+  /** Returns a Secret's decoded values, or undefined if the Secret does not exist. */
   async readSecret(name: string): Promise<Readonly<Record<string, string>> | undefined> {
     try {
       return decodeValues((await this.kubectl.get<{ data?: Record<string, string> }>("secrets", name)).data ?? {});
@@ -49,14 +49,14 @@ export class ClusterLink {
     }
   }
 
-  /** The same, for a Secret that the operator writes. @throws OperatingError `ManagerUnavailable` if there is none yet. */
+  /** Reads a Secret that the operator creates. @throws OperatingError `ManagerUnavailable` if it does not exist yet. */
   async readOwnSecret(name: string): Promise<Readonly<Record<string, string>>> {
     const values = await this.readSecret(name);
     if (values) return values;
     throw new OperatingError("ManagerUnavailable", `the operator has not created the Secret ${name} yet`);
   }
 
-  /** It listens until it is closed, or this link is. */
+  /** Opens a local port that relays to a pod, until the relay or this link is closed. */
   async relay(target: RelayTarget): Promise<{ readonly relay: PortRelay; readonly port: number }> {
     const relay = new PortRelay(target, this);
     this.#relays.push(relay);

@@ -115,7 +115,7 @@ export function rankPods(pods: readonly Pod[]): string[] {
     .map(({ metadata }) => metadata.name);
 }
 
-/** `Ready`, or why it is not: `CrashLoopBackOff`, `Unschedulable: …`. */
+/** Returns `Ready`, or why the pod is not ready, such as `CrashLoopBackOff` or `Unschedulable: …`. */
 export function describePod(pod: Pod): string {
   if (isReady(pod)) return "Ready";
   if (pod.metadata.deletionTimestamp !== undefined) return "Terminating";
@@ -128,7 +128,7 @@ export function describePod(pod: Pod): string {
 
 const MAX_POD_FINDINGS = 10;
 
-/** What Kubernetes knows to be wrong, for `status`. */
+/** Findings about unready pods and an unready PikaCluster, for `kubectl pika status`. */
 export function listClusterFindings(cluster: ClusterObject, pods: readonly Pod[]): Finding[] {
   const unready = pods.filter((pod) => !isReady(pod) && pod.status?.phase !== "Succeeded");
   const more = `${unready.length - MAX_POD_FINDINGS} more pods are not ready`;

@@ -17,7 +17,7 @@ export async function deleteBackup(
   const { link } = cluster;
   const manager = await cluster.connectManagers();
   const object = (await link.listMembers("pikabackups")).find(({ metadata }) => metadata.name === name);
-  // The PikaBackup may be that of an earlier cluster of the name, and its backup is in that cluster's folder.
+  // The PikaBackup may belong to an earlier cluster of the same name, so take the archive's cluster id from its status.
   const status = object?.status as { readonly clusterID?: string; readonly time?: string } | undefined;
   let clusterId = status?.clusterID;
   let wasRequested = object !== undefined;
@@ -32,7 +32,7 @@ export async function deleteBackup(
       if (codeOf(error) === "ManagerSettling") return messageOf(error);
       if (codeOf(error) !== "NameInUse") throw error;
     }
-    // Only now is it known that the managers can do their part.
+    // Delete the PikaBackup only now that the managers have shown that they support deleting a backup.
     if (object !== undefined && !isDeleted) {
       await link.kubectl.run(["delete", "pikabackups.pika.io", name, "--ignore-not-found"]);
       deps.output.line(`PikaBackup ${name} is deleted`);

@@ -1,4 +1,4 @@
-/** Finds the PikaCluster that a command means. */
+/** Finds the PikaCluster that a command refers to. */
 
 import { codeOf, OperatingError } from "../../node/base/errors.ts";
 import { listSome } from "../../node/base/text/list-some.ts";
@@ -13,9 +13,9 @@ interface KubeconfigView {
 }
 
 /**
- * Also fixes the context and the namespace of `kubectl`. A console runs for hours, and must not follow a later
- * `kubectl config use-context` to another cluster.
- * @throws OperatingError `NoCluster` or `WhichCluster`, and what kubectl throws.
+ * Finds the PikaCluster, and pins the context and the namespace of `kubectl`.
+ * A console runs for hours, and must not follow a later `kubectl config use-context` to another cluster.
+ * @throws OperatingError `NoCluster` or `WhichCluster`, or kubectl's error.
  */
 export async function findCluster(kubectl: Kubectl, name: string | undefined): Promise<ClusterObject> {
   await pinContext(kubectl);

@@ -36,7 +36,7 @@ export function listScopeFlags(scope: KubeScope): (readonly [flag: string, value
   );
 }
 
-/** The same as a person types them. They are not quoted. */
+/** The scope's flags as a user would type them, without shell quoting. */
 export function listScopeWords(scope: KubeScope): string[] {
   return listScopeFlags(scope).flatMap(([flag, value]) => [flag === FLAGS.namespace ? "-n" : flag, value]);
 }

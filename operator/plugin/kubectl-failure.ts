@@ -1,4 +1,4 @@
-/** Turns what kubectl said last into one error. A missing right is named as a Role would name it. Pure. */
+/** Turns kubectl's stderr into one error. A missing permission is described in the terms of an RBAC Role. Pure. */
 
 import { OperatingError } from "../../node/base/errors.ts";
 
@@ -6,7 +6,10 @@ const FORBIDDEN =
   /(?:"([^"]+)" is forbidden: )?User "([^"]*)" cannot (\w+) resource "([^"]+)" in API group "([^"]*)"(?: in the namespace "([^"]+)")?/;
 const MAX_SHOWN_LINES = 3;
 
-/** Its code is `Forbidden`, `NotFound`, `AlreadyExists` or `KubectlFailed`. @param verb kubectl's. */
+/**
+ * Returns an error with the code `Forbidden`, `NotFound`, `AlreadyExists` or `KubectlFailed`.
+ * @param verb the kubectl verb that failed.
+ */
 export function readFailure(verb: string, stderr: string): OperatingError {
   const [, name, user, action, resource, group, namespace] = FORBIDDEN.exec(stderr.replaceAll('\\"', '"')) ?? [];
   if (user !== undefined) {
@@ -15,7 +18,7 @@ export function readFailure(verb: string, stderr: string): OperatingError {
     const text = `missing right: ${what} ${where}, for user ${user}; see docs/operations/kubectl-plugin.md#rights`;
     return new OperatingError("Forbidden", text);
   }
-  // Lines such as `E1227 09:30:00.123456 …` are its own log, and repeat the last line.
+  // Skip kubectl's own log lines, such as `E1227 09:30:00.123456 …`, which repeat the final message.
   const all = stderr.split("\n").filter((line) => line.trim() !== "");
   const plain = all.filter((line) => !/^[EWI]\d{4} /.test(line));
   const said = (plain.length > 0 ? plain : all).slice(-MAX_SHOWN_LINES).join(" ");

@@ -1,6 +1,6 @@
 /**
- * Runs kubectl for all that the plugin asks of Kubernetes. So kubeconfigs, credential plugins and proxies work exactly as
- * they do for the user's other commands. No secret is ever an argument, and no kubectl outlives `close`.
+ * Runs kubectl for all of the plugin's requests, so that kubeconfigs, credential plugins and proxies work exactly as in the
+ * user's other commands. No secret is ever passed as an argument, and no kubectl process outlives `close`.
  */
 
 import { type ChildProcess, spawn } from "node:child_process";
@@ -21,25 +21,28 @@ export interface KubectlDeps {
 export interface CallOptions {
   readonly signal?: AbortSignal | undefined;
   readonly input?: string;
-  /** The first call may have to log in: it gets the terminal, shows what a credential plugin says, and has no deadline. */
+  /**
+   * Set for the first call, which may need an interactive login. kubectl then gets the terminal and no timeout, and a credential
+   * plugin's messages are shown.
+   */
   readonly mayLogIn?: boolean;
 }
 
 export interface KubectlEnd {
-  /** -1 if it was killed. */
+  /** -1 if kubectl was killed. */
   readonly exitCode: number;
   readonly stderr: string;
 }
 
 export interface RunningKubectl {
   readonly stdout: Readable;
-  /** Rejects if kubectl cannot be started, or with the reason of a signal. */
+  /** Resolves when kubectl has exited. Rejects if it cannot be started, or if the call is aborted. */
   readonly ended: Promise<KubectlEnd>;
   kill(): void;
 }
 
 const CALL_MS = 40_000;
-/** A call that takes longer may be waiting for the user to log in. */
+/** With `mayLogIn`, kubectl's stderr is shown after this time, because it may be waiting for the user to log in. */
 const QUIET_MS = 2000;
 const MAX_STDERR_CHARS = 16 * 1024;
 const MAX_OUTPUT_BYTES = 256 * 1024 * 1024;
@@ -90,13 +93,13 @@ export class Kubectl {
     return { stdout: child.stdout as Readable, ended, kill };
   }
 
-  /** What it prints, as it comes. It is killed if the reader stops early. @throws as `readFailure` says. */
+  /** Streams kubectl's stdout, and kills kubectl if the caller stops reading early. @throws the error from `readFailure`. */
   async *stream(args: readonly string[], options: CallOptions = {}): AsyncGenerator<Buffer> {
     const running = this.start(args, options);
     try {
       yield* running.stdout;
     } catch {
-      // Its output breaks off when it is killed, and its end says why.
+      // Reading fails when kubectl is killed. `running.ended` below reports the cause.
     } finally {
       if (!running.stdout.readableEnded) running.kill();
     }
@@ -104,7 +107,7 @@ export class Kubectl {
     if (exitCode !== 0) throw readFailure(args[0] ?? "", stderr);
   }
 
-  /** What it prints. @throws as `readFailure` says. */
+  /** Runs kubectl and returns its stdout. @throws the error from `readFailure`. */
   async run(args: readonly string[], options: CallOptions = {}): Promise<string> {
     const late = new AbortController();
     const fail = (why: string) => late.abort(new OperatingError("KubectlFailed", `kubectl ${args[0]}: ${why}`));
@@ -126,7 +129,7 @@ export class Kubectl {
     }
   }
 
-  /** @throws OperatingError `NotFound`, and as `run`. */
+  /** @throws OperatingError `NotFound`, or any error of `run`. */
   async get<T>(resource: string, name: string, options?: CallOptions): Promise<T> {
     return JSON.parse(await this.run(["get", "--output=json", "--", resource, name], options));
   }
@@ -143,7 +146,7 @@ export class Kubectl {
   }
 }
 
-/** A credential plugin that it has started may keep the pipes open. */
+/** Kills kubectl and closes its pipes, which a credential plugin that it started might otherwise keep open. */
 function killChild(child: ChildProcess): void {
   child.kill();
   child.stdout?.destroy();

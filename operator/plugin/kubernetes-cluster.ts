@@ -20,7 +20,7 @@ import { PodLogs } from "./pod-logs.ts";
 import { LOOPBACK } from "./port-relay.ts";
 import { requestPromotion } from "./request-promotion.ts";
 
-/** A call to another manager includes the start of its port-forward. */
+/** The timeout of a call to a manager. It includes the time to start a port-forward when the client switches managers. */
 const MANAGER_TIMEOUT_MS = 8000;
 
 export class KubernetesCluster implements FoundCluster {
@@ -53,7 +53,7 @@ export class KubernetesCluster implements FoundCluster {
   async connectManagers(): Promise<ManagerClient> {
     const { link } = this;
     const [credential, pods] = await inOrder([readManagerCredential(link), link.listPods("manager")]);
-    // The others would pass each call on to the leader.
+    // Prefer the leading manager, because the other managers would forward each call to it.
     const isLeader = (name: string) => Number(name === link.object.status?.managerLeader);
     const running = rankPods(pods).sort((one, other) => isLeader(other) - isLeader(one));
     const names = [...new Set([...running, ...pods.map(({ metadata }) => metadata.name)])];
@@ -90,7 +90,7 @@ export class KubernetesCluster implements FoundCluster {
     const [password, served] = await inOrder([this.#readPassword(ref), this.#readCertificate()]);
     const tls = chooseTls(login, served);
     const { entry, route } = await this.#relayToNodes(pods);
-    // An import finds its saved progress by this label, so it holds no port.
+    // The label omits the port, which changes between runs, because an import finds its saved progress by this label.
     const label = `table ${table} of ${link.name} (${this.describe().place})`;
     return {
       table,
@@ -110,7 +110,7 @@ export class KubernetesCluster implements FoundCluster {
     return requestPromotion(this.link, table, promotion);
   }
 
-  /** Replaces the local ends of port-forwards in a message by the pods that they lead to. */
+  /** Replaces the local addresses of port-forwards in a message with the names of their pods. */
   namePods(text: string): string {
     return text.replaceAll(
       /(?:https?:\/\/)?(127\.0\.0\.1:\d+)/g,
@@ -124,7 +124,10 @@ export class KubernetesCluster implements FoundCluster {
     return relayed;
   }
 
-  /** The entry leads to any ready node. A node that a redirection names gets a port-forward when it is first used. */
+  /**
+   * Opens relays to the nodes. `entry` reaches any ready node. `route` maps a redirect's target to that node's relay, whose
+   * port-forward starts on first use.
+   */
   async #relayToNodes(pods: readonly Pod[]) {
     let known: readonly Pod[] | undefined = pods;
     const listPods = async (): Promise<string[]> => {
@@ -165,7 +168,7 @@ export class KubernetesCluster implements FoundCluster {
   }
 }
 
-/** As Promise.all, but it fails with the first failure of the list, so the same missing right is named each time. */
+/** Like Promise.all, but rejects with the first failure in list order, so that every run reports the same missing permission. */
 async function inOrder<const T extends readonly Promise<unknown>[]>(promises: T) {
   for (const result of await Promise.allSettled(promises)) if (result.status === "rejected") throw result.reason;
   return await Promise.all(promises);

@@ -1,4 +1,4 @@
-/** Finds a cluster for `kubectl pika`, and owns what is opened to reach it. */
+/** Finds a cluster for `kubectl pika`, and owns the kubectl processes and relays that connect to it. */
 
 import type { Command } from "commander";
 import type { ClusterFinder } from "../cli/cluster-finder.ts";
@@ -10,7 +10,7 @@ import { type KubeScope, readScope } from "./kube-scope.ts";
 import { Kubectl, type KubectlDeps } from "./kubectl.ts";
 import { KubernetesCluster } from "./kubernetes-cluster.ts";
 
-/** A shell waits this long for the names that complete a word. */
+/** The timeout for looking up names during shell completion. */
 const LOOKUP_MS = 3000;
 
 export class KubernetesFinder implements ClusterFinder {
@@ -23,7 +23,7 @@ export class KubernetesFinder implements ClusterFinder {
     this.#deps = deps;
   }
 
-  /** Every verb takes `--cluster`, also one that takes the name as an argument. The other options are the program's. */
+  /** Adds `--cluster`, even to a verb that also takes the name as an argument. kubectl's flags are global options of the program. */
   addOptions(command: Command): Command {
     const hasName = command.options.some(({ long }) => long === "--cluster");
     return hasName ? command : command.option("--cluster <name>", this.nameHelp);
@@ -58,7 +58,7 @@ export class KubernetesFinder implements ClusterFinder {
     }
   };
 
-  /** For messages: names pods instead of the local ends of their port-forwards. */
+  /** Replaces the local addresses of port-forwards in a message with the names of their pods. */
   namePods(text: string): string {
     return this.#found?.namePods(text) ?? text;
   }

@@ -1,6 +1,6 @@
 /**
- * Recognizes the command lines of `kubectl pika` that do not mean Kubernetes. In 0.1.0 and 0.2.0, kubectl-pika was only another
- * name of pika. What worked then still reaches the same cluster, and never a cluster of the kubeconfig instead.
+ * Recognizes `kubectl pika` command lines that do not target Kubernetes. In 0.1.0 and 0.2.0, kubectl-pika was only an alias of
+ * pika. A command that worked then must still reach the same cluster, and never a cluster from the kubeconfig.
  */
 
 import { existsSync } from "node:fs";
@@ -12,7 +12,10 @@ import { SCOPE_FLAGS } from "./kube-scope.ts";
 
 const LOCAL_FLAGS = ["--data-dir", "--manager", "--url"];
 
-/** `explicit`: the line says so. `ifRunning`: it would mean a local cluster that runs from the working directory. */
+/**
+ * Whether a command bypasses Kubernetes. `explicit`: its verb or arguments require that.
+ * `ifRunning`: only if a local cluster runs from the working directory.
+ */
 export type LocalUse = "no" | "explicit" | "ifRunning";
 
 export function findLocalUse(
@@ -33,7 +36,7 @@ export function findLocalUse(
   return command.options.some(({ long }) => long === "--data-dir") && !isHelp ? "ifRunning" : "no";
 }
 
-/** Where Kubernetes has its own way to do what a verb of `pika` does. */
+/** The Kubernetes equivalents of verbs that only `pika` has. */
 const ON_KUBERNETES: Readonly<Record<string, string>> = {
   up: "apply the manifests with `kubectl apply`",
   apply: "use `kubectl apply`",
@@ -42,8 +45,8 @@ const ON_KUBERNETES: Readonly<Record<string, string>> = {
 };
 
 /**
- * What is wrong with a line that has one of kubectl's flags, and a verb or a flag that does not use Kubernetes.
- * Neither side is ignored, since the command would then reach a cluster that the user did not mean.
+ * Returns a usage error if the command line combines a kubectl flag with a verb or flag that does not use Kubernetes.
+ * Ignoring either of them could send the command to the wrong cluster.
  */
 export function explainMixedUse(
   words: readonly string[],
@@ -64,7 +67,7 @@ export function explainMixedUse(
   return local && `with ${local} the command does not use Kubernetes: leave out either ${local} or ${scope}`;
 }
 
-/** Also true if a record cannot be read: `pika` then says what is wrong with it. */
+/** Whether a local cluster runs from `dataDir`. Also true if a cluster.json is unreadable, so that `pika` reports that error. */
 export function hasRunningCluster(dataDir: string): boolean {
   try {
     return listClusters(dataDir).some((name) => {

@@ -1,4 +1,4 @@
-/** What the plugin shows the managers: the cluster secret if its user may read that, and otherwise the read-only token. */
+/** The plugin's credential for the managers: the cluster secret if the user may read it, and otherwise the read-only token. */
 
 import { splitSecrets } from "../../node/base/auth/cluster-secret.ts";
 import { codeOf, messageOf, OperatingError } from "../../node/base/errors.ts";
@@ -11,7 +11,7 @@ export type ManagerCredential = Pick<ManagerClientOptions, "secret" | "rereadSec
 
 type Values = Readonly<Record<string, string>>;
 
-/** @throws OperatingError `Forbidden` if neither can be read, and as `readOwnSecret`. */
+/** @throws OperatingError `Forbidden` if neither the secret nor the token can be read, or any error of `readOwnSecret`. */
 export async function readManagerCredential(link: ClusterLink): Promise<ManagerCredential> {
   const name = secretNames.cluster(link.name);
   const certificate = link.readOwnSecret(secretNames.certificate(link.name, "operator"));
@@ -24,7 +24,7 @@ export async function readManagerCredential(link: ClusterLink): Promise<ManagerC
   }
 }
 
-/** @param missing the right that the cluster secret would need. */
+/** Reads the read-only token. @param missing the message about the missing permission for the cluster secret. */
 async function readToken(link: ClusterLink, missing: string): Promise<ManagerCredential> {
   const name = secretNames.readOnlyToken(link.name);
   const refuse = (why: string) => new OperatingError("Forbidden", `${missing}\n${why}`);
@@ -41,7 +41,7 @@ async function readToken(link: ClusterLink, missing: string): Promise<ManagerCre
   return { ...follow(link, name, values), readOnlyCause: missing };
 }
 
-/** After a rotation, the same Secret is read again. */
+/** Builds a credential that rereads its Secret after a rotation. */
 function follow(link: ClusterLink, name: string, values: Values): ManagerCredential {
   const secretOf = (read: Values): string => splitSecrets(read[CLUSTER_SECRET_KEY] ?? "")[0] ?? "";
   return {

@@ -8,13 +8,16 @@ const POLL_MS = 1000;
 
 export interface ObjectWait {
   readonly timeoutMs: number;
-  /** What the error says at the deadline, before the last progress. */
+  /** The message of the timeout error. The last progress text is appended to it. */
   readonly lateText: string;
   /** Returns the progress, or undefined when the wait is over. */
   readonly poll: () => Promise<string | undefined>;
 }
 
-/** An API server that does not answer is waited for too. @throws OperatingError `TimedOut`, or what `poll` throws otherwise. */
+/**
+ * Polls until the request is done, and retries while the API server is unreachable.
+ * @throws OperatingError `TimedOut`, or any other error of `poll`.
+ */
 export async function awaitOperator(wait: ObjectWait, { output, clock, signal }: StepDeps): Promise<void> {
   try {
     for (const untilMs = clock.monotonicMs() + wait.timeoutMs; ; await delay(clock, POLL_MS, signal)) {

@@ -60,7 +60,7 @@ export function createPluginProgram(finder: KubernetesFinder, deps: PluginDeps):
   return program;
 }
 
-/** A group's name may have commas, as in LDAP. */
+/** Collects `--as-group` without splitting at commas, which a group's name may contain, as in LDAP. */
 function addGroup(group: string, previous: readonly string[] = []): readonly string[] {
   return [...previous, group];
 }
@@ -148,14 +148,14 @@ function addBackup(program: Command, finder: KubernetesFinder, deps: PluginDeps)
 }
 
 function createTableEnd(finder: KubernetesFinder): TableEnd {
-  // A verb may open two tables, and the finder closes only the cluster that it found last.
+  // Find the cluster only once: a verb may open two tables, and the finder closes only the cluster that it found last.
   let cluster: ReturnType<KubernetesFinder["find"]> | undefined;
   return {
     help: "a table of the cluster, or TABLE/N for its database N",
     addOptions: (command) => void finder.addOptions(addCertificateOptions(command)),
     open: async (side, text, command) => {
       const [, table, database] = /^([^/]+)(?:\/(\d{1,9}))?$/.exec(text) ?? [];
-      // The text is not repeated, since it may be a URL with a password.
+      // The error does not echo the argument, which may be a URL with a password.
       if (table === undefined)
         command.error("error: expected a table, such as orders or orders/1; a URL needs no -n or --context");
       const { certFile, keyFile } = command.opts<{ certFile?: string; keyFile?: string }>();

@@ -41,7 +41,10 @@ function hasStarted({ state, lastState }: ContainerStatus): boolean {
   return (state?.running ?? state?.terminated ?? lastState?.terminated) !== undefined;
 }
 
-/** The kubelet's time of a line, with all nine digits of its fraction so that texts can be compared. */
+/**
+ * Matches a log line with the kubelet's timestamp. The fraction is later padded to nine digits, so that timestamps compare as
+ * strings.
+ */
 const STAMPED = /^(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d)(?:\.(\d{1,9}))?(Z|[+-]\d\d:\d\d) (.*)$/s;
 
 class ContainerLog implements LogSource {
@@ -50,9 +53,9 @@ class ContainerLog implements LogSource {
   readonly role: string;
   status: ContainerStatus;
   readonly #kubectl: Streamer;
-  /** The newest time that was given, and how many lines had it. */
+  /** The newest timestamp yielded so far, and the number of lines with it. They are used to skip duplicates. */
   #last = { stamp: "", timeMs: 0, count: 0 };
-  /** The container that was read last, and the one that was read to its end. */
+  /** `#begun` is the container instance that was read last. `#finished` is the instance whose log was read to its end. */
   #begun: string | undefined;
   #finished: string | undefined;
 
@@ -74,13 +77,14 @@ class ContainerLog implements LogSource {
 
   async *read(options: LogRead): AsyncGenerator<RawLine> {
     const { status } = this;
-    // What a container said before it crashed matters most. While the next one waits, the kubelet shows that log anyway.
+    // Read a crashed container's log first, since it matters most. While the container waits for its restart, the kubelet serves
+    // that log without `--previous`.
     const hasPrevious = status.lastState?.terminated !== undefined && status.state?.waiting === undefined;
     if (hasPrevious && this.#begun !== instanceOf(status)) {
       try {
         yield* this.#stream(["--previous"], options);
       } catch {
-        // The kubelet may have removed it. Any other failure recurs below.
+        // The kubelet may have removed the previous log. Any other failure recurs below.
       }
     }
     this.#begun = instanceOf(status);
@@ -91,14 +95,14 @@ class ContainerLog implements LogSource {
   async *#stream(flags: readonly string[], { sinceMs = 0, signal }: LogRead): AsyncGenerator<RawLine> {
     const given = this.#last;
     const fromMs = Math.max(sinceMs, given.timeMs);
-    // It takes whole seconds, so some lines come again.
+    // `--since-time` takes whole seconds, so some lines are returned again.
     const since = fromMs > 0 ? [`--since-time=${new Date(fromMs).toISOString().replace(/\.\d+/, "")}`] : [];
     const args = ["logs", `pod/${this.pod}`, `--container=${this.status.name}`, "--timestamps", ...since, ...flags];
     let repeatedCount = 0;
     for await (const line of splitLines(this.#kubectl.stream(args, { signal }))) {
       const [, seconds, fraction = "", zone, text = ""] = STAMPED.exec(line) ?? [];
       const wholeMs = Date.parse(`${seconds}${zone}`);
-      // Such a line is the kubelet's own, and says that it has no log.
+      // A line without a timestamp is the kubelet's own message that it has no log.
       if (Number.isNaN(wholeMs)) continue;
       const nanos = fraction.padEnd(9, "0");
       const stamp = `${new Date(wholeMs).toISOString()}${nanos}`;

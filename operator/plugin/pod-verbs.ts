@@ -1,6 +1,6 @@
 /**
- * The verbs that run `pika` in a pod, because what they read is there: lost writes on a node's volume, and the archive,
- * whose credentials, identity or volume only the archiver has.
+ * The verbs that run `pika` inside a pod. Lost writes are on a node's volume, and only the archiver's pod has the credentials,
+ * identity or volume for reading the archive.
  */
 
 import { once } from "node:events";
@@ -87,7 +87,7 @@ export async function runLostWrites(
   return isComplete;
 }
 
-/** One unreachable machine must not hide the other nodes. */
+/** Turns a failed `kubectl exec` into a result, so that one unreachable pod does not keep the other nodes from being read. */
 function toFailedRun(error: unknown): { exitCode: number; stderr: string } {
   if (error instanceof OperatingError && ["KubectlFailed", "NotFound"].includes(error.code))
     return { exitCode: 1, stderr: error.message };
@@ -96,7 +96,7 @@ function toFailedRun(error: unknown): { exitCode: number; stderr: string } {
 
 const ARCHIVE_FLAGS = STORE_FLAGS.map((flag) => `--${flag}`);
 
-/** The archiver's flags with which `verify` reaches the managers, and what `verify` calls them. */
+/** Maps the archiver's flags for reaching the managers to the matching flags of `pika backup verify`. */
 const MANAGER_FLAGS: Readonly<Record<string, string>> = {
   "--managers": "--manager",
   "--secret-file": "--secret-file",
@@ -111,7 +111,7 @@ export function requireArchiverVersion(link: ClusterLink, since: string): void {
   throw new OperatingError("NotSupported", `${problem}; to read the archive from this machine, pass --url`);
 }
 
-/** Runs a verb that reads the archive beside the archiver, and returns its exit code. @param words those after `pika`. */
+/** Runs a verb that reads the archive in the archiver's pod, and returns its exit code. @param words the arguments after `pika`. */
 export async function runInArchiver(
   link: ClusterLink,
   words: readonly ["backup" | "changes", ...string[]],

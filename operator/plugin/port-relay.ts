@@ -1,7 +1,7 @@
 /**
- * A loopback port that leads to a port of a pod, and outlives the pod. `kubectl port-forward` ends with its pod, and each
- * new one has another port. So the relay listens itself, and starts a forward whenever a connection needs one.
- * A connection that breaks is never continued: its client decides what may be sent again.
+ * A stable loopback port that relays to a pod's port, and outlives the pod. `kubectl port-forward` exits with its pod, and gets a
+ * different port each time. The relay therefore listens itself, and starts a port-forward on demand.
+ * A broken connection is never resumed: the client decides what is safe to resend.
  */
 
 import { once } from "node:events";
@@ -14,7 +14,7 @@ import { readFailure } from "./kubectl-failure.ts";
 export const LOOPBACK = "127.0.0.1";
 
 export interface RelayTarget {
-  /** The pods that will do, the best first. It is asked for each new forward. */
+  /** Lists the candidate pods, the best first. Called for each new port-forward. */
   readonly listPods: () => Promise<readonly string[]>;
   readonly port: number;
 }
@@ -23,7 +23,7 @@ interface Forward {
   readonly pod: string;
   readonly port: number;
   readonly process: RunningKubectl;
-  /** Open connections that have had an answer. */
+  /** The number of open connections that have received data from the pod. */
   answeredCount: number;
 }
 
@@ -39,7 +39,7 @@ export class PortRelay {
   readonly #clients = new Set<Socket>();
   readonly #closed = new AbortController();
   #forward: Promise<Forward> | undefined;
-  /** It is tried last. */
+  /** The pod whose port-forward last failed to answer. It is tried after all other pods. */
   #failedPod: string | undefined;
 
   constructor(target: RelayTarget, deps: { readonly kubectl: Pick<Kubectl, "start">; readonly clock: Clock }) {
@@ -49,13 +49,13 @@ export class PortRelay {
     this.#server.maxConnections = MAX_CONNECTIONS;
   }
 
-  /** Returns its port on the loopback address. */
+  /** Starts listening on the loopback address, and returns the port. */
   async listen(): Promise<number> {
     await once(this.#server.listen(0, LOOPBACK), "listening");
     return (this.#server.address() as AddressInfo).port;
   }
 
-  /** Starts a forward now, so that a missing right or pod is an error, and not only a closed connection. */
+  /** Starts a port-forward now, so that a missing permission or pod causes a clear error instead of a closed connection. */
   async open(): Promise<void> {
     await this.#currentForward();
   }
@@ -103,7 +103,7 @@ export class PortRelay {
       process.kill();
     });
     let said = "";
-    // It prints a line for each connection, so its output is read to the end.
+    // Keep draining stdout, because kubectl prints a line for each connection.
     process.stdout.on("data", (chunk: Buffer) => {
       said = (said + chunk.toString()).slice(-1024);
       const port = /Forwarding from [\d.]+:(\d+) /.exec(said)?.[1];
@@ -128,11 +128,12 @@ export class PortRelay {
     upstream.on("error", () => client.destroy());
     client.pipe(upstream).pipe(client);
     client.on("close", () => {
-      // A reset would end kubectl, and with it the other connections.
+      // Close gracefully, because a TCP reset would make kubectl exit and break the other connections.
       upstream.unpipe(client).resume().end().unref();
       if (isAnswered) forward.answeredCount--;
       if (isAnswered || forward.answeredCount > 0 || this.#forward !== current) return;
-      // kubectl does not notice a machine that has gone silent.
+      // No connection has had a reply, so replace the port-forward. kubectl does not notice when the pod's machine stops
+      // responding.
       this.#failedPod = forward.pod;
       this.#forward = undefined;
       forward.process.kill();

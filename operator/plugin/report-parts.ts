@@ -1,4 +1,4 @@
-/** What the report of a cluster on Kubernetes holds besides the managers' state and the logs. It lists no Secret. */
+/** The parts of a Kubernetes cluster's report other than the managers' state and the logs. They include no Secrets. */
 
 import { parseObject } from "../cli/logs/log-line.ts";
 import type { RawLine } from "../cli/logs/log-source.ts";
@@ -45,7 +45,7 @@ export async function listReportParts(link: ClusterLink): Promise<ReportPart[]> 
   const { kubectl } = link;
   const listing = link.listPods();
   const operators = kubectl.list<Pod>(["pods", "--all-namespaces", "--selector=app.kubernetes.io/name=pika-operator"]);
-  // A failure is noted for the part that holds the list.
+  // Errors are ignored here, because the report parts below await the same listings and record the failure.
   const [pods, operatorPods] = await Promise.all([listing.catch(() => []), operators.catch(() => [])]);
   const running = pods.filter((pod) => pod.status?.phase === "Running" && roleOf(pod) in METRICS_PORTS);
   return [
@@ -89,7 +89,7 @@ function describePods(pods: readonly Pod[]): string {
   return formatTable(["POD", "RESTARTS", "MACHINE", "IMAGE", "STATE"], rows);
 }
 
-/** Children are known by their names, since the events of a pod outlive it. */
+/** Formats the cluster's events. Child objects are matched by name, because events outlive their pod. */
 async function describeEvents(link: ClusterLink, signal: AbortSignal): Promise<string> {
   const [events, tables, backups] = await Promise.all([
     link.kubectl.list<KubeEvent>(["events"], { signal }),
@@ -109,7 +109,7 @@ async function describeEvents(link: ClusterLink, signal: AbortSignal): Promise<s
       `${involvedObject.kind}/${involvedObject.name}`,
       event.reason ?? "",
       `${series?.count ?? event.count ?? 1}`,
-      // These quote the command of a probe or a hook, and its output.
+      // Omit the messages of exec probes and hooks, which quote the command and its output.
       /^(FailedP\w+Hook|Unhealthy)$/.test(event.reason ?? "") && /exec|command/i.test(event.message ?? "")
         ? ""
         : (event.message ?? ""),

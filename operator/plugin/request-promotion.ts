@@ -6,7 +6,10 @@ import { EXPIRY_MODE_NAMES } from "../../node/meta/tables/expiry-modes.ts";
 import type { ClusterLink } from "./cluster-link.ts";
 import { tableNameOf } from "./cluster-objects.ts";
 
-/** Replaces an earlier promotion. @param table its name in the cluster. @throws OperatingError `NotFound`, or kubectl's. */
+/**
+ * Replaces any earlier promotion. @param table the table's name in the cluster.
+ * @throws OperatingError `NotFound`, or kubectl's error.
+ */
 export async function requestPromotion(
   link: Pick<ClusterLink, "name" | "namespace" | "listMembers"> & {
     readonly kubectl: Pick<ClusterLink["kubectl"], "run">;

@@ -27,7 +27,7 @@ interface StatefulSet extends NamedObject {
 }
 
 export interface RestartOptions {
-  /** Empty: etcd, managers and nodes. */
+  /** The roles to restart. Empty means etcd, managers and nodes. */
   readonly roles: readonly string[];
   readonly waits: boolean;
   readonly timeoutMs: number;
@@ -54,7 +54,7 @@ export async function runRestart(link: ClusterLink, options: RestartOptions, dep
   const printed = new Set<string>();
   const poll = async (): Promise<string | undefined> => {
     const [present, pods] = await Promise.all([listSets(), link.listPods()]);
-    // After the pods, so that its conditions are no older than they are.
+    // Read the PikaCluster after the pods, so that its conditions are at least as recent as the pod list.
     const cluster = await kubectl.get<ClusterObject>(CLUSTERS, name);
     const wanted = listPodNames(present);
     const done = pods.filter((pod) => isRestarted(pod, present)).map(({ metadata }) => metadata.name);
@@ -91,7 +91,10 @@ function listPodNames(sets: readonly StatefulSet[]): string[] {
   );
 }
 
-/** Compared with its set as it is now, since somebody may have asked for another restart meanwhile. */
+/**
+ * Whether the pod is ready and has its StatefulSet's current restart annotation, which another restart request may have changed
+ * meanwhile.
+ */
 function isRestarted(pod: Pod, sets: readonly StatefulSet[]): boolean {
   const set = sets.find(({ metadata }) => metadata.name === pod.metadata.name.replace(/-\d+$/, ""));
   const wanted = set?.spec.template.metadata?.annotations?.[RESTARTED_AT];

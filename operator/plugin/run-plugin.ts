@@ -19,7 +19,7 @@ export interface RunPluginDeps extends Omit<PluginDeps, "output"> {
   readonly pika: Command;
 }
 
-/** @param words those after the program's name. */
+/** @param words the arguments after the program's name. */
 export async function runPlugin(words: readonly string[], deps: RunPluginDeps): Promise<void> {
   const { terminal, stdio, pika } = deps;
   const finder = new KubernetesFinder(deps);
@@ -39,7 +39,7 @@ export async function runPlugin(words: readonly string[], deps: RunPluginDeps): 
   }
   for (const command of listCommands(plugin))
     command.configureOutput({ writeOut: (text) => terminal.write(reword(text)) });
-  // A reader of the output that goes away ends the process at once.
+  // Also clean up on "exit", because a closed output pipe ends the process without running the `finally` block.
   const close = () => finder.close();
   process.once("exit", close);
   try {
@@ -58,7 +58,7 @@ function listCommands(command: Command): Command[] {
   return [command, ...command.commands.flatMap(listCommands)];
 }
 
-/** The flags by which this command line chose its cluster and its user. The commands in remedies repeat them. */
+/** Extracts the flags that select the cluster and the user, so that commands suggested in remedies can repeat them. */
 function readTarget(plugin: Command, words: readonly string[]): CommandTarget {
   const given = walkCommands(plugin, words);
   const named = given.command.registeredArguments[0]?.name() === "cluster" ? given.operands[0] : undefined;

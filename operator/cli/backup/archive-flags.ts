@@ -8,7 +8,7 @@ import { ADDRESSING_STYLES } from "../../api/v1alpha1/archive-location.ts";
 import { dataDir } from "../cluster-flags.ts";
 import type { Variables } from "../local/supervisor.ts";
 
-/** Where an archive is. "" is not set. */
+/** The location of an archive. An empty string means that the field is not set. */
 export interface ArchiveLocation {
   readonly url: string;
   readonly endpoint: string;

@@ -20,7 +20,10 @@ export interface GapSources {
 
 const POLL_MS = 500;
 
-/** Returns the evidence of a gap that is left after `waitMs`, or undefined once the archive has all earlier writes. */
+/**
+ * Waits up to `waitMs` for the archive to have all earlier writes. Returns undefined if it does, or else a description of the
+ * gap.
+ */
 export async function findArchiveGap(
   sources: GapSources,
   waitMs: number,
@@ -29,7 +32,8 @@ export async function findArchiveGap(
   const deadlineMs = clock.monotonicMs() + waitMs;
   let ends = await sources.readLogEnds();
   let archived = await sources.readArchivedEnd();
-  // Without positions, the window must grow past the present. After a wrong clock, it may already end in the future.
+  // Without log positions, wait until the restorable window grows past the present.
+  // After a wrong clock, it may already end in the future.
   const startMs = Math.max(clock.wallMs(), archived?.untilMs ?? 0);
   for (let isFirst = true; ; isFirst = false) {
     const gap = ends === undefined ? compareTimes(startMs, archived) : compareEnds(ends, archived);

@@ -1,4 +1,4 @@
-/** Runs local processes that use an archive. One whose settings, credentials or CA change is restarted. */
+/** Runs local processes that use an archive. A process is restarted when its settings, credentials or CA change. */
 
 import { isDeepStrictEqual } from "node:util";
 import { makeDirectory } from "../../../node/base/files/directories.ts";
@@ -9,7 +9,7 @@ import { type BackupProcess, caFileOf } from "./backup-processes.ts";
 export class ArchiveProcesses {
   readonly #supervisor: Supervisor;
   readonly #state: StateDirectory;
-  /** What each process was started with. */
+  /** The spec with which each process was started, by process name. */
   readonly #started = new Map<string, BackupProcess>();
 
   constructor({ supervisor, state }: { readonly supervisor: Supervisor; readonly state: StateDirectory }) {
@@ -34,7 +34,7 @@ export class ArchiveProcesses {
     if (this.#started.delete(name)) await this.#supervisor.remove(name);
   }
 
-  /** For a process that has exited for good. */
+  /** Forgets a process that has exited and will not be restarted. */
   forget(name: string): void {
     this.#started.delete(name);
   }

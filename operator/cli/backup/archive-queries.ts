@@ -1,4 +1,7 @@
-/** What `pika apply --recreate` asks of an archive. The answers come from backup/, above this layer, so the program passes them in. */
+/**
+ * The archive queries that `pika apply --recreate` needs. They are implemented in backup/, above this layer, so the program
+ * injects them.
+ */
 
 import type { SlotPosition } from "../../../node/meta/api/backup-moment.ts";
 import type { TopologyTable } from "../../../node/meta/topology/topology.ts";
@@ -6,7 +9,7 @@ import type { ArchiveLocation } from "./archive-flags.ts";
 import type { RestoreChoice, RestoreRequest } from "./restore-verb.ts";
 
 export interface PreviewQuery extends RestoreChoice, Pick<RestoreRequest, "expiries" | "scratchDir"> {
-  /** Measuring reads all data of the moment. */
+  /** Whether to estimate the restored table's size, which reads all data to be restored. */
   readonly measuresSize: boolean;
 }
 
@@ -14,7 +17,7 @@ export interface PreviewQuery extends RestoreChoice, Pick<RestoreRequest, "expir
 export const MAX_SIZE_OVERESTIMATE = 1.15;
 
 export interface RestorePreview {
-  /** The cluster whose table has the moment. */
+  /** The cluster whose archived table would be restored. */
   readonly clusterId: string;
   readonly timeMs: number;
   /** A `quota.maxBytes` that is enough for the restored table. Undefined without `measuresSize`. */
@@ -29,12 +32,12 @@ export interface ArchivedEndQuery extends ArchiveLocation {
 export interface ArchivedEnd {
   /** The table's newest restorable moment. */
   readonly untilMs: number;
-  /** The last archived entry of each slot, or undefined if no base copy leads to it. */
+  /** The last archived log position of each slot, or undefined if the archived log does not continue from a base copy. */
   readonly positions: readonly (SlotPosition | undefined)[];
 }
 
 export interface ArchiveQueries {
-  /** Prints the source and the moment. @throws OperatingError with which the restore would fail. */
+  /** Prints the source table and the moment that would be restored. @throws OperatingError with which the restore would fail. */
   readonly previewRestore: (query: PreviewQuery) => Promise<RestorePreview>;
   /** Undefined if the archive has no restorable moment of the table. @throws OperatingError of the store. */
   readonly readArchivedEnd: (query: ArchivedEndQuery) => Promise<ArchivedEnd | undefined>;

@@ -1,9 +1,9 @@
-/** Says how a named backup differs from what its request suggests. */
+/** Lists the caveats of a named backup: a moment later than its request, or omitted tables. */
 
 import type { NamedBackup } from "../../../node/meta/api/backup-api.ts";
 import { BACKUP_POSITIONS_LEVEL } from "../../../node/meta/api/backup-moment.ts";
 
-/** The manager answers a request within this time, so a moment that was recorded sooner is that of the request. */
+/** The manager answers a request within this time. A backup whose moment was recorded sooner does not count as late. */
 const PROMPT_MS = 3000;
 
 export function listCaveats({ state, requestedMs, recordedMs, timeMs, omittedTables }: NamedBackup): string[] {

@@ -29,11 +29,11 @@ import { findSelfReference } from "../../api/v1alpha1/table/replica-of.ts";
 import { type StandbyPlan, standbyPlanOf } from "../../api/v1alpha1/table/standby-spec.ts";
 import type { Variables } from "../local/supervisor.ts";
 
-/** "" is not set. */
+/** The settings of an archive's store. An empty string means that the field is not set. */
 export interface LocalStore extends StoreSettings {
   readonly endpoint: string;
   readonly region: string;
-  /** PEM text. */
+  /** The CA certificates as PEM text. */
   readonly ca: string;
   /** The changes to the environment that give the S3 client the manifests' credentials and proxy. */
   readonly variables: Variables;
@@ -52,7 +52,7 @@ export interface LocalBackup {
 
 export interface LocalRestore {
   readonly store: LocalStore;
-  /** Its name in the archive. */
+  /** The source table's name in the archive. */
   readonly table: string;
   readonly time: string | undefined;
   readonly clock: "table" | "store" | undefined;
@@ -71,7 +71,7 @@ export interface LocalStandby {
   readonly plan: StandbyPlan;
 }
 
-/** Between the managers' ports and the nodes'. */
+/** The offset of the archiver's port from the port base. It lies between the managers' ports and the nodes' ports. */
 export const ARCHIVER_PORT_OFFSET = 10;
 
 type Report = (field: string, message: string) => void;
@@ -92,7 +92,7 @@ export function planBackup(
     problems.push(cluster.problem(["spec", "backup", field], message));
   });
   const held = manifest.backups.map(({ object: { metadata, spec } }) => ({
-    // A document has no uid, and the id must be the same after a restart.
+    // A local manifest has no uid, so derive an id that stays the same across restarts.
     id: createHash("sha256")
       .update(JSON.stringify([metadata.name, spec.tables?.toSorted()]))
       .digest("hex")
@@ -147,10 +147,10 @@ export function planRestore(
   const archive = archiveOfRestore(restore, cluster.spec.backup);
   if (archive === undefined) return refuse(["url"], NO_ARCHIVE_FAULT);
   const problems: ManifestProblem[] = [];
-  // The faults of the proxy variables are reported at the cluster.
+  // Invalid proxy variables are already reported for the PikaCluster.
   const proxies = resolveProxies(cluster, manifest, () => undefined);
   const store = resolveStore(archive, { ...manifest, proxies }, (field, message) => {
-    // The faults of the cluster's archive are reported at the cluster.
+    // Problems with the cluster's own archive are already reported for the PikaCluster.
     if (restore.url !== undefined) problems.push(table.problem(["spec", "restore", field], message));
   });
   const { backup, clusterID: clusterId } = restore;
@@ -202,7 +202,7 @@ const variableSource = z.union([
   z.strictObject({ name: z.string(), value: z.string().default("") }),
 ]);
 
-/** A variable of the pod template replaces that of the shell, in upper and in lower case. */
+/** Resolves the pod template's proxy variables. Each overrides both the upper-case and the lower-case variable of the shell. */
 function resolveProxies({ spec }: PikaCluster, { secrets }: Manifest, report: Report): Variables {
   const variables: Record<string, string | undefined> = {};
   for (const entry of findProxyVariables(spec)) {
@@ -252,7 +252,7 @@ function resolveStore(
   return { ...store, variables: { ...proxies, ...variables } };
 }
 
-/** A pod template that only sets a proxy is not ignored. */
+/** Removes a pod template that sets only proxy variables. These do apply locally, so the template must not be listed as ignored. */
 function withoutProxy(backup: PikaCluster["spec"]["backup"]): object | undefined {
   if (backup?.podTemplate === undefined) return backup;
   const {

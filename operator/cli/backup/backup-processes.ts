@@ -1,4 +1,7 @@
-/** The command lines of a local cluster's archiver, restores and replicators, and the files that they read. Credentials go by the environment. */
+/**
+ * The command lines of a local cluster's archiver, restores and replicators, and the files that they read.
+ * Credentials are passed in the environment.
+ */
 
 import { X509Certificate } from "node:crypto";
 import { join } from "node:path";
@@ -13,7 +16,7 @@ import type { ProcessSpec } from "../local/supervisor.ts";
 import type { LocalBackup, LocalRestore, LocalStandby, LocalStore } from "./backup-plan.ts";
 
 export const ARCHIVER = "archiver";
-/** Done, or failed in a way that another attempt cannot fix. */
+/** The exit codes after which a restore is not restarted: success, and a failure that a retry cannot fix. */
 const FINAL_RESTORE_CODES = [0, 2];
 
 export interface BackupProcess extends ProcessSpec {
@@ -105,7 +108,10 @@ export function specifyRestore(
   };
 }
 
-/** A certificate from a Secret is usually issued for a name, and not for the loopback address. */
+/**
+ * The TLS flags of a restore. They may set a server name, because a certificate from a Secret is usually issued for a DNS name
+ * and not for the loopback address.
+ */
 function tlsArgs({ tls, host }: LocalPlan, state: StateDirectory): string[] {
   const fileOf = (name: string) => join(state.tlsDirectory, name);
   if (tls?.certificate === undefined) return ["--target-ca-file", fileOf("ca.crt")];

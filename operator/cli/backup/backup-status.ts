@@ -14,10 +14,10 @@ import { formatSeconds } from "../../diagnosis/wording.ts";
 import { formatCount, type Output } from "../output.ts";
 import { listCaveats } from "./backup-caveats.ts";
 
-/** Older ones are counted; `pika backup list` has them all. */
+/** Only this many of the newest backups are listed, and the rest are counted. `pika backup list` shows all. */
 const MAX_SHOWN_BACKUPS = 20;
 
-/** One line for the head of the status. */
+/** The archive's health and restorable window, as one line for the status header. */
 export function summarizeBackup({ health, url, restorableFromMs, restorableUntilMs }: BackupStatus): string {
   const window =
     restorableUntilMs === undefined
@@ -26,7 +26,7 @@ export function summarizeBackup({ health, url, restorableFromMs, restorableUntil
   return [health === "unknown" ? "not known yet" : health, ...(url ? [url] : []), ...window].join("   ");
 }
 
-/** One line for the head of the status. */
+/** The result of the last archive verification, as one line for the status header. */
 export function summarizeCheck({ last, runningSinceMs }: BackupCheck): string {
   const result = last ? `${last.result.toLowerCase()} at ${formatTime(last.timeMs)}` : "none has finished yet";
   return runningSinceMs === undefined ? result : `${result}   running since ${formatTime(runningSinceMs)}`;
@@ -47,7 +47,7 @@ export function printArchive(status: BackupStatus, named: readonly NamedBackup[]
   if (hiddenCount > 0) output.line(`and ${formatCount(hiddenCount, "older backup")}: \`pika backup list\` shows all`);
 }
 
-/** A row for each window. The time between two rows is lost. */
+/** One row for each restorable window. Times between two windows cannot be restored. */
 function windowRows({ name, windows, lastBaseCopyMs, copy }: TableBackup): string[][] {
   const copying = copy ? `${copy.doneSlots}/${copy.totalSlots} slots, ${formatBytes(copy.copiedBytes)}` : "-";
   const spanOf = (window: TableBackup["windows"][number] | undefined) => [
@@ -63,7 +63,7 @@ function namedRow({ name, state, timeMs, sizeBytes, isHeld, tables }: NamedBacku
   return [name, state, formatTime(timeMs), size, isHeld ? "yes" : "no", tables?.join(",") ?? "all"];
 }
 
-/** What named backups wait for, and how far restores are. */
+/** Lists the problems and caveats of named backups, and the progress of restores. */
 export function listProgress(
   named: readonly NamedBackup[],
   tables: readonly Pick<TableReply, "name" | "restore">[],

@@ -37,7 +37,7 @@ export interface ArchiveQuery {
 type ArchiveStatus = Pick<StatusReply, "clusterId" | "backup">;
 
 export interface VerifyQuery extends ArchiveQuery {
-  /** Asks the cluster what it has archived. Absent if none was named. @throws OperatingError if it does not answer. */
+  /** Reads the cluster's backup status. Absent if the flags select no cluster. @throws OperatingError if no manager answers. */
   readonly readStatus?: (() => Promise<ArchiveStatus>) | undefined;
 }
 
@@ -90,7 +90,7 @@ export function addBackup(program: Command, deps: BackupVerbDeps): void {
     .option("--secret-file <file>", "file with the cluster's secret or its read-only token; required with --manager")
     .option("--inner-tls-dir <dir>", "directory with the internal TLS files, for --manager https://…")
     .action(async (flags: QueryFlags & Omit<ClusterFlags, "caFile">) => {
-      // --ca-file is the store's.
+      // Here, --ca-file verifies the archive's store and not the managers.
       const { caFile: _caFile, ...cluster } = flags;
       const named = flags.manager.length > 0 ? findManagers(undefined, cluster) : undefined;
       const readStatus = async () => await deps.connectManagers(named ?? findManagers(flags.cluster, cluster)).status();

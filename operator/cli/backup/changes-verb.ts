@@ -45,7 +45,7 @@ const HELP = `
 Each change is printed at least once, and in order within its slot. It has no result, so read the key for its value.
 Exit codes: 0 all changes were printed, 3 some may be missing (a gap, damage, or an archive that ends early), 1 it failed.`;
 
-/** Adds the verb with the options that do not locate the archive. */
+/** Adds the `changes` verb and its options, except those that locate the archive. */
 export function addChangesCommand(program: Command): Command {
   return addVerb(program, "changes", "data")
     .description("print the changes of a table from its archive, as JSON lines")

@@ -24,9 +24,9 @@ export interface NamedBackupSource {
 interface Progress {
   readonly backup: NamedBackup;
   readonly archive: BackupStatus | undefined;
-  /** What it waits for. */
+  /** Why the backup is still pending, or has failed. */
   readonly cause: string | undefined;
-  /** Since the request, and since the managers and the archiver last worked. */
+  /** `waitedMs` is the time since the request. `failingMs` is the time since the managers and the archiver last worked. */
   readonly waitedMs: number;
   readonly failingMs: number;
 }
@@ -34,9 +34,9 @@ interface Progress {
 const POLL_MS = 250;
 /** `--wait` ends when the managers or the archiver have been failing for this long. */
 const PATIENCE_MS = 60_000;
-/** Without it, the moment may take this long, which covers a failover. */
+/** Without `--wait`: the timeout for recording the backup's moment. It is long enough for a failover. */
 const RECORD_MS = 30_000;
-/** Without it, a working archiver gets this long to store the backup, or to find that its name is taken. */
+/** Without `--wait`: how long a healthy archiver gets to store the backup, or to find that the name is taken. */
 const STORE_MS = 10_000;
 const PASSING: readonly unknown[] = ["ManagerUnavailable", "NoLeader", "StoreUnavailable", "ManagerSettling"];
 
@@ -83,7 +83,7 @@ export async function runCreateBackup(
   for (const caveat of listCaveats(backup)) output.line(`note: ${caveat}`);
 }
 
-/** A request that stayed would get a later moment than the user expects. */
+/** Deletes the backup request, which would otherwise get a later moment than the user expects. Returns the error to throw. */
 async function withdraw(source: NamedBackupSource, name: string, cause: string): Promise<OperatingError> {
   const fate = await source.deleteBackup(name).then(
     () => "the request is withdrawn: try again, or pass --wait to take the first possible moment",
@@ -115,7 +115,7 @@ async function follow(
     await delay(clock, POLL_MS, signal);
     try {
       const found = (await source.backups()).backups.find((one) => one.id === id);
-      // Sending the request again would take a later moment.
+      // Do not resend a lost request, because the backup would get a later moment.
       if (found === undefined)
         throw new OperatingError(
           "BackupFailed",

@@ -17,9 +17,9 @@ import { type BackupRequests, withdrawBackup } from "./withdraw-backup.ts";
 export interface BackupDeletion {
   readonly location: ArchiveLocation;
   readonly name: string;
-  /** Absent: the only cluster that has a backup of this name. */
+  /** Defaults to the only cluster that has a backup of this name. */
   readonly clusterId?: string | undefined;
-  /** Its request was removed, so it is no error if the archive lacks it. */
+  /** The backup's request was removed from the manager, so it is not an error if the archive lacks the backup. */
   readonly wasRequested: boolean;
 }
 
@@ -65,7 +65,7 @@ async function askCluster(
   flags: DeleteFlags,
   deps: DeleteVerbDeps,
 ): Promise<Pick<BackupDeletion, "clusterId" | "wasRequested">> {
-  // Here, --ca-file is for the store.
+  // Here, --ca-file verifies the archive's store and not the managers.
   const { caFile: _caFile, ...ofCluster } = flags;
   const withdraw = (cluster?: string) =>
     withdrawBackup(deps.connectManagers(findManagers(cluster, ofCluster)), name, deps);

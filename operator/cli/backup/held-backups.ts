@@ -1,10 +1,11 @@
 /**
- * Gives the PikaBackups of a local cluster what Kubernetes keeps in an object's uid and status. It is kept in a file of the
- * state directory.
+ * Stores the identity and the moment of each PikaBackup of a local cluster in a file of the state directory.
+ * On Kubernetes, the object's uid and status hold them.
  *
  * Invariants
- * 1. A PikaBackup that is removed from the manifests and added again is a new request, so it never passes for the old backup.
- * 2. A moment that was fixed is declared with its backup, so that restored metadata cannot lead to a later one.
+ * 1. A PikaBackup that is removed from the manifests and added again is a new request, and is never mistaken for the old backup.
+ * 2. Once a backup's moment is fixed, it is sent with every declaration, so a manager with restored metadata cannot pick a later
+ *    moment.
  */
 
 import { createHash } from "node:crypto";
@@ -17,7 +18,7 @@ import type { BackupRequest, HeldBackup, NamedBackup } from "../../../node/meta/
 import { countSchema } from "../../../node/meta/schemas.ts";
 import type { StateDirectory } from "../local/state-directory.ts";
 
-/** By the id that the plan derives from a PikaBackup's name and tables. */
+/** The file's entries, keyed by the id that the plan derives from a PikaBackup's name and tables. */
 const fileSchema = z.record(
   z.string(),
   z.object({ isHeld: z.boolean(), releaseCount: countSchema, timeMs: countSchema.optional() }),
@@ -38,7 +39,7 @@ export class HeldBackups {
     this.#file = join(state.path, "held-backups.json");
   }
 
-  /** Notes which PikaBackups the manifests have now, and returns what to declare for them. */
+  /** Records which PikaBackups the manifests have now, and returns the held backups to declare to the manager. */
   declare(planned: readonly BackupRequest[]): HeldBackup[] {
     const entries = this.#update((all) => {
       for (const [id, { isHeld, releaseCount }] of Object.entries(all)) {

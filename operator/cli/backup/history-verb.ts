@@ -31,7 +31,7 @@ export interface HistoryQuery {
 }
 
 export interface HistoryFunctions extends ArchiveDeps {
-  /** Whether all objects that it needed were intact. */
+  /** Prints the history, and returns whether all archive objects that it needed were intact. */
   readonly showHistory: (query: HistoryQuery) => Promise<boolean>;
 }
 
@@ -47,7 +47,7 @@ const HELP = `
 Each line has a time for \`pika restore --time\` that gives the state just before the change.
 It downloads the log of that span, so pass --since for a busy table. It exits with 1 if an object is missing or damaged.`;
 
-/** Adds the verb with the options that do not locate the archive. */
+/** Adds the `history` verb and its options, except those that locate the archive. */
 export function addHistoryCommand(group: Command): Command {
   return group
     .command("history")
@@ -93,7 +93,7 @@ export function addHistory(
   });
 }
 
-/** The words after `pika backup` that give these flags. */
+/** Converts the flags back into the arguments that follow `pika backup`. */
 export function formatHistoryWords(flags: HistoryFlags): string[] {
   const { table, match, database, limit, output } = flags;
   const [since, until] = [flags.since, flags.until].map((time) => time && formatTypedTime(time));

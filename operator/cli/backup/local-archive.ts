@@ -20,7 +20,7 @@ interface LocalOwner {
 
 const GIVE_URL = "name the archive with --url";
 
-/** @throws OperatingError `MissingOption` or `WhichCluster` if that leads to no archive, or to several. */
+/** @throws OperatingError `MissingOption` if no local archive matches, `WhichCluster` if several clusters do. */
 export function findLocalArchive(
   dataDir: string,
   cluster: string | undefined,

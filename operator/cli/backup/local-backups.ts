@@ -1,7 +1,7 @@
 /**
- * Keeps a local cluster's archiver, restores and held backups as its plan wants them.
- * A process whose settings or credentials change is restarted. A restore runs only while the manager says that its table is
- * closed. After a failure that retrying cannot fix, it waits for the next `pika apply`.
+ * Reconciles a local cluster's archiver, restores and held backups with its plan.
+ * A process whose settings or credentials change is restarted. A restore runs only while the manager reports its table as closed.
+ * After a failure that retrying cannot fix, the restore waits for the next `pika apply`.
  */
 
 import { readFileSync } from "node:fs";
@@ -44,7 +44,7 @@ const POLL_MS = 500;
 export class LocalBackups {
   readonly #deps: LocalBackupsDeps;
   readonly #processes: ArchiveProcesses;
-  /** Why a restore has given up, by its process. */
+  /** The error of each restore that has given up, by process name. */
   readonly #failures = new Map<string, string>();
   readonly #held: HeldBackups;
   readonly #holds = new SerialQueue();
@@ -55,7 +55,7 @@ export class LocalBackups {
     this.#held = new HeldBackups(deps.state);
   }
 
-  /** Sentences for `pika status`. */
+  /** The errors of failed restores, for `pika status`. */
   get failures(): string[] {
     return [...this.#failures.values()];
   }
@@ -67,7 +67,10 @@ export class LocalBackups {
     else await this.#processes.stop(ARCHIVER);
   }
 
-  /** Starts the restores that are due, also those that had given up, and stops the others. @returns their tables. */
+  /**
+   * Starts a restore for each table in the state "restoring", even after a failure, and stops all other restores.
+   * @returns the names of these tables.
+   */
   async runRestores(plan: LocalPlan): Promise<string[]> {
     const open = await this.#findRestoring(plan);
     const due = plan.tables.flatMap(({ restore, ...table }) =>
@@ -86,7 +89,7 @@ export class LocalBackups {
     return due.map(({ name }) => name);
   }
 
-  /** A restore has exited for good. */
+  /** Handles the final exit of a restore process. */
   noteFinish(name: string, { code }: ProcessExit): void {
     const { state, say } = this.#deps;
     this.#processes.forget(name);
@@ -102,8 +105,8 @@ export class LocalBackups {
   }
 
   /**
-   * Declares the plan's held backups where the manager has others, or is new and waits for them. Calls run one after the
-   * other, so an older list never replaces a newer one. @returns their states.
+   * Declares the plan's held backups to the manager, if its list differs or it has none yet.
+   * Calls are serialized, so an older list never replaces a newer one. @returns the states of the held backups.
    */
   hold({ backup }: LocalPlan): Promise<NamedBackup[]> {
     const { manager } = this.#deps;
@@ -157,7 +160,7 @@ export class LocalBackups {
   }
 }
 
-/** The message with which the program ended. */
+/** The last error message in a process's log file. */
 function lastErrorIn(logFile: string): string {
   try {
     const lines = readFileSync(logFile, "utf8").split("\n");
@@ -167,7 +170,7 @@ function lastErrorIn(logFile: string): string {
   }
 }
 
-/** What to print once the cluster serves. @param restoring the tables that are still closed. */
+/** The lines about backups and restores to print once the cluster is ready. @param restoring the tables that are still closed. */
 export function describeBackups(
   { backup }: LocalPlan,
   state: StateDirectory,

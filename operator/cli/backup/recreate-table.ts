@@ -1,6 +1,7 @@
 /**
- * `pika apply --recreate TABLE`: deletes a local table, so that its `spec.restore` or `spec.replicaOf` fills a new one of the same name.
- * It deletes nothing unless the archive has the moment, and the plan (recreation-plan.ts) is no mistake.
+ * `pika apply --recreate TABLE`: deletes a local table, so that its `spec.restore` or `spec.replicaOf` fills a new one of the
+ * same name.
+ * It deletes nothing unless the requested moment is restorable and the plan (recreation-plan.ts) passes the safety checks.
  */
 
 import { codeOf, messageOf, OperatingError } from "../../../node/base/errors.ts";
@@ -48,9 +49,12 @@ interface Source extends Pick<ObservedRecreation, "restore" | "wanted" | "previe
   readonly store: StoreAccess;
 }
 
-/** Covers a restart of the archiver, and the interval between an idle table's log objects. */
+/**
+ * How long to wait for the archive to catch up. It covers a restart of the archiver, and the interval between an idle table's log
+ * objects.
+ */
 const ARCHIVING_WAIT_MS = 60_000;
-/** The archiver still stores the last entries of a table that has just left the backup. */
+/** How long to wait for the archiver to store the last log entries of a table that was just removed from the backup. */
 const LEAVING_WAIT_MS = 3000;
 
 /** @throws OperatingError `InvalidOption`, `NotRestorable` or `Unfit`, with the table unchanged; or an error of the managers. */
@@ -70,7 +74,7 @@ export async function deleteForRestore(recreation: Recreation, deps: RecreateDep
     if (recreation.isDryRun) return;
     deps.signal.throwIfAborted();
     await manager.deleteTable(name, { owner: table.owner, generation: table.generation }).catch((error: unknown) => {
-      // The client repeats a request whose reply was lost.
+      // The client retries a request whose reply was lost, so NotFound can mean that the first attempt succeeded.
       if (codeOf(error) !== "NotFound") throw error;
     });
     deps.output.line(
@@ -153,7 +157,10 @@ async function observeArchive(
   }
 }
 
-/** The S3 client takes its credentials from the environment. They are removed afterwards, so that no other store gets them. */
+/**
+ * Runs `work` with the store's credentials in the environment, where the S3 client reads them.
+ * They are removed afterwards, so that no other store gets them.
+ */
 async function withStore<Result>(
   { variables, url, endpoint, region, caFile, addressingStyle }: StoreAccess,
   { environment, setVariables }: ArchiveDeps,

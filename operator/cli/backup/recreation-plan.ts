@@ -24,7 +24,7 @@ export interface ObservedRecreation {
 /** How far the table that would be deleted is archived. */
 export interface VictimArchive {
   readonly isArchived: boolean;
-  /** The table is archived, or has left the backup. */
+  /** The table is archived now, or was until it was removed from the backup. */
   readonly wasArchived: boolean;
   /** Undefined only if the archive has all of the table's writes. */
   readonly gap: string | undefined;
@@ -66,8 +66,8 @@ export function planRecreation(observed: ObservedRecreation, archive: VictimArch
 }
 
 /**
- * Whether the user can expect to undo the step from the archive. That does not hold for a table that cannot be archived, for one that
- * is given up for another cluster's data, or for a copy of another table that never was in the backup.
+ * Whether the user can expect to restore the deleted table from the archive. False if the table cannot be archived, if another
+ * cluster's data replaces it, or if it was never archived and is restored from another table.
  */
 export function promisesArchive(observed: ObservedRecreation, wasArchived: boolean): boolean {
   const { table, clusterId, wanted, restore, preview } = observed;
@@ -89,7 +89,7 @@ function findBlocker(observed: ObservedRecreation): StepPlan["blocker"] {
   return excess?.isCertain ? `${refusal} ${excess.sizes}: ${excess.remedy}` : undefined;
 }
 
-/** A warning for data that may fit the quota or not, as those of a full cache. */
+/** Returns a warning if the size estimate is too close to the quota to be sure that the data fits, as with a full cache. */
 function findQuotaRisk(observed: ObservedRecreation): string | undefined {
   const excess = findQuotaExcess(observed);
   if (excess === undefined || excess.isCertain) return undefined;
@@ -109,7 +109,10 @@ function findQuotaExcess({ wanted, preview }: ObservedRecreation): QuotaExcess |
   };
 }
 
-/** A former primary may follow its old source again, but only after a manifest without `replicaOf` has been applied. */
+/**
+ * Detects a promoted table whose manifest still has the old `replicaOf`.
+ * The table may follow its old source again only after a manifest without `replicaOf` has been applied.
+ */
 function findSpentPromotion(
   { name, spec, standby }: ObservedRecreation["table"],
   wanted: StandbySpec,

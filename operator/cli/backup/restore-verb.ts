@@ -18,23 +18,26 @@ import {
   parseBackupName,
 } from "./archive-flags.ts";
 
-/** "" is not set. */
+/** The options of a restore. An empty string means that the field is not set. */
 export interface RestoreRequest extends ArchiveLocation {
   readonly table: string;
   readonly clusterId: string;
-  /** The target's cluster, if the user has chosen no other. */
+  /** The id of the target's cluster, if the user has not chosen another cluster as the source. */
   readonly ownClusterId?: string | undefined;
-  /** As `parseTime` reads it. At most one of `time` and `backup` is set. Neither: the latest moment. */
+  /**
+   * The moment to restore, in a format of `parseTime`. At most one of `time` and `backup` is set.
+   * The default is the latest moment.
+   */
   readonly time: string;
   readonly backup: string;
-  /** Whose time `time` is. Absent: the table's and the store's must agree. */
+  /** The clock that `time` refers to. If absent, the table's clock and the store's clock must agree. */
   readonly clock?: "table" | "store" | undefined;
-  /** Absent: keep. */
+  /** Defaults to "keep". */
   readonly expiries?: ExpiryMode | undefined;
   /** Glob patterns. With any of them, or with `database`, only those keys are restored, and the target stays open. */
   readonly match?: readonly string[] | undefined;
   readonly database?: number | undefined;
-  /** Whether such a restore overwrites the keys that the target has. */
+  /** Whether a restore with `match` or `database` overwrites existing keys in the target. */
   readonly replace?: boolean | undefined;
   /** Restore nothing, and open a target whose restore has ended with missing keys. The archive is not read. */
   readonly acceptMissing?: boolean | undefined;
@@ -42,15 +45,15 @@ export interface RestoreRequest extends ArchiveLocation {
   /** Do nothing if a restore into the target has finished before. */
   readonly once: boolean;
   readonly scratchDir: string;
-  /** Absent: the free space of its file system. */
+  /** The size limit of `scratchDir`. Defaults to the free space of its file system. */
   readonly scratchBytes?: number | undefined;
-  /** Seconds. */
+  /** How many seconds to retry while the store or the target is down. */
   readonly patience: number;
   /** Undefined only in a dry run. */
   readonly targetUrl: string | undefined;
-  /** From the environment. */
+  /** The value of PIKA_TARGET_PASSWORD. */
   readonly targetPassword: string | undefined;
-  /** From the environment. With it, the restore may send whole slots. */
+  /** A token from the environment that allows the restore to send whole slots. */
   readonly restoreToken?: string | undefined;
   readonly targetPasswordFile: string;
   readonly targetCaFile: string;
@@ -127,7 +130,7 @@ export function addRestore(program: Command, deps: RestoreVerbDeps): void {
     .option("--target-cert-file <file>", "client certificate (PEM) for a rediss:// target that requires one")
     .option("--target-key-file <file>", "private key (PEM) of that certificate")
     .addHelpText("after", RESTORE_HELP)
-    // The errors of the command line repeat what was typed.
+    // Usage errors echo the arguments, so mask the credentials in URLs.
     .configureOutput({ outputError: (text, write) => write(text.replaceAll(/\/\/.*@/g, "//…@")) })
     .action(async (url: string | undefined, flags: RestoreFlags) => {
       if (url === undefined && !flags.dryRun) command.error("error: missing required argument 'target'");
@@ -196,7 +199,7 @@ function addKeyOptions(command: Command): void {
     );
 }
 
-/** Keeps the text, because a restore that resumes compares a relative time as such. */
+/** Validates `--time` but returns it unparsed, because a resumed restore compares a relative time such as "10m ago" in that form. */
 function checkTime(text: string): string {
   parseTimeOption(text);
   return text;

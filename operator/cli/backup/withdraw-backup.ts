@@ -1,4 +1,7 @@
-/** The manager's part of deleting a named backup. It comes before the archive's, so that no archiver stores the backup again. */
+/**
+ * Deletes a named backup's request at the manager. This precedes the deletion from the archive, so that no archiver stores the
+ * backup again.
+ */
 
 import { delay } from "../../../node/base/clock.ts";
 import { codeOf, OperatingError } from "../../../node/base/errors.ts";
@@ -9,7 +12,10 @@ export interface BackupRequests {
   deleteBackup(name: string): Promise<DeleteBackupReply>;
 }
 
-/** The archiver learns with its next report that a request is gone, and may be storing the backup until then. */
+/**
+ * Waits until the archiver has seen that a request is deleted. It finds out at its next report, and may be storing the backup
+ * until then.
+ */
 export function outwaitArchiver({ clock, signal }: StepDeps): Promise<void> {
   return delay(clock, 3 * BACKUP_REPORT_INTERVAL_MS, signal);
 }

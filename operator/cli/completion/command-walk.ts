@@ -5,12 +5,12 @@ import type { Command, Option } from "commander";
 export interface CommandWalk {
   /** The deepest command that the words name. */
   readonly command: Command;
-  /** Its words: `["backup", "list"]`. */
+  /** The command's path, such as `["backup", "list"]`. */
   readonly path: readonly string[];
   readonly operands: readonly string[];
   /** The known options that were given, by their long names; "" for one without a value. */
   readonly values: ReadonlyMap<string, string>;
-  /** The same in their order, with each repetition. */
+  /** The given options in command-line order, including repetitions. */
   readonly given: readonly (readonly [flag: string, value: string])[];
   /** The last word was this option, and its value is missing. */
   readonly pending: Option | undefined;
@@ -18,7 +18,7 @@ export interface CommandWalk {
   readonly isLiteral: boolean;
 }
 
-/** The options of a command and of those above it. */
+/** The options of a command and of its parent commands. */
 export function listOptions(command: Command): Option[] {
   return [...command.options, ...(command.parent ? listOptions(command.parent) : [])];
 }

@@ -7,7 +7,10 @@
 import type { Argument, Command, Option } from "commander";
 import { type CommandWalk, listOptions, walkCommands } from "./command-walk.ts";
 
-/** The names that exist of a kind: `table`, `node`, `namespace`. The kind is the name of the argument or of the option's value. */
+/**
+ * Lists the existing names of a kind, such as `table`, `node` or `namespace`.
+ * The kind is the placeholder of the argument or option value.
+ */
 export type NameLookup = (kind: string, walk: CommandWalk) => Promise<readonly string[]>;
 
 interface Candidates {
@@ -15,7 +18,7 @@ interface Candidates {
   readonly isFile?: boolean;
 }
 
-/** @param words those after the program's name. The last is the one to complete, and may be empty. */
+/** @param words the arguments after the program's name. The last is the one to complete, and may be empty. */
 export async function completeLine(program: Command, words: readonly string[], lookUp?: NameLookup): Promise<string> {
   const last = words.at(-1) ?? "";
   const [, flag, typed = last] = /^(--[^=]+)=(.*)$/s.exec(last) ?? [];
@@ -46,7 +49,7 @@ async function findCandidates(walk: CommandWalk, typed: string, lookUp: NameLook
     return { words: [...words, ["--help", "display help for command"]] };
   }
   if (command.commands.length > 0) return { words: command.commands.map((verb) => [verb.name(), verb.description()]) };
-  // `import finish` is no subcommand: it stands where a file's name would, so it is offered only once it is begun.
+  // `finish` is not a subcommand but takes the place of a file name, so offer it only once the user has begun to type it.
   if (command.name() === "import" && operands.length === 0 && typed.length > 1 && "finish".startsWith(typed))
     return { words: [["finish", "end an import with --follow"]] };
   const last = command.registeredArguments.at(-1);

@@ -4,12 +4,12 @@ import { Argument, type Command } from "commander";
 import type { Output } from "../output.ts";
 import { addVerb } from "../verb-groups.ts";
 
-/** The first word of a command line that asks for completions. It is no command, so help does not list it. */
+/** The first argument of a completion request. It is not registered as a command, so help does not list it. */
 export const COMPLETE = "__complete";
 
 type Script = (program: string, name: string) => string;
 
-/** bash splits `--role=node` at the `=`, which is put together again. */
+/** bash splits `--role=node` into three words, so the script drops the `=`. */
 const bash: Script = (program, name) => `${name}() {
   local line word words=()
   for word in "\${COMP_WORDS[@]:1:COMP_CWORD}"; do

@@ -1,8 +1,7 @@
 /**
  * `pika apply -f FILE…`: gives a running local cluster new manifests (nodes, tables, replicas), as kubectl would.
- * Checks them first, hands them to the supervising `pika up`, and waits until they are true.
- * Refuses other slot counts, and fewer nodes at feature level 1. Tables that are left out are kept, and only
- * `--recreate` deletes one.
+ * Validates them, passes them to the supervising `pika up`, and waits until they have taken effect.
+ * Refuses a changed slot count, and a scale-in at feature level 1. Omitted tables are kept: only `--recreate` deletes a table.
  */
 
 import { type Clock, delay } from "../../../node/base/clock.ts";
@@ -20,7 +19,7 @@ import type { LocalPlan } from "./plan.ts";
 import { type ClusterRecord, StateDirectory } from "./state-directory.ts";
 import { describeReady, describeWaiting, planManifest, refuseOrphans } from "./up.ts";
 
-/** Unless replicas are being copied, the supervising process gives up first, and this one so much later. */
+/** Added to the supervisor's timeout, so that the supervisor gives up before `pika apply` does, unless replicas are being copied. */
 const GRACE_MS = 30_000;
 const POLL_MS = 50;
 
@@ -28,13 +27,13 @@ export interface ApplyDeps {
   readonly output: Output;
   readonly clock: Clock;
   readonly signal: AbortSignal;
-  /** What `spec.nodes.config` may have. */
+  /** The options that `spec.nodes.config` may set. */
   readonly nodeOptions: OptionTable;
 }
 
 /**
- * Returns false if it has waited for a promotion that has a shortfall.
- * @throws OperatingError that says what is wrong with the manifest, or why it did not become true.
+ * Returns false if it waited for a standby's promotion, and the promotion could not apply the whole archive.
+ * @throws OperatingError that says what is wrong with the manifest, or why it did not take effect.
  */
 export async function runApply(
   options: {
@@ -77,7 +76,7 @@ export async function runApply(
   for (const notice of plan.notices) deps.output.line(`note: ${notice}`);
   for (const line of describeReady(plan, state, applied)) deps.output.line(line);
   for (const line of describeBackups(plan, state, applied.restoring)) deps.output.line(line);
-  // A script that waits for readOnly goes on with a cut-over.
+  // Fail if readOnly is deferred, because a script would otherwise start its cut-over while the table is still writable.
   const writable = applied.deferred?.find(({ field }) => field === "readOnly");
   if (options.waits && writable) {
     const text = `table ${writable.table} is not read-only: spec.readOnly waits for feature level ${writable.level}`;
@@ -103,7 +102,7 @@ function refuseScaleInAtLevelOne(plan: LocalPlan, record: ClusterRecord): void {
   }
 }
 
-/** What will and will not happen, before it does. */
+/** Describes in advance what the new manifests will and will not change. */
 function describeChange(plan: LocalPlan, record: ClusterRecord): string[] {
   const lines: string[] = [];
   const added = plan.nodes.length - record.nodes.length;
@@ -139,8 +138,8 @@ function describeGrowth({ heldLevel, placement }: LocalPlan): string {
 }
 
 /**
- * Copies and moves take as long as their data need, so with `waits` the deadline ends once the manifests are taken up.
- * A conversion to another engine always suspends it.
+ * Polls until the supervisor has applied the manifests. Copies and moves can take any time, so with `waits` the deadline no
+ * longer applies once the supervisor has read the manifests. An engine conversion always suspends the deadline.
  */
 async function untilApplied(
   state: StateDirectory,

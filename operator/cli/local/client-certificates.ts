@@ -62,7 +62,7 @@ export function clientCertificatePath(state: StateDirectory, file = ""): string 
   return join(state.path, "client-certificates", file);
 }
 
-/** The flags of `pika restore` for a table; none if it has no certificate. */
+/** The client certificate flags of `pika restore` for a table. Empty if the table has no certificate. */
 export function restoreCertificateArgs(
   files: ClientCertificateFiles | undefined,
   table: string,

@@ -1,7 +1,7 @@
 /**
- * Applies a spec of which the managers refuse some fields until the feature level has risen. The refusal names the field and the
- * level, so a new field needs no code here. An existing object keeps the stored value of such a field, and gets all other changes. A new
- * table is not created, because it would lack a guarantee that its manifest asks for.
+ * Applies a spec with fields that the managers refuse until the feature level has risen. The refusal names the field and the
+ * level, so a new field needs no code here. An existing object keeps the stored value of such a field, and gets all other
+ * changes. A new table is not created, because it would lack a guarantee that its manifest asks for.
  */
 
 import { isDeepStrictEqual } from "node:util";

@@ -17,23 +17,23 @@ export interface DetachDeps {
   readonly output: Output;
   readonly clock: Clock;
   readonly signal: AbortSignal;
-  /** What `spec.nodes.config` may have. */
+  /** The options that `spec.nodes.config` may set. */
   readonly nodeOptions: OptionTable;
   readonly detach: (args: readonly string[], logFile: string) => number;
 }
 
-/** The background process itself gives up before: so much later than its own deadline this one does. */
+/** Added to the background process's own timeout, so that it gives up before this process does. */
 const GRACE_MS = 30_000;
 const POLL_MS = 50;
 
-/** @throws OperatingError with what the background process said when it failed to start. */
+/** @throws OperatingError with the background process's error message if it fails to start. */
 export async function startDetached(options: UpOptions, deps: DetachDeps): Promise<void> {
   const files = readFiles(options.files);
   const plan = planAgain(files, options, deps.nodeOptions);
   const state = new StateDirectory(options.dataDir, plan.cluster);
   refuseRunning(state.readRecord(), state);
   state.prepare();
-  // What was read: standard input cannot be read twice.
+  // Save the manifests for the background process, because standard input cannot be read twice.
   state.writeManifest(files);
   const logFile = join(state.path, "up.log");
   const etcdArgs = options.etcd.flatMap((url) => ["--etcd", url]);

@@ -1,6 +1,6 @@
 /**
- * `pika down`: stops a local cluster that `pika up` runs, in order, and waits until it is gone.
- * Where the supervisor died and left processes, ends those instead. Data stay.
+ * `pika down`: gracefully stops a local cluster that `pika up` runs, and waits until it has exited.
+ * If the supervisor has died, it stops the orphaned processes instead. The data is kept.
  */
 
 import { type Clock, delay } from "../../../node/base/clock.ts";

@@ -1,6 +1,7 @@
 /**
- * The `--engine` flags of a local cluster's nodes. A running node gets a new flag only at its turn, so a crash never starts a
- * second conversion. RocksDB is named only for a node that needs converting, since a new database gets it without the flag.
+ * The `--engine` flags of a local cluster's nodes. A running node's flag changes only when that node is due to convert, so a
+ * restart after a crash never starts a second conversion. RocksDB is the default for a new database, so it is passed only to a
+ * node that needs converting.
  */
 
 import type { NodeReply } from "../../../node/meta/api/manager-api.ts";
@@ -10,7 +11,7 @@ import { engineFlagsOf } from "../../api/v1alpha1/cluster/storage-engines.ts";
 import type { ProcessSpec } from "./supervisor.ts";
 
 export class LocalEngines {
-  /** By process name. */
+  /** The value of `--engine`, by process name. */
   readonly #flags = new Map<string, StorageEngine>();
 
   /**
@@ -38,7 +39,7 @@ export class LocalEngines {
   }
 }
 
-/** Whether the node has the other engine, or would give an empty database the other one. */
+/** Whether the node's current engine, or the engine that it would use for a new database, differs from `wanted`. */
 export function needsRestart({ load }: NodeReply, wanted: StorageEngine): boolean {
   return (engineOf(load) ?? wanted) !== wanted || (load?.storage?.requested ?? "RocksDB") !== wanted;
 }

@@ -1,11 +1,11 @@
-/** How a process exited unexpectedly, in words that say what to do about it. */
+/** Describes the unexpected exit of a process, with advice on what to do. */
 
 export interface ProcessExit {
   readonly code: number | null;
   readonly signal: string | null;
 }
 
-/** What a signal mostly means to a process that supervises nothing and is debugged by nobody. */
+/** The usual cause and remedy of each fatal signal. */
 const MEANINGS: Readonly<Record<string, string>> = {
   SIGBUS:
     "the disk gave a read error, or a data file was truncated: check `dmesg`; at its next start the node checks its files and logs " +

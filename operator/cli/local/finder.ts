@@ -98,7 +98,7 @@ class LocalCluster implements FoundCluster {
     return new StateDirectory(this.#flags.dataDir, this.#storedName());
   }
 
-  /** Logs and reports are also wanted of a cluster that has stopped. */
+  /** Resolves the cluster's name. Stopped clusters count too, because logs and reports also work for them. */
   #storedName(): string {
     const { dataDir } = this.#flags;
     const stored = listStoredClusters(dataDir);

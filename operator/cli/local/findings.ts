@@ -47,7 +47,7 @@ function findQuarantined(name: string, data: string): Finding[] {
     );
 }
 
-/** A folder that belongs to another user counts as empty. */
+/** Lists a folder. A missing or unreadable folder, such as another user's, counts as empty. */
 function list(folder: string): string[] {
   try {
     return existsSync(folder) ? readdirSync(folder) : [];

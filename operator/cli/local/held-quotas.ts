@@ -1,4 +1,4 @@
-/** The changes of quotas in a local cluster's manifests that wait for a confirmation. Pure. */
+/** Quota changes in a local cluster's manifests that are held back until the user confirms them. Pure. */
 
 import { dropAbsent } from "../../../node/base/plain-data.ts";
 import { parseSize } from "../../../node/base/text/sizes.ts";
@@ -8,13 +8,13 @@ import { CONFIRM_EVICTION, type QuotaHold, readConfirmation } from "../../api/v1
 import { describeFinding } from "../../diagnosis/finding.ts";
 import { explainHeldQuota } from "../../diagnosis/rules/evictions.ts";
 
-/** By the name of the table. */
+/** The quota changes that wait for confirmation, by table name. */
 export type QuotaHolds = ReadonlyMap<string, QuotaHold>;
 
-/** A limit below this without a unit has probably lost its unit. */
+/** A smaller limit without a unit suggests that the author forgot the unit. */
 const MIN_PLAUSIBLE_BYTES = 100_000;
 
-/** What the managers are sent for a table. */
+/** Returns the table spec to send to the managers. A quota that waits for confirmation is sent separately, as `heldQuota`. */
 export function applyHold(
   spec: TableSpec,
   hold: QuotaHold | undefined,

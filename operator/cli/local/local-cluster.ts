@@ -1,9 +1,9 @@
 /**
- * Brings a local cluster to a plan and keeps it there: the local counterpart of the Kubernetes operator.
- * Flow of `apply`: start the processes that are missing → send the manager the desired state → wait until every slot
- * has a leader and every follower is in sync → wait for changes of `consistency` and `readOnly` → convert the nodes to the plan's engine.
+ * Reconciles a local cluster with a plan: the local counterpart of the Kubernetes operator.
+ * Flow of `apply`: start missing processes → send the manager the desired state → wait until every slot has a leader and every
+ * follower is in sync → wait for changes of `consistency` and `readOnly` → convert the nodes to the plan's engine.
  * Each step is idempotent, so a newer plan simply starts over.
- * `settle` follows: it waits for the moves, and takes out the nodes that leave.
+ * `settle` runs next. It waits for replica moves, and removes surplus nodes.
  */
 
 import { type Clock, delay } from "../../../node/base/clock.ts";
@@ -50,18 +50,18 @@ export interface LocalClusterDeps extends ScalingDeps {
   readonly clock: Clock;
   /** SHA-256 of a password, hex. */
   readonly hashPassword: (password: string) => string;
-  /** Processes of a plan. */
+  /** Returns the processes that a plan needs. */
   readonly specify: (plan: LocalPlan) => readonly ProcessSpec[];
-  /** What a node's start waits for; undefined once it is ready. */
+  /** Returns why a starting node is not ready yet, or undefined once it is ready. */
   readonly askReadiness: (node: LocalNode) => Promise<string | undefined>;
   /** Whether a node converts its database to another engine. */
   readonly askConverting: (node: LocalNode) => Promise<boolean>;
 }
 
-/** A status makes the manager look at every slot, so the pause after one grows with their number, up to a limit. */
+/** A status request makes the manager examine every slot, so the poll interval grows with the slot count, up to MAX_POLL_MS. */
 const SLOTS_PER_POLL_MS = 40;
 const MAX_POLL_MS = 1000;
-/** The manager has planned again within this time. */
+/** The manager replans its moves within this time. */
 const REPLAN_MS = 3000;
 
 export class LocalCluster {
@@ -70,7 +70,7 @@ export class LocalCluster {
   readonly #engines = new LocalEngines();
   /** Whether each node's process was started with client certificates required. */
   readonly #checksClients = new Map<string, boolean>();
-  /** The generation that the manager had before the first plan of this process: plans are counted on from there. */
+  /** The manager's generation before this process applied its first plan. Each plan's generation is added to it. */
   #former: number | undefined;
 
   constructor(deps: LocalClusterDeps) {
@@ -79,10 +79,11 @@ export class LocalCluster {
   }
 
   /**
-   * Makes the plan true, except for the `deferred` fields, which need a higher feature level, and the quotas in `holds`.
-   * `generation` grows with each plan, from 1 in each life of the supervising process.
+   * Applies the plan, except for the `deferred` fields, which need a higher feature level, and the quotas in `holds`.
+   * `generation` starts at 1 in each supervisor process, and grows with each plan.
    * @throws OperatingError `NotReady` with what is missing, after 60 s without progress while the metadata store answers, or
-   *   after `longestApplyMs` while nothing is copied or converted; the manager's own error when it refuses the plan; the signal's reason when it aborts.
+   * after `longestApplyMs` while nothing is copied or converted.
+   * @throws the manager's error if it refuses the plan, or the signal's reason on abort.
    */
   async apply(options: {
     readonly plan: LocalPlan;
@@ -108,20 +109,22 @@ export class LocalCluster {
       ...plan.placement,
       ...(plan.backup && { backup: { ...(plan.backup.tables && { tables: plan.backup.tables }), expectsHeld: true } }),
     };
-    // A new cluster needs the rest of its spec to reach its feature level.
+    // Treat a new cluster as having an empty stored spec. It needs the fields that are not deferred in order to reach its feature
+    // level.
     const deferred = await putOrDefer(wanted, stored.spec ?? ({} as typeof wanted), (spec) =>
       patience.untilAccepted(() => this.#deps.manager.putCluster({ owner, generation, spec })),
     );
     await patience.untilAccepted(() => steerDrains(plan, this.#deps));
     await this.#changeZones(patience, plan);
-    // Restored metadata may lack a table or have an old quota, and a request would override what the nodes know.
+    // Wait until the manager has heard from the nodes. Restored metadata may lack a table or have an old quota, and putting the
+    // table earlier would override the nodes' newer state.
     if (plan.tables.some(hasEvictionPolicy)) await this.#untilStatus(patience, plan, hasHeardNodes);
     const first = await this.#tables.put(patience, { tables: plan.tables, owner, generation });
     deferred.push(...first.deferred);
     const { unpromoted } = first;
     const tableCount = withoutDeferredTables(plan, deferred).tables.length;
     let status = await this.#untilReady(patience, plan, tableCount);
-    // The sizes of tables are known only now if the cluster has just started.
+    // Check the held quotas again, because a cluster that has just started did not know its tables' sizes before.
     const tables = plan.tables.filter(({ name }) => first.holds.has(name));
     const { holds } = tables.length > 0 ? await this.#tables.put(patience, { tables, owner, generation }) : first;
     if (await this.#awaitModeChanges(patience, plan)) status = await this.#untilReady(patience, plan, tableCount);
@@ -134,7 +137,7 @@ export class LocalCluster {
   }
 
   /**
-   * Judges the quotas of an applied plan again, and repeats to the manager which of them wait, so that it keeps showing them.
+   * Re-evaluates the quotas of an applied plan, and resends the held ones so that the manager keeps reporting them.
    * @throws the manager's error, also if a newer plan was applied meanwhile.
    */
   renewHolds(plan: LocalPlan, planGeneration: number): Promise<QuotaHolds> {
@@ -145,7 +148,10 @@ export class LocalCluster {
     });
   }
 
-  /** Also abandons a conversion that the plan no longer wants. The node then starts with the engine that it had. */
+  /**
+   * Starts missing processes. A node that is converting to an engine that the plan no longer wants is restarted with its old
+   * engine.
+   */
   async #startProcesses(plan: LocalPlan): Promise<void> {
     const { supervisor, askConverting } = this.#deps;
     const nodes = [...plan.nodes, ...plan.leaving];
@@ -174,7 +180,8 @@ export class LocalCluster {
   }
 
   /**
-   * Client certificates are required by a flag, so nodes restart for a change: in batches, each in a cluster that is ready.
+   * Restarts the nodes when client certificates are turned on or off, because that is a startup flag.
+   * Each batch waits until the cluster is ready.
    * @returns the status after the last restart; undefined if there was none.
    */
   async #changeClientChecks(patience: Patience, plan: LocalPlan): Promise<StatusReply | undefined> {
@@ -185,7 +192,7 @@ export class LocalCluster {
       patience.signal.throwIfAborted();
       await this.#restart(plan, ...batch);
       patience.begin();
-      // For a moment, the manager still shows the old process as ready.
+      // Ask the node itself, because the manager briefly still shows the old process as ready.
       for (const node of batch) {
         while ((await this.#readinessOf(patience, node)) !== undefined)
           await patience.wait(`${node.name} restarts for spec.tls.clientCertificates`);
@@ -196,7 +203,7 @@ export class LocalCluster {
   }
 
   /**
-   * Restarts each node that lacks the plan's engine once: in batches, each in a cluster that is ready.
+   * Restarts each node that lacks the plan's engine once. Each batch waits until the cluster is ready.
    * @returns the status after the last restart; undefined if there was none.
    */
   async #convertNodes(patience: Patience, plan: LocalPlan): Promise<StatusReply | undefined> {
@@ -211,7 +218,7 @@ export class LocalCluster {
       patience.noteConversion();
       for (const node of batch) this.#engines.set(processOf(node), engine);
       await this.#restart(plan, ...batch);
-      // For a moment, the manager still shows the old process as ready.
+      // Ask the node itself, because the manager briefly still shows the old process as ready.
       for (const node of batch) {
         count++;
         for (let text = await this.#readinessOf(patience, node); text; text = await this.#readinessOf(patience, node))
@@ -222,7 +229,7 @@ export class LocalCluster {
     return status;
   }
 
-  /** What the node waits for, with its name; undefined if it is ready. */
+  /** Returns the node's name and why it is not ready, or undefined if it is ready. */
   async #readinessOf(patience: Patience, node: LocalNode): Promise<string | undefined> {
     const text = await this.#deps.askReadiness(node);
     if (text === undefined) return undefined;
@@ -230,7 +237,7 @@ export class LocalCluster {
     return `${node.name}: ${text}`;
   }
 
-  /** What unready nodes wait for. They may be converting since `pika up` started them, or for an earlier plan. */
+  /** Lists why nodes are not ready. They may be in an engine conversion that began at `pika up` or under an earlier plan. */
   async #describeStarts(patience: Patience, plan: LocalPlan, { nodes }: StatusReply): Promise<string[]> {
     if (plan.engine === undefined) return [];
     if (nodes.ready >= nodes.desired) {
@@ -249,8 +256,8 @@ export class LocalCluster {
   }
 
   /**
-   * Resolves when nothing moves and no node is left over. A blocker is reported and does not end it, since a person may remove
-   * that without new manifests. @throws only the signal's reason.
+   * Resolves when no replica is moving and all surplus nodes are removed. A blocker is reported but does not end the wait,
+   * because the user may fix it without new manifests. @throws only the signal's reason.
    */
   async settle(
     plan: LocalPlan,
@@ -266,12 +273,12 @@ export class LocalCluster {
         const status = await manager.status();
         const { moves } = status;
         answeredMs = clock.monotonicMs();
-        // Moves that a person has cancelled are no failure of the manifests, unless they keep a node from leaving.
+        // Moves that the user has cancelled count as a blocker only if they keep a node from leaving.
         const matters = ({ reason }: { readonly reason: string }) => reason !== "Cancelled" || !isShrunk;
         const isMoved = moves ? isAtRest(moves) && !moves.obstacles.some(matters) : !status.isSettling;
         const isQuiet = isShrunk && isMoved && (moves === undefined || (await this.#isInPlace(plan, moves)));
         quietMs = isQuiet ? quietMs + MOVES_POLL_MS : 0;
-        // The status is of the manager's last plan, whereas the list of moves is made anew.
+        // The status reflects the manager's last planning round and may be stale, whereas `moves()` plans again.
         if (isQuiet && (moves === undefined || quietMs > REPLAN_MS || (await manager.moves()).count === 0))
           return { ...status, notes: [...(await this.#listBlockers(plan)), ...status.notes] };
         const rest = isShrunk ? "waiting for links and leaders" : LEAVING;
@@ -287,7 +294,10 @@ export class LocalCluster {
     }
   }
 
-  /** No move is planned to a node that its peers have not found yet, and the hand-overs of a table that gathers are no moves. */
+  /**
+   * Checks for pending work that the move summary omits. No move is planned to a node that its peers cannot reach yet, and the
+   * hand-overs that gather a `Together` table's leaders do not count as moves.
+   */
   async #isInPlace(plan: LocalPlan, { isBalanced }: MoveSummary): Promise<boolean> {
     const members = await findMembers(plan, this.#deps);
     const unreached = new Set(members.flatMap(({ unreachablePeers }) => unreachablePeers));
@@ -295,7 +305,10 @@ export class LocalCluster {
     return !isBalanced || (await this.#deps.manager.tables()).every(({ isTogether }) => isTogether !== false);
   }
 
-  /** A local zone is only a flag, so a node changes it by a restart: one at a time, each in a cluster that is ready. */
+  /**
+   * Restarts the nodes whose zone has changed, because a local zone is only a startup flag.
+   * They restart one at a time, each once the cluster is ready.
+   */
   async #changeZones(patience: Patience, plan: LocalPlan): Promise<void> {
     const findMisplaced = async () => {
       const members = await patience.untilAccepted(() => findMembers(plan, this.#deps));
@@ -356,7 +369,10 @@ export class LocalCluster {
   }
 }
 
-/** A table that is being restored is closed, and `pika up` runs its restore only after the plan is applied. */
+/**
+ * Describes a pending change of `consistency` or `readOnly`. A table under restore is not awaited for `readOnly`: it is closed,
+ * and `pika up` starts the restore only after the plan is applied.
+ */
 function describeModeChange({ name, spec, presentConsistency, readOnly, restore }: KnownTable): string | undefined {
   if (presentConsistency !== undefined) return `table ${name} is changing to ${spec.consistency}`;
   if (readOnly === undefined || readOnly.state === "Enforced" || restore?.state === "restoring") return undefined;
@@ -384,7 +400,7 @@ function isStarted({ isReady, writeFaults, isSettling, storeFault, nodes, tables
 
 const LEAVING = "waiting for nodes to leave";
 
-/** One line for people: nodes and slots, and what is being waited for. */
+/** A one-line summary of the nodes, tables, slots and pending work. */
 export function describeProgress(status: StatusReply): string {
   const { nodes, slots, tables } = status;
   const notes = status.notes.length > 0 ? ` · ${status.notes.join("; ")}` : "";

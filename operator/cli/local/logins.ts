@@ -11,7 +11,7 @@ import { secretValue } from "../../api/v1alpha1/secret.ts";
 import { convertFeatures, type TableFeatures } from "../../api/v1alpha1/table/features.ts";
 
 export interface LocalPasswords {
-  /** "" for none. */
+  /** Empty if there is no password. */
   readonly password: string;
   /** Accepted too, during a rotation. */
   readonly previousPassword?: string;
@@ -25,7 +25,7 @@ export interface LocalLogin {
 }
 
 export interface LocalFeatures {
-  /** Absent: the table has none of them. */
+  /** The table's optional features, such as users and a quota. Absent if it has none. */
   readonly features?: TableFeatures;
   /** The logins of the declared users. Absent: none. */
   readonly logins?: readonly LocalLogin[];
@@ -33,7 +33,7 @@ export interface LocalFeatures {
 
 function lookupIn({ secrets }: Manifest): SecretLookup {
   return (name) => {
-    // If two have one name, the later one wins, as when they are applied to Kubernetes.
+    // If two Secrets have the same name, the later one wins, as on Kubernetes.
     const object = secrets.findLast((one) => one.object.metadata.name === name)?.object;
     if (object === undefined) return undefined;
     const keys = Object.keys({ ...object.data, ...object.stringData });
@@ -73,7 +73,7 @@ export function planFeatures(
   };
 }
 
-/** Two logins would overwrite each other's connection Secret. */
+/** Reports logins that name the same connection Secret, and so would overwrite each other's entries. */
 export function findSharedBindings({ tables }: Manifest): ManifestProblem[] {
   const owners = new Map<string, string>();
   return tables.flatMap(({ object: { spec }, problem }) => {
@@ -88,7 +88,7 @@ export function findSharedBindings({ tables }: Manifest): ManifestProblem[] {
   });
 }
 
-/** Passwords that are taken as they are, and may not be what their writer meant. */
+/** Returns notices about passwords that are used verbatim but look like a mistake. */
 export function listPasswordDoubts(manifest: Manifest, cluster: PikaCluster): string[] {
   const logins = manifest.tables.flatMap(({ object: { spec } }) => [spec, ...(spec.users ?? [])]);
   const refs = [cluster.spec.auth?.adminSecretRef, ...logins.map(({ passwordSecretRef }) => passwordSecretRef)];

@@ -1,6 +1,6 @@
 /**
- * The nodes that a local cluster had when it was stopped, by the newest topology that one of them keeps. `pika up` starts all
- * of them, also where the manifests want fewer: they are needed until their data have moved. That topology also has the cluster's id.
+ * Reads a stopped local cluster's members and id from the newest topology file of its nodes.
+ * `pika up` starts all members, even if the manifests ask for fewer, because they are needed until their data has moved.
  */
 
 import { existsSync, readdirSync, readFileSync } from "node:fs";
@@ -15,7 +15,7 @@ const topologyFile = z.object({
   nodes: z.array(z.object({ name: z.string(), state: z.string() })),
 });
 
-/** How many nodes from the first on are to run so that each member does; 0 where none ever ran here. @param path of the state directory. */
+/** The highest index of a member node plus one, or 0 if no node has run here. @param path the state directory. */
 export function countLocalMembers(path: string): number {
   const members = readNewest(path).nodes.filter(({ state }) => state !== "retired");
   return Math.max(0, ...members.map(({ name }) => Number(/-nodes-(\d+)$/.exec(name)?.[1] ?? -1) + 1));
@@ -34,7 +34,7 @@ function readNewest(path: string): z.infer<typeof topologyFile> {
   let newest: z.infer<typeof topologyFile> = { epoch: 0, nodes: [] };
   for (const file of files) {
     const decoded = decodeJson(topologyFile, readFileSync(file, "utf8"));
-    // A node refuses a damaged one by itself; others have it, too.
+    // Skip a damaged topology file. Its node rejects the file anyway, and other nodes have a copy.
     if (decoded.ok && decoded.value.epoch > newest.epoch) newest = decoded.value;
   }
   return newest;

@@ -1,4 +1,4 @@
-/** The deadlines of one `apply` of a local cluster, and its reports of what it waits for. Progress extends the deadlines. */
+/** The deadlines and progress reports of one `apply` of a local cluster. Progress extends the deadlines. */
 
 import { type Clock, delay } from "../../../node/base/clock.ts";
 import { codeOf, OperatingError } from "../../../node/base/errors.ts";
@@ -17,13 +17,16 @@ export const POLL_MS = 100;
 export const STALLED_MS = 60_000;
 /** A manager that was just started refuses connections for a moment. That is reported as an error only after this time. */
 const MANAGER_START_MS = 10_000;
-/** Waiting for the metadata store is no stall, because a person may have to start it. It ends after this time. */
+/** The timeout for an unavailable metadata store. It replaces STALLED_MS, because the user may have to start the store. */
 export const STORE_DEADLINE_MS = 600_000;
 /** A node that is restarted for its engine may need this long before and after the conversion itself. */
 const RESTART_MS = 600_000;
-/** What each table adds to the overall deadline: it is stored, planned and given its slots. */
+/** The time that each table adds to the overall deadline, for storing it and placing its slots. */
 const TABLE_MS = 1000;
-/** The manager is starting, has no leader, cannot reach or is rebuilding its store, or has changed the epoch. */
+/**
+ * The codes of transient errors: the manager is starting, has no leader, cannot reach or is rebuilding its store, or has changed
+ * the epoch.
+ */
 const PASSING = new Set(["ManagerUnavailable", "NoLeader", "StoreUnavailable", "ManagerSettling", "EpochChanged"]);
 export const STARTING = "waiting for the manager";
 
@@ -59,20 +62,20 @@ export class Patience {
     this.begin();
   }
 
-  /** Starts the count of another step. */
+  /** Resets the progress count and the stall deadline for a new step. */
   begin(): void {
     this.#doneCount = 0;
     this.#goOn();
   }
 
-  /** Only a count above all earlier ones is progress. */
+  /** Extends the stall deadline if `doneCount` is the highest so far in this step. */
   count(doneCount: number): void {
     if (doneCount <= this.#doneCount) return;
     this.#doneCount = doneCount;
     this.#goOn();
   }
 
-  /** A copy takes as long as its data need, so the overall deadline moves while it advances. */
+  /** Extends the deadlines while replica copies make progress, because their duration depends on the amount of data. */
   noteCopies(progressedMs: number | undefined): void {
     if (progressedMs === undefined || progressedMs === this.#copiedMs) return;
     this.#copiedMs = progressedMs;
@@ -80,7 +83,7 @@ export class Patience {
     this.#goOn();
   }
 
-  /** A conversion takes as long as the data need, and so does catching up afterwards. */
+  /** Suspends the deadlines for RESTART_MS, because an engine conversion and the catch-up after it can take any time. */
   noteConversion(): void {
     this.#conversionEndMs = this.#clock.monotonicMs() + RESTART_MS;
   }

@@ -1,9 +1,9 @@
 /**
- * From manifests to the local processes of one cluster: pure, so that `up` and `apply` decide alike.
- * Locally node i listens on a loopback address: client port base + 21 + 10·i, peer + 1, HTTP + 2; managers on base, base + 1, …
- * and the archiver on base + 10 (base 9200, so the first node's client port is 9221).
- * Refuses what this release does not do, with the field and the reason; what only means something on Kubernetes
- * (pods, volumes, Services) is named in a notice, never dropped in silence.
+ * Plans the local processes of one cluster from its manifests. Pure, so that `up` and `apply` decide alike.
+ * All processes listen on a loopback address. Node i has the client port base + 21 + 10·i, followed by its peer port and its HTTP
+ * port. Managers use base, base + 1, …, and the archiver base + 10. With the default base of 9200, the first client port is 9221.
+ * Unsupported fields are refused with a reason. Fields that apply only on Kubernetes (pods, volumes, Services) produce a notice,
+ * and are never dropped silently.
  */
 
 import type { OptionTable } from "../../../node/base/options.ts";
@@ -48,7 +48,7 @@ import { type LocalTls, planLocalTls } from "./tls.ts";
 
 export interface LocalNode {
   readonly index: number;
-  /** `demo-nodes-0`, as its pod would be called. */
+  /** The name that the node's pod would have, such as `demo-nodes-0`. */
   readonly name: string;
   readonly zone: string;
   readonly clientPort: number;
@@ -68,9 +68,9 @@ export interface LocalTable extends ReturnType<typeof tablePlacementOf>, KeyLayo
   readonly restore?: LocalRestore;
   readonly restoreSource?: RestoreSource;
   readonly standby?: LocalStandby;
-  /** The manifest says `leaders: Spread`. A former standby otherwise keeps the value of its source. */
+  /** The manifest sets `leaders: Spread` explicitly. Otherwise a promoted standby keeps its source's value. */
   readonly statesSpread?: true;
-  /** The same for `orderedKeys: false`. */
+  /** The manifest sets `orderedKeys: false` explicitly. Otherwise a promoted standby keeps its source's value. */
   readonly statesUnordered?: true;
   /** The annotation that confirms an eviction. */
   readonly confirmation?: string;
@@ -92,7 +92,7 @@ export interface LocalPlan {
   /** From `spec.nodes.config`: the startup options by flag, and the options that nodes apply while they run. */
   readonly startFlags: Readonly<Record<string, string>>;
   readonly liveConfig: Readonly<Record<string, string>>;
-  /** Above which the feature level does not rise. */
+  /** The upper limit for the feature level, from `spec.featureLevel`. */
   readonly heldLevel: ReturnType<typeof heldLevelOf>;
   readonly failover: ReturnType<typeof failoverOf>;
   readonly placement: ReturnType<typeof clusterPlacementOf>;
@@ -101,10 +101,13 @@ export interface LocalPlan {
   readonly clientCertificates?: ClientCertificateFiles;
   readonly backup?: LocalBackup;
   readonly tables: readonly LocalTable[];
-  /** "" for none: as in a Redis without a password, the default table's connections are administrators. */
+  /**
+   * Empty if there is no admin password. Connections to the default table are then administrators, as in a Redis without a
+   * password.
+   */
   readonly adminPassword: string;
   readonly previousAdminPassword?: string;
-  /** What a person should know: fields without a meaning here, fewer managers than asked for. */
+  /** Notes for the user, for example about ignored fields or a reduced number of managers. */
   readonly notices: readonly string[];
 }
 
@@ -115,9 +118,9 @@ export type LocalPlanResult =
 export interface LocalPlanOptions {
   readonly portBase: number;
   readonly host?: string | undefined;
-  /** With etcd all managers run; the embedded store has room for one. */
+  /** With etcd, all requested managers run. The embedded store supports only one manager. */
   readonly hasEtcd: boolean;
-  /** What `spec.nodes.config` may have. */
+  /** The options that `spec.nodes.config` may set. */
   readonly nodeOptions: OptionTable;
   /** How many nodes the cluster of that name has already. */
   readonly countMembers?: (cluster: string) => number;
@@ -125,7 +128,7 @@ export interface LocalPlanOptions {
 
 const CLIENT_PORT_OFFSET = 21;
 const PORTS_PER_NODE = 10;
-/** More local nodes than this do not fit between the base and the end of the ports. */
+/** The limit on local nodes, which keeps their ports within the valid range. */
 const MAX_LOCAL_NODES = 64;
 
 /** Decides the processes and tables of the one cluster in a manifest, or says what is wrong with it. */
@@ -237,7 +240,7 @@ function missingCluster(manifest: Manifest): ManifestProblem {
   };
 }
 
-/** What the cluster asks for that a local cluster cannot do. */
+/** Lists the settings of the PikaCluster that a local cluster does not support. */
 function refuseUnsupported(located: Located<PikaCluster>, options: LocalPlanOptions): ManifestProblem[] {
   const { spec } = located.object;
   const problems: ManifestProblem[] = [];
@@ -355,7 +358,7 @@ function planTable(located: Located<PikaTable>, cluster: PikaCluster, manifest: 
   };
 }
 
-/** These fields would wait for ever. */
+/** Refuses fields that need a higher feature level than `spec.featureLevel` allows, because they would be deferred forever. */
 function refuseHeld(located: Located<PikaTable>, cluster: PikaCluster, { features }: LocalFeatures): ManifestProblem[] {
   const { clientRouting, splitKeys, orderedKeys } = located.object.spec;
   const order = splitKeys ? { splitKeys } : { orderedKeys };

@@ -1,14 +1,14 @@
-/** Whether a local cluster finds its ports free, and where it would. */
+/** Checks that a local cluster's ports are free, and suggests another port base if they are not. */
 
 import { once } from "node:events";
 import { createServer } from "node:net";
 import { codeOf, OperatingError } from "../../../node/base/errors.ts";
 import type { LocalPlan } from "./plan.ts";
 
-/** Other bases that are looked at, in steps of so many ports. */
+/** How many other port bases are tried, BASE_STEP ports apart. */
 const OTHER_BASES = 20;
 const BASE_STEP = 100;
-/** Nodes have some hundred ports behind it. */
+/** The highest allowed port base. The nodes need several hundred ports above it. */
 export const HIGHEST_BASE = 64_000;
 
 /** @throws OperatingError `PortInUse` that names the port and a base from which all are free. */

@@ -1,4 +1,4 @@
-/** The command lines of a local cluster's processes: managers first, nodes behind them. */
+/** The command lines of a local cluster's processes. Managers start before nodes. */
 
 import { hostPort } from "../../../node/base/network/host-port.ts";
 import { shareMemory } from "../../../node/base/process/memory-limit.ts";
@@ -20,7 +20,7 @@ export function managerUrls({ host, managerPorts }: LocalPlan): string[] {
   return managerPorts.map((port) => `http://${hostPort(host, port)}`);
 }
 
-/** What `pika` is called with for each process of the plan. */
+/** Returns the `pika` arguments of each manager and node in the plan. */
 export function specifyProcesses(
   plan: LocalPlan,
   options: {
@@ -55,7 +55,7 @@ export function specifyProcesses(
     ];
     const identity = ["--name", node.name, "--zone", node.zone, "--secret-file", state.secretFile];
     const place = ["--host", plan.host, "--announce-host", plan.host, "--data-dir", state.dataOf(name)];
-    // It is read only once TLS is turned on, which then needs no restart.
+    // Always pass the TLS directory, so that turning TLS on needs no restart. The node does not read it until then.
     place.push("--tls-dir", state.tlsDirectory);
     if (plan.clientCertificates) place.push("--tls-client-ca-file", clientCertificatePath(state, CLIENT_CA_FILE));
     const config = Object.entries(plan.startFlags).flatMap(([flag, value]) => [`--${flag}`, value]);

@@ -1,4 +1,4 @@
-/** Asks a local node what its start waits for. The managers cannot know that before the node has registered. */
+/** Asks a local node directly why it is not ready. The managers cannot know that before the node has registered. */
 
 import { decodeJson } from "../../../node/base/decode.ts";
 import { hostPort } from "../../../node/base/network/host-port.ts";

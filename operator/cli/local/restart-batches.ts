@@ -14,8 +14,9 @@ interface BatchDeps {
 type Choice = Pick<RestartBatchReply, "nodes" | "limit">;
 
 /**
- * The first node goes alone, so that a bad change costs one node. The manager chooses each later batch only when the caller asks for
- * it, which it does once the cluster is ready again. A node goes alone if the manager cannot answer.
+ * Yields the batches of nodes to restart. The first node restarts alone, so that a bad change breaks only one node. The manager
+ * chooses each later batch on demand, and the caller asks only once the cluster is ready again.
+ * If the manager cannot answer, the batch has one node.
  */
 export async function* listBatches(
   due: readonly LocalNode[],

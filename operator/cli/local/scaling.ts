@@ -1,6 +1,7 @@
 /**
- * Takes the nodes out of a local cluster that its plan does not want: drained → stopped → retired → data by policy.
- * Each step follows from what the manager says now, so a new plan or a new `pika up` goes on where the last one stopped.
+ * Scales a local cluster in. Each surplus node is drained, stopped and retired, and its data is kept or deleted according to
+ * `onScaleIn`.
+ * Each step is derived from the manager's current state, so a new plan or a new `pika up` resumes where the last one stopped.
  */
 
 import type { NodeReply } from "../../../node/meta/api/manager-api.ts";
@@ -15,7 +16,7 @@ export interface ScalingDeps {
   readonly removeData: (process: string) => void;
 }
 
-/** The owner of the drains for a lower number of nodes. Those of `pika drain` are not lifted here. */
+/** The owner recorded on scale-in drains. Drains with another owner, such as `pika drain`, are not cancelled here. */
 const OWNER = "local";
 
 interface LocalMember extends NodeReply {
@@ -30,7 +31,7 @@ export async function findMembers(plan: LocalPlan, { manager }: ScalingDeps): Pr
   });
 }
 
-/** Drains the members beyond the plan's number, and lifts that from those within it. Gives the former. */
+/** Drains the surplus members, and cancels the scale-in drains of members that the plan wants again. Returns the surplus members. */
 export async function steerDrains(plan: LocalPlan, deps: ScalingDeps): Promise<LocalMember[]> {
   const { manager } = deps;
   const members = await findMembers(plan, deps);
@@ -43,15 +44,15 @@ export async function steerDrains(plan: LocalPlan, deps: ScalingDeps): Promise<L
 }
 
 /**
- * Takes the next step, and says whether there was none left. One node is stopped at a time, since a stopped member is
- * missing among those that grant leases and promise.
- * @throws the client's error, which is `NodeAlive` until the manager has missed the stopped node.
+ * Takes the next scale-in step, and returns true if none was left. It stops one node at a time, because each stopped member is a
+ * missing lease voter.
+ * @throws the client's error, which is `NodeAlive` until the manager has noticed that the node is down.
  */
 export async function shrink(plan: LocalPlan, deps: ScalingDeps): Promise<boolean> {
   const { manager, supervisor } = deps;
   const [last] = (await steerDrains(plan, deps)).toSorted((a, b) => b.index - a.index);
   if (last === undefined) {
-    // These never joined, so nobody knows what their data are worth.
+    // Surplus processes that never joined the cluster are only stopped. Their data is kept, because it may still be needed.
     const strays = supervisor.names().filter((name) => Number(/^node-(\d+)$/.exec(name)?.[1]) >= plan.nodes.length);
     await Promise.all(strays.map((name) => supervisor.remove(name)));
     return strays.length === 0;

@@ -17,10 +17,13 @@ import type { LocalCertificate } from "./tls.ts";
 
 const DAY_MS = 86_400_000;
 const LIFE_MS = 365 * DAY_MS;
-/** With less left, the next `up` or `apply` makes authority and certificate anew. */
+/** If the certificate expires within this time, the next `up` or `apply` issues a new CA and certificate. */
 const RENEWAL_MS = 30 * DAY_MS;
 
-/** Before the nodes begin to use it. Where TLS is off the files stay, since a node may still be reading them. */
+/**
+ * Writes the TLS files, which must happen before the nodes use them.
+ * With TLS off, old files are kept, because a node may still be reading them.
+ */
 export async function writeCertificate(plan: LocalPlan, state: StateDirectory, nowMs: number): Promise<void> {
   if (plan.tls === undefined) return;
   writeClientCertificates(plan.clientCertificates, state);
@@ -29,7 +32,10 @@ export async function writeCertificate(plan: LocalPlan, state: StateDirectory, n
   writeFiles(state, state.tlsDirectory, filesOf(certificate));
 }
 
-/** Once the nodes have the passwords and the mode that these name. */
+/**
+ * Writes the connection Secrets as directories. Call it only once the nodes have the passwords and the TLS mode that the Secrets
+ * contain.
+ */
 export function writeBindings({ host, tables, nodes, tls }: LocalPlan, state: StateDirectory): void {
   const caFile = join(state.tlsDirectory, "ca.crt");
   const secure = tls && { ca: existsSync(caFile) ? readFileSync(caFile, "utf8") : "" };
@@ -51,7 +57,10 @@ export function writeBindings({ host, tables, nodes, tls }: LocalPlan, state: St
   );
 }
 
-/** Apart from the one in use, so that clients can go on trusting it after a Secret was tried. */
+/**
+ * The directory of the generated test certificate. It is separate from the active certificate, so clients can keep their CA if
+ * the user tries a Secret and then switches back.
+ */
 function trialDirectory(state: StateDirectory): string {
   return join(state.path, "tls-trial");
 }
@@ -63,12 +72,12 @@ function readTrial(state: StateDirectory, host: string, nowMs: number): LocalCer
     if (new X509Certificate(certificate.cert).checkIP(host) === undefined) return undefined;
     return createServerCredentials(certificate).validity.untilMs - nowMs > RENEWAL_MS ? certificate : undefined;
   } catch {
-    // There is none yet, or it is damaged: another one is as good.
+    // The test certificate is missing or damaged, so the caller issues a new one.
     return undefined;
   }
 }
 
-/** The authority's key is not kept, so whoever trusts it trusts this one certificate. */
+/** Issues a test CA and a certificate. The CA's key is discarded, so trusting the CA means trusting only this certificate. */
 async function issueTrial({ cluster, host }: LocalPlan, nowMs: number): Promise<LocalCertificate> {
   const validity = { notBeforeMs: nowMs - DAY_MS, notAfterMs: nowMs + LIFE_MS };
   const authority = await issueAuthority(cluster, validity, "trial");

@@ -1,12 +1,12 @@
 /**
- * Where a local cluster keeps its things: `<data-dir>/<cluster>/` with
- *   cluster.json  which ports, who supervises it and which processes run (written anew on every change)
+ * A local cluster's state directory, `<data-dir>/<cluster>/`, which contains:
+ *   cluster.json  the ports, the supervisor and the running processes (rewritten on every change)
  *   secret        the cluster's secret, 64 hex digits, readable by the owner only
  *   read-only-token  derived from the secret; it allows only reading the cluster's state
  *   manifest.yaml the manifests that `up` or `apply` took last, joined
- *   tls/, tls-trial/, bindings/<name>/  the certificate for clients, the one that `up` made, and connection Secrets
+ *   tls/, tls-trial/, bindings/<name>/  the certificate served to clients, the generated test certificate, and connection Secrets
  *   client-certificates/  the CAs that may issue client certificates, and the certificates of restores
- *   logs/         one file a process
+ *   logs/         one file per process
  *   node-<i>/, manager-<i>/  data of the processes
  *   archiver/, restore-<table>/, replicator-<table>/  the CA certificates of their archive, and temporary data
  * Refuses to serve two supervisors at once.
@@ -36,18 +36,21 @@ const clusterRecord = z.object({
   nodes: z.array(z.object({ name: z.string(), clientPort: z.int(), httpPort: z.int() })),
   tables: z.array(z.object({ name: z.string(), hasPassword: z.boolean() })),
   children: z.array(processRecord.extend({ name: z.string() })),
-  /** What nodes are started with of `spec.nodes.config`, by flag. */
+  /** The nodes' startup options from `spec.nodes.config`, by flag. */
   startFlags: z.record(z.string(), z.string()).default({}),
-  /** Number of the manifests that the supervisor was given: 1 from `up`, and one more with each `apply`. */
+  /** The version of the supervisor's manifests: 1 after `up`, and incremented by each `apply`. */
   generation: z.int(),
-  /** What the supervisor has made of the newest manifest. */
+  /** The supervisor's state in applying the newest manifests. */
   phase: z.enum(["starting", "ready", "failed", "stopping"]),
   message: z.string(),
-  /** How far it is with that, for people; a moment old. */
+  /** A progress message for the current phase. It can be slightly out of date. */
   progress: z.string().optional(),
   /** Nodes are converting their data, which has no deadline. */
   isConverting: z.boolean().optional(),
-  /** While it is ready and replicas move, nodes leave, or restores, standbys and held backups are not finished: how far that is, and what has brought it to a stop. */
+  /**
+   * The progress and the blocker of work that continues in the phase "ready": replica moves, scale-in, restores, standbys and
+   * held backups.
+   */
   moves: z.object({ text: z.string(), obstacle: z.string().optional() }).optional(),
   /** The fields of the manifests that wait for a feature level. */
   deferred: z
@@ -66,7 +69,10 @@ const clusterRecord = z.object({
   heldBackups: z.array(z.string()).optional(),
   /** The tables that were closed for a restore when the cluster became ready. */
   restoring: z.array(z.string()).optional(),
-  /** The tables that are or were standbys: the slots that they took from their source, what to print, and whether the promotion in their manifest lacks data. */
+  /**
+   * Current and former standbys. Each has the slot count taken from its source, the lines to print, and whether the promotion
+   * requested in its manifest may lack data.
+   */
   standbys: z
     .array(
       z.object({
@@ -79,7 +85,7 @@ const clusterRecord = z.object({
     .optional(),
   /** Why restores have given up. */
   failures: z.array(z.string()).optional(),
-  /** How processes exited unexpectedly, the last time of each. */
+  /** The last unexpected exit of each process. */
   exits: z.array(z.object({ name: z.string(), how: z.string(), at: z.string() })).optional(),
 });
 
@@ -97,13 +103,13 @@ export class StateDirectory {
     this.path = join(dataDir, cluster);
   }
 
-  /** What to type for a verb on this cluster's directory: `pika down`, with --data-dir where it is not the default. */
+  /** Formats a command for this cluster, such as `pika down`, with --data-dir unless that is the default. */
   commandFor(verb: "up" | "apply" | "down" | "status"): string {
     const option = this.#dataDir === DEFAULT_DATA_DIR ? "" : ` --data-dir ${quote(this.#dataDir)}`;
     return `\`pika ${verb}${option}${verb === "up" || verb === "apply" ? " -f FILE" : ""}\``;
   }
 
-  /** Makes the directory, for the owner only, and the secret where they do not exist. */
+  /** Creates the state directory with owner-only access, and the cluster secret if it is missing. */
   prepare(): void {
     makeDirectory(join(this.path, "logs"));
     chmodSync(this.path, 0o700);
@@ -113,7 +119,10 @@ export class StateDirectory {
     this.updateReadOnlyToken();
   }
 
-  /** Follows a rotation of the secret. The token stays while the secret's file is malformed, which the processes report. */
+  /**
+   * Derives the read-only token again, in case the secret was rotated.
+   * If the secret file is malformed, the old token stays and the cluster's processes report the error.
+   */
   updateReadOnlyToken(): void {
     let secret: string;
     try {
@@ -179,12 +188,15 @@ export class StateDirectory {
     rmSync(join(this.path, "cluster.json"), { force: true });
   }
 
-  /** Keeps manifests for the supervisor; whole or not at all. Each ends with "...", so that the next may begin as any file. */
+  /**
+   * Atomically saves the manifests as one file for the supervisor. They are separated by YAML's end marker "...", after which
+   * anything that can start a file is valid.
+   */
   writeManifest(files: readonly { readonly text: string }[]): void {
     this.replace(this.manifestFile, files.map(({ text }) => text).join("\n...\n"));
   }
 
-  /** Writes a file whole or not at all, for the owner only. */
+  /** Writes a file atomically, with owner-only access. */
   replace(file: string, text: string): void {
     const temporary = `${file}.${process.pid}.tmp`;
     writeFileSync(temporary, text, { mode: 0o600 });
@@ -198,14 +210,14 @@ export function listClusters(dataDir: string): string[] {
   return readdirSync(dataDir).filter((name) => existsSync(join(dataDir, name, "cluster.json")));
 }
 
-/** The same, and those that are stopped. */
+/** Names of the clusters under `dataDir`, including stopped ones. */
 export function listStoredClusters(dataDir: string): string[] {
   if (!existsSync(dataDir)) return [];
   const has = (name: string, file: string) => existsSync(join(dataDir, name, file));
   return readdirSync(dataDir).filter((name) => has(name, "cluster.json") || has(name, "manifest.yaml"));
 }
 
-/** A word as a shell takes it. */
+/** Quotes a word for the shell, if necessary. */
 export function quote(word: string): string {
   return /^[\w./:@%+=,-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
 }

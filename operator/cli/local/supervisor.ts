@@ -1,8 +1,8 @@
 /**
- * Keeps processes running, as Kubernetes would: starts each, starts it again when it dies (with backoff that
- * forgets after a while of running well), and stops all of them in reverse order of the groups.
- * How a process is made is injected, so that nothing here knows nodes or managers.
- * Invariant: after `stop()` no process of it runs.
+ * Keeps processes running, as Kubernetes would. A process that dies is restarted with a backoff, which resets once it has run for
+ * a while. Processes are stopped in reverse order of their groups.
+ * The launch function is injected, so this file knows nothing about nodes or managers.
+ * Invariant: after `stop()`, no supervised process is running.
  */
 
 import { backoffMs } from "../../../node/base/backoff.ts";
@@ -10,25 +10,25 @@ import type { Clock, Timer } from "../../../node/base/clock.ts";
 import { messageOf } from "../../../node/base/errors.ts";
 import { describeExit, type ProcessExit } from "./exit-reason.ts";
 
-/** Environment variables. As a change, undefined removes one. */
+/** Environment variables. In a set of changes, undefined removes the variable. */
 export type Variables = Readonly<Record<string, string | undefined>>;
 
 export interface ProcessSpec {
-  /** Unique: `node-0`. */
+  /** A unique name, such as `node-0`. */
   readonly name: string;
   /** Lower groups start first and stop last. */
   readonly group: number;
-  /** What the program is called with. A spec with other arguments replaces a running process. */
+  /** The program's arguments. A change takes effect at the next start of the process. */
   readonly args: readonly string[];
-  /** Changes to the environment that it inherits. */
+  /** Changes to the environment that the process inherits. */
   readonly variables?: Variables;
-  /** After one of these exit codes it is not started again, and is forgotten. */
+  /** After one of these exit codes, the process is removed instead of restarted. */
   readonly finalCodes?: readonly number[];
 }
 
 export interface ChildProcess {
   readonly pid: number;
-  /** Resolves when it has ended. */
+  /** Resolves when the process has exited. */
   readonly exited: Promise<ProcessExit>;
   kill(signal: "SIGTERM" | "SIGKILL"): void;
 }
@@ -38,7 +38,7 @@ export type Launch = (spec: ProcessSpec) => ChildProcess;
 export interface SupervisorEvents {
   onStart(name: string, pid: number): void;
   onExit(name: string, how: string, restartMs: number): void;
-  /** It has exited with one of its `finalCodes`. */
+  /** Called when a process has exited with one of its `finalCodes`. */
   onFinish?(name: string, exit: ProcessExit): void;
 }
 
@@ -49,7 +49,7 @@ export interface SupervisorDeps {
   readonly events: SupervisorEvents;
 }
 
-/** A process that ran for this long starts again at the first step of the backoff. */
+/** The restart backoff resets after a process has run for this long. */
 const HEALTHY_AFTER_MS = 10_000;
 const RESTART = { initialMs: 200, maxMs: 10_000 } as const;
 /** A process that does not end after SIGTERM is killed after this long. */
@@ -61,7 +61,7 @@ interface Managed {
   startedAtMs: number;
   attempt: number;
   restart: Timer | undefined;
-  /** Set once it is asked to stop. */
+  /** Set when the process is asked to stop. Resolves once it has exited. */
   ended: Promise<void> | undefined;
 }
 
@@ -81,7 +81,10 @@ export class Supervisor {
     );
   }
 
-  /** Starts what is new in `specs`. What runs and is no longer there, or has other arguments, is left as it is. */
+  /**
+   * Starts the processes in `specs` that are new. A running process is left alone, even if `specs` omits it or changes its
+   * arguments.
+   */
   ensure(specs: readonly ProcessSpec[]): void {
     for (const spec of specs.toSorted((a, b) => a.group - b.group)) {
       const existing = this.#processes.get(spec.name);
@@ -102,12 +105,12 @@ export class Supervisor {
     }
   }
 
-  /** The processes that it keeps running, also those that are between two starts. */
+  /** The names of all supervised processes, including those that wait for a restart. */
   names(): string[] {
     return [...this.#processes.keys()];
   }
 
-  /** Ends one process, if it has that. Once this has resolved, `ensure` would start it anew. */
+  /** Stops and removes a process, if it is supervised. Afterwards, `ensure` can start it again. */
   async remove(name: string): Promise<void> {
     const managed = this.#processes.get(name);
     if (managed) await this.#end(managed);

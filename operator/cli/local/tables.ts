@@ -79,7 +79,7 @@ export class LocalTables {
       })
       .filter(({ name, spec, heldQuota, restoreSource }) => {
         const has = before.get(name);
-        // A restore sets the generation to 0, and the table's moves wait until it is declared again.
+        // Restoring the managers' metadata resets the generation to 0, and the table's moves wait until it is declared again.
         if (has?.owner !== owner || has.generation === 0) return true;
         if (restoreSource && !isDeepStrictEqual(has.restoreSource, restoreSource)) return true;
         return !isDeclared(has.spec, spec) || !isDeepStrictEqual(has.heldQuota, heldQuota);
@@ -103,7 +103,7 @@ export class LocalTables {
     return { deferred, holds, unpromoted };
   }
 
-  /** Judges the quotas again, and repeats to the manager which of them wait. */
+  /** Re-evaluates the quotas, and resends to the manager those that still wait for confirmation. */
   async renewHolds({ tables, ...intent }: TableIntent): Promise<QuotaHolds> {
     const { manager } = this.#deps;
     const { known, holds } = await this.#readTables(tables);
@@ -116,7 +116,7 @@ export class LocalTables {
     return holds;
   }
 
-  /** What the manager has of each table, and the quotas of `tables` that must wait. */
+  /** Reads all tables from the manager, and finds the quota changes in `tables` that need confirmation. */
   async #readTables(
     tables: readonly LocalTable[],
   ): Promise<{ readonly known: ReadonlyMap<string, KnownTable>; readonly holds: QuotaHolds }> {
@@ -132,7 +132,7 @@ export class LocalTables {
   }
 }
 
-/** The spec that the table has unless it is a standby. */
+/** Builds the table's spec for the manager, without the adjustments for a standby. */
 export function specOfTable(table: LocalTable, hashPassword: (password: string) => string): TableSpec {
   const { replicas, consistency = "Asynchronous", clientRouting, password } = table;
   const passwordHashes = hashPasswords([password, table.previousPassword], hashPassword);

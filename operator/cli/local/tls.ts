@@ -1,4 +1,7 @@
-/** `spec.tls` on this machine: the certificate of a Secret in the manifests, or else one of an authority that `pika up` makes. */
+/**
+ * `spec.tls` for a local cluster. The certificate comes from a Secret in the manifests, or else from a CA that `pika up`
+ * generates.
+ */
 
 import { messageOf } from "../../../node/base/errors.ts";
 import { createServerCredentials } from "../../../node/base/tls/credentials.ts";
@@ -15,7 +18,7 @@ export interface LocalCertificate {
 
 export interface LocalTls {
   readonly mode: "preferred" | "required";
-  /** Undefined where `pika up` makes one. */
+  /** Undefined if `pika up` generates the certificate. */
   readonly certificate: LocalCertificate | undefined;
 }
 

@@ -1,7 +1,7 @@
 /**
- * `pika up -f FILE…`: a whole cluster as local processes, supervised by this one until Ctrl-C or `pika down`.
- * `pika apply` writes new manifests to the state directory and sends SIGHUP; this process makes them true.
- * Refuses a bad manifest before anything starts, a second supervisor of the same cluster, and ports in use.
+ * `pika up -f FILE…`: runs a whole cluster as local processes, and supervises them until Ctrl-C or `pika down`.
+ * `pika apply` writes new manifests to the state directory and sends SIGHUP, and this process applies them.
+ * Before it starts anything, it refuses an invalid manifest, a second supervisor of the same cluster, and ports in use.
  */
 
 import { join } from "node:path";
@@ -38,7 +38,7 @@ export interface UpOptions {
   readonly portBase: number;
   /** The loopback address that all processes listen on. Default: 127.0.0.1. */
   readonly host?: string | undefined;
-  /** Endpoints of etcd; none: the embedded store. */
+  /** The etcd endpoints. If empty, the embedded store is used. */
   readonly etcd: readonly string[];
 }
 
@@ -53,7 +53,7 @@ export interface UpDeps {
     readonly secretFile: string;
   }) => ManagerPort & BackupManagerPort;
   readonly hashPassword: (password: string) => string;
-  /** What `spec.nodes.config` may have. */
+  /** The options that `spec.nodes.config` may set. */
   readonly nodeOptions: OptionTable;
   /** Aborts at Ctrl-C or SIGTERM. */
   readonly signal: AbortSignal;
@@ -61,19 +61,19 @@ export interface UpDeps {
   readonly onReload: (reload: () => void) => void;
 }
 
-/** Between two looks at the cluster for the status line. */
+/** The interval at which the cluster is polled for the status line. */
 const STATUS_MS = 1000;
-/** So often at most the record says how far an `apply` is. */
+/** The minimum interval between progress updates in cluster.json. */
 const PROGRESS_MS = 2000;
 
-/** The plan of manifests. @throws OperatingError `InvalidManifest` with all problems, a line each. */
+/** Plans a cluster from its manifests. @throws OperatingError `InvalidManifest` with one line for each problem. */
 export function planManifest(manifest: Manifest, options: LocalPlanOptions): LocalPlan {
   const result = planLocalCluster(manifest, options);
   if (result.ok) return result.plan;
   throw new OperatingError("InvalidManifest", result.problems.map(formatProblem).join("\n"));
 }
 
-/** The same of a cluster that may have run before in `dataDir`. */
+/** Plans a cluster from manifest files, including the nodes that it has from an earlier run in `dataDir`. */
 export function planAgain(files: readonly ManifestFile[], options: UpOptions, nodeOptions: OptionTable): LocalPlan {
   const { portBase, host, etcd, dataDir } = options;
   const countMembers = (cluster: string) => countLocalMembers(new StateDirectory(dataDir, cluster).path);
@@ -93,7 +93,7 @@ export async function runUp(options: UpOptions, deps: UpDeps): Promise<void> {
   await run.untilStopped();
 }
 
-/** @throws OperatingError where a supervisor of the cluster runs, or what one left. */
+/** @throws OperatingError if the cluster's supervisor is running, or has left orphaned processes. */
 export function refuseRunning(record: ClusterRecord | undefined, state: StateDirectory): void {
   if (!record) return;
   const { cluster, supervisor } = record;
@@ -106,7 +106,7 @@ export function refuseRunning(record: ClusterRecord | undefined, state: StateDir
   refuseOrphans(record, state);
 }
 
-/** @throws OperatingError where nobody supervises what still runs: an `up` that was killed. */
+/** @throws OperatingError if processes of a killed `pika up` are still running. */
 export function refuseOrphans({ cluster, children }: ClusterRecord, state: StateDirectory): void {
   const left = children.filter(isRunning);
   if (left.length === 0) return;
@@ -124,7 +124,7 @@ interface UpRunOptions {
   readonly plan: LocalPlan;
 }
 
-/** One life of the supervising process. */
+/** One run of the supervising process, from start to shutdown. */
 class UpRun {
   readonly #options: UpOptions;
   readonly #deps: UpDeps;
@@ -226,7 +226,7 @@ class UpRun {
     }
   }
 
-  /** A full disk must not end the supervisor. The next round tries again. */
+  /** Updates the read-only token. An error, such as a full disk, is only printed, and the next poll retries. */
   #followSecret(): void {
     try {
       this.#state.updateReadOnlyToken();
@@ -237,14 +237,14 @@ class UpRun {
     }
   }
 
-  /** It runs in every phase, because a promotion must not wait for the rest of the manifests. */
+  /** Reconciles the replicators. This runs in every phase, because a promotion must not wait for the rest of the manifests. */
   async #followStandbys(): Promise<void> {
-    // The status line says so if no manager answers.
+    // Errors are ignored here, because the status line reports an unreachable manager.
     if (this.#standbys.isBusy) await this.#standbys.keep().catch(() => undefined);
     this.#applyPromoted();
   }
 
-  /** Applies the plan again if a promotion has finished that fields waited for. */
+  /** Applies the plan again once a standby is promoted, if some of its fields were waiting for the promotion. */
   #applyPromoted(): void {
     const table = this.#unpromoted.find((name) => this.#standbys.isPromoted(name));
     if (table === undefined) return;
@@ -252,7 +252,10 @@ class UpRun {
     this.#beginApply();
   }
 
-  /** The last plan ends first, or it might retire a node that this one has just started. */
+  /**
+   * Aborts the previous apply, and starts the next only after it has ended.
+   * Otherwise the old plan might retire a node that the new plan has just started.
+   */
   #beginApply(): void {
     this.#applying.abort(new OperatingError("Superseded", "superseded by a newer manifest"));
     this.#applying = new AbortController();
@@ -297,7 +300,7 @@ class UpRun {
       this.#clusterId = status.clusterId;
       this.#supervisor.ensure(this.#specify(plan).filter(({ args }) => args[0] === "manager"));
       this.#restoring = await this.#backups.runRestores(plan);
-      // `settle` repeats it, and reports a failure.
+      // Errors are ignored here, because `settle` retries and reports them.
       await this.#standbys.keep().catch(() => undefined);
       signal.throwIfAborted();
       this.#unpromoted = status.unpromoted;
@@ -313,7 +316,7 @@ class UpRun {
       await this.#backups.settle(plan, noteMoves, signal);
       await this.#standbys.settle(noteMoves, signal);
       this.#applyPromoted();
-      // The earlier notes said that tables are closed.
+      // Refresh the notes, which still say that the restored tables and standbys are closed.
       if (this.#restoring.length > 0 || hasStandbys) ({ notes } = await this.#cluster.settle(plan, noteMoves, signal));
       this.#restoring = [];
       noteMoves(undefined, notes);
@@ -325,7 +328,10 @@ class UpRun {
     }
   }
 
-  /** A fault is a line of its own, once, as a status line may have no room for it; others read it in the record. */
+  /**
+   * Shows progress in the status line and in cluster.json, where other commands read it.
+   * A fault is printed once on its own line, because it may not fit the status line.
+   */
   #showProgress({ text, fault, isConverting = false }: Progress, generation: number): void {
     const { output, signal } = this.#deps;
     if (signal.aborted) return;
@@ -345,7 +351,7 @@ class UpRun {
 
   #reload(): void {
     const { output } = this.#deps;
-    // Refused or not, `pika apply` waits for what becomes of this one.
+    // Advance the generation even for invalid manifests, because `pika apply` waits for the outcome of the next generation.
     this.#generation++;
     try {
       this.#plan = planAgain(readFiles([this.#state.manifestFile]), this.#options, this.#deps.nodeOptions);
@@ -365,7 +371,8 @@ class UpRun {
       const wait = (this.#restoring.length > 0 || this.#standbys.isBusy) && this.#moves ? ` · ${this.#moves.text}` : "";
       const backup = status.backup ? ` · backup ${status.backup.health}` : "";
       this.#deps.output.status(`${describeProgress(status)}${backup}${wait}`);
-      // A new leading manager prunes nothing until it has the list. A refusal is in the status of the backup.
+      // Resend the held backups, because a newly elected manager prunes nothing until it has the list.
+      // A refusal shows in the backup status.
       if (status.backup) await this.#backups.hold(this.#plan).catch(() => undefined);
       if (await this.#hasReleasedHold()) {
         this.#deps.output.line("a quota that waited would now evict at most half of its table: applying it");
@@ -387,7 +394,7 @@ class UpRun {
     return holds === this.#holds && holds.keys().some((name) => !current.has(name));
   }
 
-  /** What becomes of older manifests is no news any more once newer ones came, though they were refused. */
+  /** Records the phase. Updates about an older generation are ignored, even if the newer manifests were refused. */
   #setPhase(phase: ClusterRecord["phase"], message: string, generation = this.#generation): void {
     if (generation !== this.#generation) return;
     this.#phase = phase;
@@ -398,7 +405,10 @@ class UpRun {
     this.#record();
   }
 
-  /** What cannot be written (a full disk, a directory that was removed) is said, and keeps nothing from running or ending. */
+  /**
+   * Writes cluster.json. A failure, such as a full disk or a deleted directory, is only printed, so the cluster can still run and
+   * stop.
+   */
   #record(): void {
     try {
       this.#state.writeRecord(this.#currentRecord());
@@ -440,12 +450,12 @@ class UpRun {
   }
 }
 
-/** What to print while an `apply` cannot go on for a fault outside of the cluster. */
+/** The message for an `apply` that is blocked by a fault outside the cluster. */
 export function describeWaiting(fault: string): string {
   return `waiting, for at most ${STORE_DEADLINE_MS / 60_000} minutes: ${fault}`;
 }
 
-/** What to print once the cluster serves. */
+/** The lines to print once the cluster is ready. */
 export function describeReady(
   plan: LocalPlan,
   state: StateDirectory,

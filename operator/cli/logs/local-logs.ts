@@ -68,7 +68,7 @@ class LogFile implements LogSource {
     try {
       const { size, ino, mtimeMs } = await file.stat();
       this.#changedMs = mtimeMs;
-      // It was rotated or truncated.
+      // The file was rotated or truncated.
       if (ino !== this.#inode || size < this.#offset) this.#offset = 0;
       this.#inode = ino;
       while (this.#offset < size) {

@@ -1,4 +1,4 @@
-/** Reads one line of a log, and writes it for people. It knows our JSON and etcd's. Any other line stays as it is. Pure. */
+/** Parses and formats log lines. It understands our JSON format and etcd's, and leaves any other line unchanged. Pure. */
 
 import { parseJson } from "../../../node/base/plain-data.ts";
 import { escapeControls } from "../../../node/base/text/escape-controls.ts";
@@ -6,9 +6,9 @@ import type { LogLevel, RawLine } from "./log-source.ts";
 
 export interface LogLine {
   readonly source: string;
-  /** Since 1970. */
+  /** Unix time in milliseconds. */
   readonly timeMs: number;
-  /** Undefined for plain text, such as the last words of a process that crashed. No filter hides those. */
+  /** Undefined for plain text, such as the output of a crash. The level filter never hides such lines. */
   readonly level: LogLevel | undefined;
   readonly message: string;
   readonly fields: Readonly<Record<string, unknown>>;
@@ -21,12 +21,12 @@ const LEVELS: ReadonlyMap<unknown, LogLevel> = new Map([
   ...["error", "dpanic", "panic", "fatal"].map((name) => [name, "error"] as const),
 ]);
 
-/** The object that a line holds; undefined if it is not one. */
+/** Parses a line as a JSON object. Returns undefined for any other line. */
 export function parseObject(text: string): Record<string, unknown> | undefined {
   return text.startsWith("{") ? (parseJson(text) as Record<string, unknown> | undefined) : undefined;
 }
 
-/** @param previousMs the time of the line before, which a line without a time takes. */
+/** @param previousMs the time of the previous line, which is used if this line has no timestamp. */
 export function parseLogLine(source: string, raw: RawLine, previousMs: number): LogLine {
   const { level, time, ts, msg, ...fields } = parseObject(raw.text) ?? {};
   const ownMs = typeof (time ?? ts) === "string" ? Date.parse(String(time ?? ts)) : Number.NaN;

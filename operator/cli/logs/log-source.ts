@@ -1,4 +1,4 @@
-/** The log of one process, as a port, and the words by which people choose among logs. */
+/** The interface to one process's log, and the roles and levels by which logs are filtered. */
 
 export const LOG_ROLES: readonly string[] = ["node", "manager", "etcd", "archiver", "restore", "replicator"];
 export const LOG_LEVELS = ["debug", "info", "warn", "error"] as const;
@@ -7,12 +7,12 @@ export type LogLevel = (typeof LOG_LEVELS)[number];
 
 export interface RawLine {
   readonly text: string;
-  /** When it was written, in ms since 1970, if that is known apart from its text. */
+  /** The line's Unix time in milliseconds, if the source supplies one besides the text. */
   readonly timeMs?: number;
 }
 
 export interface LogRead {
-  /** Older lines may be left out; ms since 1970. */
+  /** Unix time in milliseconds. The source may omit older lines. */
   readonly sinceMs: number | undefined;
   /** Wait for more lines until the process ends or the signal aborts. */
   readonly follows: boolean;
@@ -25,6 +25,6 @@ export interface LogSource {
   readonly role: string;
   /** False once all of its lines were read and its process has ended. It turns true again when the process restarts. */
   readonly hasMore: boolean;
-  /** The lines after those that earlier calls gave. @throws OperatingError */
+  /** Yields the lines that earlier calls have not returned yet. @throws OperatingError */
   read(options: LogRead): AsyncIterable<RawLine>;
 }

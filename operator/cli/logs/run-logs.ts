@@ -15,7 +15,7 @@ import { LOG_LEVELS, type LogLevel, type LogSource } from "./log-source.ts";
 const CONCURRENT_READS = 6;
 
 export interface LogOptions {
-  /** Empty: all. */
+  /** The processes to show. Empty means all. */
   readonly names: readonly string[];
   readonly roles: readonly string[];
   readonly since: TypedTime | undefined;
@@ -32,18 +32,18 @@ interface LogDeps {
 
 type Logs = Pick<FoundCluster, "listLogs">;
 
-/** A line, and the time that it is sorted by, which never falls within a process. */
+/** A line with its sort time, which never decreases within one process's log. */
 type Sortable = readonly [orderMs: number, line: LogLine];
 
-/** Lines of all processes that are held for sorting. Each keeps its share of the newest. */
+/** The total number of lines that are buffered for sorting. Each process gets an equal share, for its newest lines. */
 export const MAX_HELD_LINES = 300_000;
-/** On Kubernetes each one is a kubectl process. */
+/** The limit on followed logs. On Kubernetes, each needs its own kubectl process. */
 export const MAX_FOLLOWED = 50;
 const MAX_BATCH_LINES = 10_000;
 const BATCH_MS = 250;
 const BATCHES_PER_LISTING = 8;
 
-/** Returns whether every log could be read. @throws OperatingError if there is none, or a right is missing. */
+/** Returns whether every log could be read. @throws OperatingError if no log matches, or a permission is missing. */
 export async function runLogs(cluster: Logs, options: LogOptions, deps: LogDeps): Promise<boolean> {
   const all = await cluster.listLogs();
   const unknown = options.names.find((name) => !all.some((source) => isNamed(source, name)));
@@ -114,14 +114,14 @@ class LogPrinter {
     await this.#flush();
   }
 
-  /** Ends only by throwing: the signal's reason, or that a right is missing. */
+  /** Follows the logs until it throws the signal's reason or a `Forbidden` error. */
   async follow(cluster: Logs): Promise<void> {
     const ending = new AbortController();
     const signal = AbortSignal.any([this.#deps.signal, ending.signal]);
     const followed = new Set<LogSource>();
     const fail = (name: string, error: unknown): void => {
       if (codeOf(error) === "Forbidden") ending.abort(error);
-      // A pod that is deleted while it is followed is no fault.
+      // It is not an error if a pod is deleted while its log is followed.
       else if (!signal.aborted && codeOf(error) !== "NotFound") this.warn(name, messageOf(error));
     };
     const followOne = async (source: LogSource): Promise<void> => {
@@ -160,7 +160,7 @@ class LogPrinter {
     }
   }
 
-  /** Says the same about one subject only once in a row. */
+  /** Prints a warning, unless it repeats the last warning about the same subject. */
   warn(subject: string, text: string): void {
     if (this.#warnings.get(subject) !== text) this.#deps.stdio.stderr.write(`warning: ${subject}: ${text}\n`);
     this.#warnings.set(subject, text);

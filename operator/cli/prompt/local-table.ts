@@ -1,4 +1,4 @@
-/** The way to a table of a local cluster, from the manifests that `pika up` or `pika apply` took last. */
+/** Finds the address and the login of a local cluster's table, from the last applied manifests. */
 
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";

@@ -1,4 +1,4 @@
-/** The prompt's use of a socket. It reads only while a reply is wanted, and waits for one without a deadline. */
+/** The prompt's connection to a node. It reads only while a reply is awaited, and has no timeout. */
 
 import { codeOf, messageOf, OperatingError } from "../../../node/base/errors.ts";
 import type { Address, HostAndPort } from "../../redis/address.ts";
@@ -8,7 +8,7 @@ import { ReplyReader, type ShownReply } from "./reply-reader.ts";
 export class PromptLink extends CommandSocket {
   readonly #chunks: AsyncIterator<Buffer>;
   readonly #reader = new ReplyReader();
-  /** The next one is last. */
+  /** Unread replies in reverse order, so that `pop` returns the next. */
   #replies: ShownReply[] = [];
   #failure: unknown;
 
@@ -24,7 +24,10 @@ export class PromptLink extends CommandSocket {
     return this.socket.destroyed;
   }
 
-  /** @throws OperatingError `Interrupted` if the connection ends, what the reader throws, or the signal's reason. Each closes it. */
+  /**
+   * Reads the next reply. Any error closes the connection.
+   * @throws OperatingError `Interrupted` if the connection ends, the reply reader's error, or the signal's reason.
+   */
   async next(signal: AbortSignal): Promise<ShownReply> {
     const close = () => this.close();
     signal.addEventListener("abort", close);

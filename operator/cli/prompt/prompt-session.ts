@@ -82,7 +82,8 @@ export class PromptSession {
         yield reply;
         if (!isStreaming && !isAside) break;
       }
-      // It answers once for each channel, and the other answers would be taken for those of later commands.
+      // UNSUBSCRIBE sends one reply for each channel. Close the connection, so that the extra replies are not mistaken for those
+      // of later commands.
       if (name.endsWith("unsubscribe") && words.length > 2 && !this.#hasTransaction) this.close();
     } catch (error) {
       const lost = this.#hasTransaction ? "; the transaction has ended" : "";
@@ -136,7 +137,7 @@ export class PromptSession {
     }
   }
 
-  /** Keeps what a new connection must repeat. */
+  /** Tracks the session state that a command changes, so that a reconnect can restore it. */
   #note(name: string, words: readonly Buffer[], reply: ShownReply): void {
     if (name === "exec" || name === "discard") {
       this.#isWatching &&= !this.isQueueing;

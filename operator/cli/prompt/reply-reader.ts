@@ -16,7 +16,7 @@ export type ShownReply =
 
 const LINES = { "+": "status", "-": "error", ",": "double", "(": "bignum", "#": "boolean" } as const;
 const AGGREGATES = { "*": "array", "~": "set", "%": "map", ">": "push" } as const;
-/** Its escaped text can take four times as much. */
+/** The size limit of one reply. Escaping for display can make it four times as large. */
 export const MAX_REPLY_BYTES = 128 * 1024 * 1024;
 
 const SHOWN_REPLIES: ReplyFormat<ShownReply> = {

@@ -13,7 +13,7 @@ const MARKS = { array: ")", set: "~", map: "#", push: ")" } as const;
 const REPORTS =
   /^(info|lolwut|client (list|info)|(pk)?cluster (nodes|info)|memory (doctor|malloc-stats)|latency (doctor|graph))( |$)/;
 
-/** For a terminal, without the last end of line. @param command the words that it answers, if known. */
+/** Formats a reply for a terminal, without a trailing newline. @param command the command that got this reply, if known. */
 export function formatReply(reply: ShownReply, command: readonly Buffer[] = []): string {
   const words = command.slice(0, 2).map((word) => word.toString("latin1", 0, 16).toLowerCase());
   const isReport = reply.kind === "string" && REPORTS.test(words.join(" "));
@@ -56,7 +56,7 @@ function formatAggregate({ kind, items }: Aggregate, indent: string): string {
   return lines.join(`\n${indent}`);
 }
 
-/** For programs: strings as they are, and each element on a line. The last end of line is included. */
+/** Formats a reply for scripts: unescaped strings, one element per line, and a trailing newline. */
 export function formatRawReply(reply: ShownReply): Buffer {
   const parts: Buffer[] = [];
   const [lineEnd, space] = [Buffer.from("\n"), Buffer.from(" ")];

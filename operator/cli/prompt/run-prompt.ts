@@ -17,7 +17,7 @@ import { formatRawReply, formatReply } from "./reply-text.ts";
 
 export interface PromptOptions extends TableAccess {
   readonly cluster: string;
-  /** Empty: commands come from standard input. */
+  /** The command to run. If empty, commands come from standard input. */
   readonly words: readonly string[];
   readonly isRaw: boolean;
 }
@@ -65,7 +65,7 @@ export async function runPrompt(options: PromptOptions, deps: PromptDeps): Promi
   }
 }
 
-/** Undefined if its quotes are not balanced. */
+/** Splits a line into arguments. Returns undefined if its quotes are not balanced. */
 function splitWords(line: Buffer): Buffer[] | undefined {
   const argv = new Argv();
   return splitInline(line, argv) ? Array.from({ length: argv.count }, (_, index) => argv.view(index)) : undefined;
@@ -75,7 +75,10 @@ function isExit(words: readonly Buffer[]): boolean {
   return words.length === 1 && /^(quit|exit)$/i.test(String(words[0]));
 }
 
-/** A line that cannot be read or a lost connection ends it, since later commands may depend on that one. */
+/**
+ * Runs the commands of standard input. It stops at a malformed line or a lost connection, because later commands may depend on
+ * the failed one.
+ */
 async function runScript(execute: Execute, { stdio, signal }: PromptDeps): Promise<boolean> {
   // As latin1, bytes that are not UTF-8 stay as they are.
   const input = addAbortSignal(signal, stdio.stdin.setEncoding("latin1"));

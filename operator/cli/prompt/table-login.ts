@@ -1,4 +1,4 @@
-/** From a cluster's resources to the login and the TLS settings for one of its tables, wherever the cluster runs. */
+/** Derives a table's login and TLS settings from the cluster's resources, both locally and on Kubernetes. */
 
 import { X509Certificate } from "node:crypto";
 import { OperatingError } from "../../../node/base/errors.ts";
@@ -51,10 +51,10 @@ function listNames(kind: string, names: readonly string[]): string {
   return `the ${kind} are ${listSome(names, { max: MAX_LISTED })}`;
 }
 
-/** A table without a password takes any. */
+/** A placeholder for tables without a password, which accept any password. */
 export const ANY_PASSWORD = "any";
 
-/** What the nodes show to clients, as PEM. `ca` is "" if the cluster does not know the issuer. */
+/** The certificate that the nodes present to clients, as PEM. `ca` is "" if the cluster does not know the issuer. */
 export interface ServedCertificate {
   readonly cert: string;
   readonly ca: string;
@@ -64,7 +64,8 @@ export interface ServedCertificate {
 type TlsSettings = Pick<Address, "isTls" | "ca" | "tlsServerName" | "identity" | "isPinned">;
 
 /**
- * Trusts the cluster's CA and the served chain, under a name of that certificate: the connection goes to a loopback address.
+ * Trusts the cluster's CA and the served chain. The server name is taken from the certificate, because the connection goes to a
+ * loopback address.
  * @param served undefined if clients have no TLS. @throws OperatingError `MissingOption` or `InvalidOption`.
  */
 export function chooseTls(login: TableLogin, served: ServedCertificate | undefined): TlsSettings {

@@ -11,7 +11,7 @@ import { describeMissing, quoteKey } from "../status/insight-text.ts";
 import type { StepDeps } from "../steps/at-epoch.ts";
 import { formatSplitKeys, formatVisibleJson } from "./split-keys-text.ts";
 
-/** A manager does not wait long for a node's sample, but keeps one that comes late for the next call. */
+/** The manager waits only briefly for a node's key sample, but keeps a late sample, so a retry can succeed. */
 const RETRIES = { count: 2, pauseMs: 1000 };
 const NO_PROPOSAL = "the read-only token shows no proposed split keys, because they are names of keys";
 

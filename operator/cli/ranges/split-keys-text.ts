@@ -1,9 +1,9 @@
-/** Split keys as text to copy. They come from users' keys, so whatever a terminal or a page would not show is escaped. Pure. */
+/** Formats split keys for copying into a manifest. They come from users' keys, so invisible characters are escaped. Pure. */
 
-/** Controls, marks that change the direction of text, and whatever looks like a space or like nothing. */
+/** Control characters, text direction marks, and characters that are invisible or look like a space. */
 const INVISIBLE = /(?![ \n])[\p{C}\p{Z}\p{Default_Ignorable_Code_Point}]/gu;
 
-/** A part of a PikaTable. Each key is quoted, so YAML 1.1 and 1.2 both read it as that string. */
+/** Formats split keys as a fragment of a PikaTable. Each key is quoted, so YAML 1.1 and 1.2 both read it as a string. */
 export function formatSplitKeys(splitKeys: readonly string[]): string {
   const quote = (key: string): string =>
     JSON.stringify(key).replaceAll(INVISIBLE, (mark) => {
@@ -15,7 +15,7 @@ export function formatSplitKeys(splitKeys: readonly string[]): string {
   );
 }
 
-/** JSON.stringify leaves most invisible characters as they are. */
+/** Formats JSON with invisible characters escaped, most of which JSON.stringify leaves as they are. */
 export function formatVisibleJson(value: object): string {
   return JSON.stringify(value, null, 2).replaceAll(INVISIBLE, (mark) =>
     mark.replaceAll(/[\s\S]/g, (unit) => `\\u${toHex(unit.charCodeAt(0), 4)}`),

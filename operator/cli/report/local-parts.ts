@@ -1,4 +1,4 @@
-/** What the report of a local cluster holds besides the managers' state and the logs. */
+/** The parts of a local cluster's report other than the managers' state and the logs. */
 
 import type { Clock } from "../../../node/base/clock.ts";
 import { hostPort } from "../../../node/base/network/host-port.ts";

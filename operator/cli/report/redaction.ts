@@ -1,6 +1,6 @@
 /**
- * Removes from resources, replies and log lines what a bug report must not hold: passwords and their hashes, what people put
- * into variables, arguments and annotations, and the keys and values of tables. Secrets never get here. Pure.
+ * Redacts resources, replies and log lines for a bug report. It removes passwords and their hashes, user-supplied variables,
+ * arguments and annotations, and the keys and values of tables. Secret objects are never passed to it. Pure.
  */
 
 import { isFields } from "../../../node/base/plain-data.ts";
@@ -12,7 +12,10 @@ type Fields = Readonly<Record<string, unknown>>;
 
 /** The names of fields that hold a secret, or keys of a table. References, such as `passwordSecretRef`, do not end like this. */
 const SECRET_FIELD = /(password|passwd|requirepass|token|secret|secretIds|hash(es)?|(split|first)Keys)$/i;
-/** Annotations that Kubernetes and the operator write. `last-applied-configuration` is a copy of the manifest. */
+/**
+ * Annotations that are kept, because Kubernetes or the operator writes them.
+ * `last-applied-configuration` is excluded, because it is a copy of the manifest.
+ */
 const KNOWN_ANNOTATION =
   /^(pika\.io|([a-z.]+\.)?kubernetes\.io)\/(?!last-applied-configuration|description|change-cause)/;
 /** The containers whose arguments the operator writes. */
@@ -26,7 +29,7 @@ const OWN_CONTAINERS: readonly unknown[] = [
   "replicator",
   "operator",
 ];
-/** What a client chose, in a log line: a user name may be a mistyped password, and `text` is from a script's redis.log. */
+/** Log fields with client-supplied content. A user name may be a mistyped password, and `text` comes from a script's redis.log. */
 const CLIENT_FIELDS = ["user", "text", "value", "keys", "args", "argv", "channel"];
 
 const QUOTED = String.raw`"(?:[^"\\]|\\.)*(?:"|$)`;
@@ -41,12 +44,12 @@ const IN_TEXT: readonly (readonly [RegExp, string])[] = [
   [new RegExp(`("(?:${CLIENT_FIELDS.join("|")}|message|stack)":)${QUOTED}`, "g"), `$1"${REDACTED}"`],
 ];
 
-/** For messages, which may quote a URL, a key or a log line. */
+/** Redacts a message, which may quote a URL, a key or a log line. */
 export function redactText(text: string): string {
   return IN_TEXT.reduce((result, [pattern, replacement]) => result.replaceAll(pattern, replacement), text);
 }
 
-/** For resources and the managers' replies. */
+/** Redacts a Kubernetes resource or a manager's reply. */
 export function redactData(data: unknown): unknown {
   if (typeof data === "string") return redactText(data);
   if (Array.isArray(data)) return data.map(redactData);
@@ -64,7 +67,7 @@ function redactField(name: string, value: unknown, owner: Fields): unknown {
   if ((name === "env" || name === "httpHeaders") && Array.isArray(value))
     return value.map((item) => redactData(isFields(item) && "value" in item ? { ...item, value: REDACTED } : item));
   if ((name === "args" || name === "command") && !OWN_CONTAINERS.includes(owner.name)) return REDACTED;
-  // The last words of a container may be cut in the middle of a line, and a sidecar's are unknown.
+  // Redact a container's whole termination message: it may be cut in the middle of a line, and a sidecar's format is unknown.
   if (name === "message" && "exitCode" in owner) return REDACTED;
   if ((name === "options" || name === "volumeAttributes") && "driver" in owner) return REDACTED;
   const isText = typeof value === "string" || (Array.isArray(value) && value.length > 0);
@@ -76,17 +79,17 @@ export function redactLogLine(text: string): string {
   const line = parseObject(text);
   // Plain text comes from a restore or a crash, and both quote what they were working on.
   if (line === undefined) return redactText(text).replaceAll(new RegExp(`${QUOTED}|'[^']*'`, "g"), REDACTED);
-  // The operator's `key` names a resource.
+  // In the operator's log, `key` is the name of a resource and not a Redis key, so it is kept.
   const names = "controller" in line ? CLIENT_FIELDS : [...CLIENT_FIELDS, "key"];
   const hidden = names.filter((name) => name in line).map((name) => [name, REDACTED]);
-  // Releases up to 0.5.0 mark such a line only by its message.
+  // Releases up to 0.5.0 do not set `isOfCommand`, so also recognize a failed command by the message.
   const isOfCommand = line.isOfCommand === true || String(line.msg).includes("command failed");
   return JSON.stringify(
     redactData({ ...line, ...Object.fromEntries(hidden), ...(isOfCommand && { error: framesOf(line.error) }) }),
   );
 }
 
-/** The message of an error that a command caused may quote its arguments. */
+/** Keeps only an error's type, code and stack frames, because the message may quote a command's arguments. */
 function framesOf(error: unknown): Fields {
   const { type, code, stack } = isFields(error) ? error : ({} as Fields);
   const frames = String(stack).match(/^ {4}at .*:\d+:\d+\)?$/gm) ?? [];

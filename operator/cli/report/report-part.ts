@@ -7,15 +7,15 @@ import { HttpClient } from "../../../node/base/network/http-client.ts";
 import { redactData } from "./redaction.ts";
 
 export interface ReportPart {
-  /** Inside the archive. */
+  /** The file's path inside the report archive. */
   readonly path: string;
-  /** Its text, already redacted. Undefined if there is nothing to report. What it throws is noted in the archive. */
+  /** Returns the redacted text, or undefined if there is nothing to report. An error that it throws is noted in the archive. */
   read(signal: AbortSignal): Promise<string | undefined>;
 }
 
 const METRICS_MS = 15_000;
 
-/** Redacted data, as YAML or as JSON by the ending of the path. */
+/** A report part with redacted data, as JSON or YAML depending on the file extension. */
 export function dataPart(path: string, read: (signal: AbortSignal) => Promise<unknown>): ReportPart {
   return {
     path,

@@ -1,6 +1,6 @@
 /**
- * `pika report`: one .tar.gz for a bug report. It is wanted when a cluster is broken, so each part has a deadline, and a part
- * that cannot be read is only noted. It never asks for hot keys or slow commands, which name keys.
+ * `pika report`: writes one .tar.gz for a bug report. It must work on a broken cluster, so each part has a timeout, and an
+ * unreadable part is only noted. It never requests hot keys or slow commands, which contain key names.
  */
 
 import { type FileHandle, open, rm } from "node:fs/promises";
@@ -34,7 +34,7 @@ type AddFile = (path: string, text: string) => Promise<void>;
 const PART_MS = 45_000;
 const MAX_SHOWN_FAULTS = 5;
 
-/** @throws OperatingError `CannotWrite`. No file is left then, nor after Ctrl-C. */
+/** Writes the report, and leaves no partial file after an error or Ctrl-C. @throws OperatingError `CannotWrite`. */
 export async function runReport(cluster: FoundCluster, options: ReportOptions, deps: StepDeps): Promise<void> {
   const { output, clock } = deps;
   const { name, place, program } = cluster.describe();

@@ -1,6 +1,7 @@
 /**
- * Asks a standby's replicator, through the managers, whether it can be promoted to a backup or a time. Nothing is stored.
- * While it is asked, the standby holds back as it does for a promotion whose moment it cannot find.
+ * Asks a standby's replicator, through the managers, whether the standby can be promoted at a given backup or time.
+ * Nothing is stored.
+ * During the check, the standby limits how far it advances, as it does while it cannot find a promotion's moment.
  */
 
 import { delay } from "../../../node/base/clock.ts";
@@ -20,7 +21,7 @@ interface Question {
   readonly waits: boolean;
 }
 
-/** A replicator that copies slots, or whose store is down, does not answer. */
+/** The timeout for the replicator's answer. It does not answer while it copies slots or its store is down. */
 const ANSWER_MS = 10_000;
 const LASTING_REASONS = [
   "PromotionPassed",

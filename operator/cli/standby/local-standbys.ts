@@ -26,7 +26,7 @@ interface LocalStandbysDeps {
   readonly manager: { tables(): Promise<readonly KnownTable[]> };
   readonly state: StateDirectory;
   readonly clock: Clock;
-  /** The plan that was given last. */
+  /** Returns the latest plan. */
   readonly plan: () => LocalPlan;
 }
 
@@ -50,7 +50,7 @@ export class LocalStandbys {
     return this.#processes.names.length > 0 || this.#deps.plan().tables.some(isOpen);
   }
 
-  /** For a new plan, in which a name may belong to another table. */
+  /** Clears the cached tables for a new plan, in which a name may belong to another table. */
   forgetTables(): void {
     this.#known = new Map();
   }
@@ -59,7 +59,7 @@ export class LocalStandbys {
     return this.#known.get(table)?.standby.state === "Promoted";
   }
 
-  /** What `pika up` and `pika apply` say about each table that is or was a standby. */
+  /** The status that `pika up` and `pika apply` print for each current or former standby. */
   get records(): StandbyRecord[] {
     const { plan, state } = this.#deps;
     return [...this.#known.values()].map((known) => {
@@ -90,7 +90,8 @@ export class LocalStandbys {
       // The manager refuses a manifest without `replicaOf` or with another source, so the replicator stays as it is.
       const known = this.#known.get(name);
       if (standby === undefined || hasOtherSource(known, standby)) continue;
-      // A replicator keeps to the source that it has found, so a table that is created again gets a new one.
+      // Including the table's id restarts the replicator when the table is recreated.
+      // A running replicator would stay with the source that it found first.
       const spec = { ...specifyReplicator(plan, { name, standby }, state), tableId: known?.id };
       await this.#processes.run(spec);
     }
@@ -131,7 +132,7 @@ function hasOtherSource(known: KnownStandby | undefined, { plan }: LocalStandby)
   return replicaOf !== undefined && (replicaOf.url !== plan.replicaOf?.url || replicaOf.table !== plan.replicaOf.table);
 }
 
-/** @param table undefined if the manifests lack it. */
+/** @param table undefined if the table is not in the manifests. */
 function describeStandby(known: KnownStandby, table: LocalTable | undefined, state: StateDirectory): string[] {
   const { name, spec, standby } = known;
   const wanted = table?.standby?.plan.replicaOf;

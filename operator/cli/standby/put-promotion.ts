@@ -1,6 +1,6 @@
 /**
- * Requests a promotion from the managers themselves. They store it with the table, so it outlives `pika up`, which then
- * keeps it (standby-declaration.ts).
+ * Requests a promotion directly from the managers. They store it with the table, so it survives a restart of `pika up`, and later
+ * manifests do not undo it (standby-declaration.ts).
  */
 
 import { OperatingError } from "../../../node/base/errors.ts";
@@ -13,7 +13,7 @@ interface TableSource {
   putTable(name: string, request: PutTableRequest): Promise<unknown>;
 }
 
-/** The operator owns a table by the uid of its PikaTable. */
+/** Matches the owner of a table that the operator manages, which is the uid of its PikaTable. */
 const KUBERNETES_UID = /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/;
 
 /** @throws OperatingError for a table that the operator declares, or the managers' refusal. */
@@ -35,6 +35,6 @@ export async function putPromotion(
     const replicaOf = { ...spec.replicaOf, promote: promotion };
     await managers.putTable(table, { owner, generation, spec: { ...spec, replicaOf }, heldQuota });
   };
-  // A `pika apply` may come between the two calls.
+  // Retry if a `pika apply` changes the generation between the read and the write.
   await untilAnswered(deps, put, "GenerationTooOld");
 }

@@ -25,11 +25,14 @@ export interface PromoteDeps extends StepDeps {
 interface PromoteOptions {
   readonly table: string;
   readonly promotion: Promotion;
-  /** Without it, the moment of an earlier request stays. Someone who only wants to wait must not move it past a mistake. */
+  /**
+   * Whether --backup, --time or --latest was given. If not, an earlier request's moment is kept, so rerunning the command just to
+   * wait cannot advance the standby past a bad write.
+   */
   readonly hasMoment: boolean;
-  /** Without it, the mode of an earlier request stays. */
+  /** If absent, the expiry mode of an earlier request is kept. */
   readonly expiries?: ExpiryMode | undefined;
-  /** Without it, a person at a terminal is asked. */
+  /** If false, a user at a terminal is asked to confirm. */
   readonly isConfirmed: boolean;
   readonly isDryRun?: boolean | undefined;
 }
@@ -45,13 +48,13 @@ type Standby = Pick<TableReply, "spec"> & { readonly standby: StandbyStatus; rea
 
 /** The clocks of this machine and of the source may differ by this much. */
 const CLOCK_SKEW_MS = 60_000;
-/** On Kubernetes, the operator passes the request on to the managers. */
+/** How long the request may take to reach the managers. On Kubernetes, it goes through the operator. */
 const DELIVERY_MS = 60_000;
-/** For this long after the managers have the request, the replicator's problem may be about an earlier one. */
+/** For this long after the managers get the request, a problem reported by the replicator may still concern an earlier request. */
 const STALE_MS = 1500;
 const MANAGER_FAULTS = ["ManagerUnavailable", "StoreUnavailable"];
 
-/** @returns `isComplete: false` after a shortfall. @throws OperatingError if the table is not promoted as asked. */
+/** @returns `isComplete: false` if the promoted table may lack data. @throws OperatingError if the table is not promoted as asked. */
 export async function runPromote(
   cluster: Cluster,
   options: PromoteOptions,
@@ -78,7 +81,7 @@ export async function runPromote(
     }
     if (!options.isConfirmed && deps.stdio.stdin.isTTY === true) {
       await confirm(table, deps);
-      // The standby has gone on following meanwhile.
+      // Check again, because the standby kept advancing while the user was confirming.
       if (unchecked === undefined) await check();
     }
     await cluster.requestPromotion(table, chosen);
@@ -200,7 +203,7 @@ async function awaitPromotion(
   }
 }
 
-/** A node refuses writes until it has the topology that opens the table. */
+/** Waits until the live nodes have the topology that opens the table. Until then, they refuse writes. */
 async function awaitNodes(managers: PromotionSource, deps: StepDeps): Promise<void> {
   const { clock, signal, output } = deps;
   const { epoch } = await untilAnswered(deps, () => managers.status(), ...MANAGER_FAULTS);

@@ -1,4 +1,4 @@
-/** The spec that `pika up` puts for a standby. A manifest that lacks the promotion of `pika promote` does not undo it. Pure. */
+/** Builds the spec that `pika up` sends for a standby. A promotion by `pika promote` is kept even if the manifest lacks it. Pure. */
 
 import type { TableReply, TableSpec } from "../../../node/meta/api/manager-api.ts";
 import type { StandbySpec } from "../../../node/meta/api/standby-api.ts";

@@ -1,4 +1,4 @@
-/** What `pika promote` and `pika apply --wait` say while they wait for a standby, and when they stop waiting. */
+/** The progress messages and the stall detection with which `pika promote` and `pika apply --wait` wait for a standby. */
 
 import type { Clock } from "../../../node/base/clock.ts";
 import { formatBytes } from "../../../node/base/text/format-bytes.ts";
@@ -6,12 +6,15 @@ import { formatTime } from "../../../node/base/text/format-time.ts";
 import type { Promotion, StandbyStatus } from "../../../node/meta/api/standby-api.ts";
 import { EXPIRY_MODE_NAMES, formatExpired } from "../../../node/meta/tables/expiry-modes.ts";
 
-/** Longer than a failover, a new archive's first objects, and a promotion's own wait for a store that does not answer. */
+/**
+ * How long a problem may last without progress. It exceeds the time for a failover, for a new archive's first objects, and for a
+ * promotion's own wait for an unreachable store.
+ */
 export const STUCK_MS = 45_000;
-/** `PromotionPassed` never passes, unless it is still about an earlier request. */
+/** The shorter limit for `PromotionPassed`. That problem is permanent, unless it is left over from an earlier request. */
 const PASSED_MS = 5000;
 
-/** One line, without the problem. */
+/** A one-line summary of the standby's state and progress. It omits the standby's problem. */
 export function describeStandbyProgress({ state, reachedMs, copy }: StandbyStatus): string {
   if (state === "Waiting") return "looking for its source in the archive";
   return [
@@ -21,14 +24,14 @@ export function describeStandbyProgress({ state, reachedMs, copy }: StandbyStatu
   ].join(", ");
 }
 
-/** Undefined unless the promotion has counted keys or fields that are gone. */
+/** Describes the expired keys and fields that the promotion left out. Undefined if it counted none. */
 export function describeExpired({ expired }: StandbyStatus): string | undefined {
   const counted = expired && formatExpired(expired);
   const remedy = "to get them back, restore that moment with --expiries shift or drop";
   return counted && `left out ${counted} whose expiry has passed since that moment; ${remedy}`;
 }
 
-/** As `spec.replicaOf.promote` of a manifest has it. */
+/** Formats a promotion as the YAML value of `spec.replicaOf.promote`. */
 export function formatPromotion({ backup, timeMs, expiries, acceptsLoss }: Promotion): string {
   const fields = [
     ...(backup === undefined ? [] : [`backup: "${backup}"`]),
@@ -39,12 +42,12 @@ export function formatPromotion({ backup, timeMs, expiries, acceptsLoss }: Promo
   return `{${fields.join(", ")}}`;
 }
 
-/** A standby that cannot find the moment of its promotion goes on following, which brings it no nearer. */
+/** Whether the standby keeps following its source because it cannot find the promotion's moment. That does not count as progress. */
 function isFollowingMeanwhile({ state, problem }: StandbyStatus): boolean {
   return state === "Promoting" && (problem?.reason === "PromotionPassed" || problem?.reason === "WaitingForArchive");
 }
 
-/** Distinguishes a problem that needs a person from one that passes. */
+/** Distinguishes a standby's transient problems from those that need the user. */
 export class StandbyStall {
   readonly #clock: Clock;
   #progress = "";
@@ -55,10 +58,10 @@ export class StandbyStall {
     this.#sinceMs = clock.monotonicMs();
   }
 
-  /** @returns the problem, once there has been one for long without progress. */
+  /** @returns the problem's message once the standby has had a problem and no progress for too long. */
   observe(status: StandbyStatus): string | undefined {
     const nowMs = this.#clock.monotonicMs();
-    // The bytes do not count, because a copy that fails starts again.
+    // Copied bytes do not count as progress, because a failed copy starts over.
     const progress = isFollowingMeanwhile(status) ? "" : `${status.reachedMs} ${status.copy?.doneSlots}`;
     if (status.problem === undefined || progress !== this.#progress) this.#sinceMs = nowMs;
     this.#progress = progress;

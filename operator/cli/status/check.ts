@@ -2,7 +2,7 @@
 
 import type { StatusReply } from "../../../node/meta/api/manager-api.ts";
 
-/** 2 is a usage error. Monitoring plugins also use 3 for an unknown state. */
+/** Code 2 is skipped because it means a usage error. Monitoring plugins also use 3 for an unknown state. */
 export const CHECK_CODES = { served: 0, unserved: 1, unknown: 3 } as const;
 export type CheckCode = (typeof CHECK_CODES)[keyof typeof CHECK_CODES];
 

@@ -25,14 +25,17 @@ export function formatFinding(finding: Finding, target: CommandTarget): string[]
   return lines.map((line) => escapeControls(renderCommands(line, target)));
 }
 
-/** These come before everything else. */
+/** Prints the findings that are problems, which go at the top of the status. */
 export function printProblems(findings: readonly Finding[], target: CommandTarget, output: Output): void {
   const lines = findings.filter((finding) => !isRemark(finding)).flatMap((finding) => formatFinding(finding, target));
   for (const line of lines) output.line(line);
   if (lines.length > 0) output.line();
 }
 
-/** These come last. @param others further lines for that place, which may hold users' text. */
+/**
+ * Prints the findings that are only remarks, which go at the end of the status.
+ * @param others extra lines, which may contain untrusted text.
+ */
 export function printRemarks(
   { findings, others }: { readonly findings: readonly Finding[]; readonly others: readonly string[] },
   target: CommandTarget,

@@ -1,4 +1,4 @@
-/** How the verbs print what the managers have asked of the nodes: keys, and the nodes whose part is missing. Pure. */
+/** Formats data that the managers collect from the nodes: keys, and notes about nodes whose figures are missing. Pure. */
 
 import type { MissingNode } from "../../../node/meta/api/insight-api.ts";
 
@@ -8,7 +8,10 @@ const MISSING_TEXTS: Readonly<Record<MissingNode["reason"], string>> = {
   tooOld: "runs a version before 0.3.0",
 };
 
-/** As redis-cli reads it back. @param escaped with all but the quotes escaped (node/base/text/escape-bytes.ts). */
+/**
+ * Quotes a key so that it can be pasted into redis-cli. @param escaped the key, already escaped except for quotes
+ * (node/base/text/escape-bytes.ts).
+ */
 export function quoteKey(escaped: string): string {
   return `"${escaped.replaceAll('"', '\\"')}"`;
 }

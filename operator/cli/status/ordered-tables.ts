@@ -14,7 +14,7 @@ export function printOrderedTables(tables: readonly TableReply[], output: Output
   output.table(["ORDERED", "DISTRIBUTION", "INDEX"], rows);
 }
 
-/** For the head of `pika status --table`; undefined for a table without ordered keys. */
+/** The line about ordered keys in the header of `pika status --table`. Undefined for a table without ordered keys. */
 export function describeOrderedKeys(table: TableReply): string | undefined {
   if (table.orderedKeys === undefined) return undefined;
   const distribution = table.spec.splitKeys ? formatCount(table.slots.total, "range") : "hash distribution";

@@ -36,11 +36,11 @@ export interface StatusOptions {
   readonly isJson: boolean;
   /** How the commands in remedies are written. */
   readonly target: CommandTarget;
-  /** What is known about the cluster's processes or pods, and not by its managers. */
+  /** Findings about the cluster's processes or pods, which the managers cannot see. */
   readonly processFindings?: readonly Finding[];
 }
 
-/** Asks and prints. Returns the exit code for `--check`. @throws the client's OperatingError if no manager answers. */
+/** Fetches and prints the status. Returns the exit code for `--check`. @throws the client's OperatingError if no manager answers. */
 export async function runStatus(source: StatusSource, options: StatusOptions, output: Output): Promise<CheckCode> {
   const [status, nodes, tables] = await Promise.all([source.status(), source.nodes(), source.tables()]);
   const backups = status.backup && (await source.backups()).backups;
@@ -96,7 +96,10 @@ function printForecasts(nodes: readonly NodeReply[], output: Output): void {
   if (filling.length > 0) output.plainLine(`disks     at the present rate, ${joinNames(filling)}`);
 }
 
-/** A manager before 0.3.0 calls a cluster with a full disk ready. */
+/**
+ * The cluster's readiness in words. It also checks the findings, because managers before 0.3.0 report a cluster with a full disk
+ * as ready.
+ */
 function readinessOf({ isSettling, isReady, writeFaults }: StatusReply, findings: readonly Finding[]): string {
   if (isSettling) return "not known yet";
   const isDiskFull = findings.some(({ reason, severity }) => reason === "DiskFull" && severity === "error");
@@ -113,7 +116,7 @@ function printNodes(nodes: readonly NodeReply[], output: Output): void {
   );
 }
 
-/** It has no space, so that the columns can be split. */
+/** The text of the STATE column. It contains no spaces, so that scripts can split the columns. */
 function stateOf({ state, isRelieved, isBarred }: NodeReply, word: NodeStateWord): string {
   if (word === "retired") return word;
   return [

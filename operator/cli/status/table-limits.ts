@@ -5,7 +5,7 @@ import type { TableReply } from "../../../node/meta/api/manager-api.ts";
 import { loginOf } from "../../../node/meta/tables/table-users.ts";
 import type { Output } from "../output.ts";
 
-/** `pika status --json` has the whole text. */
+/** Longer ACL rules are truncated. `pika status -o json` has the whole text. */
 const MAX_SHOWN_RULES = 80;
 
 export function printQuotas(tables: readonly TableReply[], output: Output): void {

@@ -38,7 +38,7 @@ export type TableStatusSource = Pick<
   "table" | "status" | "nodes" | "live" | "tableSlots" | "tableKeys" | "slowCommands"
 >;
 
-/** What managers before 0.3.0 cannot show. */
+/** The details of a table that only managers from 0.3.0 on provide. */
 interface TableDetails {
   readonly traffic: Traffic;
   readonly slots: SlotsReply;
@@ -47,7 +47,10 @@ interface TableDetails {
   readonly slowCommands: SlowCommandsReply;
 }
 
-/** Asks and prints. Returns the exit code for `--check`. @throws the client's OperatingError where no manager answers, or there is no such table. */
+/**
+ * Fetches and prints a table's status. Returns the exit code for `--check`.
+ * @throws the client's OperatingError if no manager answers, or there is no such table.
+ */
 export async function runTableStatus(
   source: TableStatusSource,
   options: Pick<StatusOptions, "isJson" | "target"> & { readonly table: string },

@@ -4,7 +4,7 @@ import type { NodeReply, TableReply } from "../../../node/meta/api/manager-api.t
 import { findThreadPercent } from "../../../node/meta/reports/thread-report.ts";
 import { formatCount, type Output } from "../output.ts";
 
-/** `pika status -o json` has all tables. */
+/** The number of tables shown. `pika status -o json` has all tables. */
 const MAX_ROWS = 10;
 
 /** Lists the busiest tables. Prints nothing if no table has a known share or a priority. */

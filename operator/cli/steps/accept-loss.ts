@@ -30,7 +30,7 @@ export async function runAcceptLoss(source: LossSource, table: string, output: O
       isChanged: isNeeded && (await source.acceptLoss(table, { expectedEpoch })).epoch !== expectedEpoch,
     };
   });
-  // The manager skips a slot while one of its nodes is down, and its reply does not say which.
+  // Read the table again, because the manager skips slots that have a node down, and its reply does not list them.
   const stuck =
     isChanged && withoutMajority > 0 ? ((await source.table(table)).slots.withoutMajority ?? 0) : withoutMajority;
   const recreated = isChanged ? lost : 0;

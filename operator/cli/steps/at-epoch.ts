@@ -1,4 +1,7 @@
-/** Leaders move by themselves, so the epoch may change between a look at the cluster and a person's step. */
+/**
+ * Retries for manual operations. Leaders also move automatically, so the epoch may change between reading the status and sending
+ * a request.
+ */
 
 import { type Clock, delay } from "../../../node/base/clock.ts";
 import { codeOf } from "../../../node/base/errors.ts";
@@ -11,12 +14,12 @@ export interface StepDeps {
 }
 
 const MAX_TRIES = 10;
-/** This covers an election and the new manager's wait for a dead node, or a hand-over that is given up. */
+/** The retry timeout. It covers a manager election plus the new manager's wait for a dead node, or a hand-over that times out. */
 export const PATIENCE_MS = 20_000;
 export const POLL_MS = 100;
 const PASSING = ["EpochChanged", "ManagerSettling", "NoLeader"];
 
-/** Takes the step at the present epoch, and again where that has passed meanwhile. */
+/** Runs `step` with the current epoch, and retries if the epoch has changed meanwhile. */
 export async function atEpoch<T>(
   source: { status(): Promise<{ readonly epoch: number }> },
   step: (expectedEpoch: number) => Promise<T>,
@@ -30,7 +33,10 @@ export async function atEpoch<T>(
   }
 }
 
-/** Epochs change and managers are elected just when people need these steps, so such refusals are tried again. */
+/**
+ * Retries a request after transient errors. Epoch changes and manager elections are most likely during incidents, when these
+ * commands are needed.
+ */
 export async function untilAnswered<T>(
   { clock, signal }: StepDeps,
   ask: () => Promise<T>,

@@ -1,4 +1,7 @@
-/** `pika failover` and `pika handover`: a person changes who leads. Both fail if a slot stays where it was, unless a failover has replaced the lost majorities. */
+/**
+ * `pika failover` and `pika handover`: manual changes of slot leaders.
+ * Both fail if a slot gets no new leader, unless the failover has replaced all lost majorities.
+ */
 
 import { delay } from "../../../node/base/clock.ts";
 import { OperatingError } from "../../../node/base/errors.ts";

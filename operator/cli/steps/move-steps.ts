@@ -72,7 +72,7 @@ interface MoveOptions {
   readonly waits: boolean;
 }
 
-/** @throws OperatingError `NotMoved` if the move was taken back, `MovesBlocked`, or the client's error. */
+/** @throws OperatingError `NotMoved` if the move was rolled back, `MovesBlocked`, or the client's error. */
 export async function runMove(source: MoveStepSource, options: MoveOptions, deps: StepDeps): Promise<void> {
   const name = `${options.table}/${options.slot}`;
   const { from, to, replica } = await untilAnswered(deps, () => beginMove(source, options));

@@ -1,4 +1,4 @@
-/** Waiting for moves: how far they are, and when waiting longer is of no use. */
+/** Waits for replica moves, reports their progress, and detects when they are blocked. */
 
 import { type Clock, delay } from "../../../node/base/clock.ts";
 import { OperatingError } from "../../../node/base/errors.ts";
@@ -8,7 +8,7 @@ import type { Blocker, MoveSummary } from "../../../node/meta/api/moves-api.ts";
 import { type StepDeps, untilAnswered } from "./at-epoch.ts";
 
 export const MOVES_POLL_MS = 250;
-/** A node that restarts is back within this time. */
+/** How long blocked moves may make no progress. It is long enough for a node to restart. */
 const STANDSTILL_MS = 20_000;
 
 export function isAtRest({ running, pending }: MoveSummary): boolean {
@@ -25,7 +25,10 @@ export function describeMoves(moves: MoveSummary): string {
     : "none, but `pika rebalance` would even out the nodes";
 }
 
-/** Blockers end a wait once the moves that they do not hinder are over, or once nothing has gone on for a while. */
+/**
+ * Detects that moves are stalled: there are blockers, and either all other moves have finished or nothing has progressed for a
+ * while.
+ */
 export class Standstill {
   readonly #clock: Clock;
   #seen = "";
@@ -35,7 +38,10 @@ export class Standstill {
     this.#clock = clock;
   }
 
-  /** The texts of those blockers that `matter`, a line each; undefined while the wait should go on. */
+  /**
+   * Once the moves are stalled, returns one line for each blocker that `matter` accepts.
+   * Undefined while the wait should continue.
+   */
   explain(moves: MoveSummary, matter: (blocker: Blocker) => boolean): string | undefined {
     const blockers = moves.obstacles.filter(matter);
     const seen = [moves.running, moves.pending, moves.bytes, blockers.length].join();

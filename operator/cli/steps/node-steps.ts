@@ -1,4 +1,4 @@
-/** `pika drain` and `pika retire`: a node on its way out of a cluster. At feature level 1 it keeps what it holds. */
+/** `pika drain` and `pika retire`, which remove a node from a cluster. At feature level 1, a draining node keeps its replicas. */
 
 import { codeOf, OperatingError } from "../../../node/base/errors.ts";
 import type { NodeReply, StatusReply, TableHolding } from "../../../node/meta/api/manager-api.ts";
@@ -14,7 +14,7 @@ export interface NodeStepSource {
   retire(idOrName: string, request: RetireRequest): Promise<NodeStepReply>;
 }
 
-/** The owner of drains that people requested. The operator has its own, and cancels no others. */
+/** The owner recorded on manual drains. The operator uses another owner, and cancels only its own drains. */
 const OWNER = "cli";
 
 /** @throws OperatingError `MovesBlocked` or `NotDraining` where the node keeps replicas, or the client's error. */
@@ -72,7 +72,7 @@ export async function runRetire(
   deps: StepDeps,
 ): Promise<void> {
   const { output } = deps;
-  // By its id, so that nobody else of that name is meant should the answer be lost.
+  // Retire the node by id, so that a retry after a lost reply cannot hit another node with the same name.
   const node = await source.node(options.node);
   const { isForced } = options;
   const retire = () => atEpoch(source, (expectedEpoch) => source.retire(node.id, { expectedEpoch, isForced }));

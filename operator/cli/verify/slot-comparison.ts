@@ -27,9 +27,9 @@ export interface ComparedSlot {
 export interface SlotAttempt {
   readonly index: number | null;
   readonly findings: ReadonlyMap<NodeId, ReplicaFinding>;
-  /** Whether another attempt may compare more. */
+  /** Whether a replica's job was interrupted, so that a retry may compare more replicas. */
   readonly isInterrupted: boolean;
-  /** Nodes from which a step got no result. */
+  /** The nodes that did not answer their last request. */
   readonly silent: readonly NodeId[];
 }
 
@@ -39,7 +39,7 @@ export async function compareSlot(sender: StepSender, target: ComparedSlot, sign
   const followers = target.followers.map((replica) => new RemoteJob(sender, target, replica));
   const jobs = [leader, ...followers];
   try {
-    // A node that does not answer is found before any follower is paused.
+    // Contact all nodes first, so that an unreachable node is detected before any follower is paused.
     await Promise.all(jobs.map((job) => job.send("open")));
     if (!leader.isEnded) await Promise.all(followers.map((job) => job.send("pause")));
     do await leader.send("hash");
@@ -88,7 +88,7 @@ class RemoteJob {
       this.state = await this.#sender.verifyStep(this.node, { ...this.#names, action, at });
     } catch (error) {
       if (codeOf(error) === undefined) throw error;
-      // One lost step must not waste a long read.
+      // Retry a failed `wait` once, so that one lost request does not discard a long hash run.
       const isRepeated = action === "wait" && !this.isSilent;
       this.isSilent = true;
       if (!isRepeated) this.state = { state: "failed", cause: "interrupted", reason: messageOf(error) };
@@ -102,7 +102,7 @@ class RemoteJob {
     while (!this.isEnded && !signal.aborted) await this.send("wait");
   }
 
-  /** A node that is not reached cancels the job by itself. */
+  /** Cancels the job. Errors are ignored, because an unreachable node cancels the job by itself. */
   async cancel(): Promise<void> {
     if (!this.isEnded) await this.#sender.verifyStep(this.node, { ...this.#names, action: "close" }).catch(() => {});
   }

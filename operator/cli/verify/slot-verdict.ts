@@ -10,7 +10,7 @@ export interface SlotVerdict {
   readonly slot: number;
   /** `read`: the table has one replica, and it was read without an error. */
   readonly result: "equal" | "read" | "different" | "damaged" | "notCompared";
-  /** The log index of all hashes; null where there is none. */
+  /** The log index at which the replicas were hashed, or null if the leader named none. */
   readonly index: number | null;
   readonly replicas: readonly ReplicaResult[];
   /** Nodes whose hash differs from the one that more than half of the hashed replicas have. */

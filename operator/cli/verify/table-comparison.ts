@@ -16,7 +16,7 @@ import { judgeSlot, type ReplicaResult, type SlotVerdict } from "./slot-verdict.
 const MAX_ROUNDS = 4;
 const ROUND_PAUSE_MS = 1500;
 const MAX_PARALLEL_SLOTS = 8;
-/** The topology is read again when it is older. */
+/** The maximum age of the cached topology and node list. */
 const VIEW_MS = 2000;
 
 export interface VerifySource extends StepSender {
@@ -44,7 +44,7 @@ export class TableComparison {
   readonly #target: VerifyTarget;
   readonly #deps: StepDeps;
   readonly #verdicts = new Map<number, SlotVerdict>();
-  /** Nodes that are not asked again in this round, so that each of their slots does not wait for a timeout. */
+  /** Nodes that did not answer. They are skipped for the rest of the round, to avoid a timeout for each of their slots. */
   readonly #silent = new Set<NodeId>();
   readonly #interrupted = new Set<number>();
 
@@ -104,7 +104,7 @@ export class TableComparison {
         }
         waiting.delete(slot);
         const comparing: Promise<void> = this.#compare(view, slot).then(() => void running.delete(comparing));
-        // A failure stays in `running`, where it is awaited.
+        // Avoid an unhandled rejection. A failed promise stays in `running`, and is awaited there.
         comparing.catch(() => undefined);
         running.set(comparing, assignmentOf(view, slot).replicas);
       }
@@ -142,7 +142,7 @@ export class TableComparison {
     else this.#interrupted.delete(slot);
   }
 
-  /** Why the replica is not asked. */
+  /** Returns why the replica cannot be compared now, or undefined if it can. */
   #findBlocker({ topology: { featureLevel }, nodes }: ClusterView, replica: Replica): string | undefined {
     const node = nodes.find(({ id }) => id === replica.node);
     if (!node?.isAlive) return "the node is down";

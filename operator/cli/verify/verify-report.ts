@@ -18,9 +18,9 @@ export interface VerifyReport {
   readonly table: string;
   /** Whether the exit code is 0. */
   readonly isVerified: boolean;
-  /** The keys of one replica of each slot that was read. */
+  /** The number of keys in the slots that were read, counting one replica of each. */
   readonly keyCount: number;
-  /** Slots by their result. */
+  /** The number of slots with each result. */
   readonly counts: Readonly<Record<SlotVerdict["result"], number>>;
   readonly slots: readonly SlotVerdict[];
 }
@@ -68,7 +68,7 @@ function printSlot(table: string, { slot, result, index, replicas, minority }: S
   output.line();
 }
 
-/** One line for each reason, because a node that is down has many slots. */
+/** Prints the uncompared slots grouped by reason, because one node that is down affects many slots. */
 function printNotCompared(slots: readonly SlotVerdict[], output: Output): void {
   const reasons = slots
     .filter(({ result }) => result === "notCompared")

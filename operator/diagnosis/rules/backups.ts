@@ -22,7 +22,10 @@ export function findBackupFaults({ status: { backup } }: RuleInput): Finding[] {
   return [worst, ...remarks];
 }
 
-/** The archiver repairs damage by itself, but its cause remains. The time of its last report serves as the present. */
+/**
+ * Reports recent archive damage and an overdue check. The archiver repairs damage by itself, but not its cause.
+ * The time of the archiver's last report is used as the current time.
+ */
 export function findArchiveDamage({ status: { backup } }: RuleInput): Finding[] {
   const { tables = [], reportedMs = 0, check } = backup ?? {};
   const damaged = tables.filter(({ damage }) => damage && reportedMs - damage.foundMs < DAMAGE_SHOWN_MS);

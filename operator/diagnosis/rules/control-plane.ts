@@ -1,4 +1,4 @@
-/** What keeps the desired state from taking effect: the metadata store, missing nodes, nodes that lag. Pure. */
+/** Faults that keep the desired state from taking effect: a failing metadata store, missing nodes and lagging nodes. Pure. */
 
 import type { Finding } from "../../../node/meta/api/findings-api.ts";
 import { SUPPORTED_NODES } from "../../../node/meta/schemas.ts";
@@ -54,7 +54,7 @@ export function findUnappliedPasswords(input: RuleInput, { name, spec, behind = 
   return describeLag(input, behind, what).map((finding) => ({ ...finding, tables: [name] }));
 }
 
-/** A node that does not serve cannot apply anything, and has a finding of its own. */
+/** Reports the ready nodes that have not applied a change yet. A node that is not ready has its own finding. */
 function describeLag(input: RuleInput, behind: readonly string[], what: string): Finding[] {
   const nodes = behind.filter((name) => input.nodes.some((node) => node.name === name && node.word === "ready"));
   if (nodes.length === 0) return [];

@@ -1,11 +1,14 @@
-/** Followers that cannot catch up, because their copies keep failing. The copies of new replicas are blocked moves instead. Pure. */
+/**
+ * Followers that cannot catch up, because their full copies keep failing.
+ * A failing copy to a new replica is reported as a blocked move instead. Pure.
+ */
 
 import type { Finding } from "../../../node/meta/api/findings-api.ts";
 import { listRunning, namesOf, type RuleInput } from "../facts.ts";
 import { makeFinding } from "../finding.ts";
 import { countOf, nameTables } from "../wording.ts";
 
-/** The reason that a node reports ends with its remedy. */
+/** These findings have no `remedy`, because the reason that the node reports already ends with one. */
 export function findFailingCopies(input: RuleInput): Finding[] {
   const known = new Set(namesOf(input.tables));
   return listRunning(input).flatMap(({ name, load }) => {

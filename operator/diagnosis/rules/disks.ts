@@ -25,10 +25,13 @@ const TITLES: Readonly<Record<DiskReason, string>> = {
   DiskSpaceLow: "Disk space is low",
 };
 
-/** A forecast that is a finding stays one until it is this many times the threshold. */
+/** A `DiskFillingUp` finding stays until the forecast time to a full disk reaches this multiple of the threshold. */
 const FORECAST_HYSTERESIS = 1.5;
 
-/** A node that is short of space already has its forecast among the figures of that finding. */
+/**
+ * Reports disks that will soon be full. A node that is already low on space is skipped, because its disk finding includes the
+ * forecast.
+ */
 export function findFillingDisks(input: RuleInput): Finding[] {
   const known = input.previous.filter(({ reason }) => reason === "DiskFillingUp").flatMap(({ nodes = [] }) => nodes);
   const found = listRunning(input).filter(({ name, load, diskForecast }) => {
@@ -72,7 +75,7 @@ export function findDiskFaults({ nodes, tables, previous }: RuleInput): Finding[
 function reasonOf({ disk, roomBytes, diskBytes }: NodeLoad, previous: string | undefined): DiskReason | undefined {
   if (disk !== undefined) return REASON_OF_STATE.get(disk.state);
   if (roomBytes === undefined) return undefined;
-  // The node or its manager runs 0.2.0, so only the room is known and the hysteresis is applied here.
+  // The node or its manager runs 0.2.0, which reports only `roomBytes`, so derive the state and apply the hysteresis here.
   const lowBytes = lowRoomBytes(diskBytes, 0);
   if (roomBytes <= (previous === "DiskFull" ? lowBytes / 10 : 0)) return "DiskFull";
   return roomBytes < (previous === undefined ? 1 : 1.5) * lowBytes ? "DiskSpaceLow" : undefined;
@@ -111,7 +114,10 @@ function nameLargestTable(nodes: readonly Member[], tables: readonly TableFacts[
     .map(({ name, bytes }) => `the largest table led there is ${name}, with ${formatBytes(bytes)}`);
 }
 
-/** A node that others can replace stops at once. One that reports damage therefore has the only copy of some slot. */
+/**
+ * Reports running nodes with damaged data. Such a node has the only copy of some slot, because a damaged node stops at once if
+ * other replicas can replace it.
+ */
 export function findDamage({ nodes }: RuleInput): Finding[] {
   return nodes.flatMap(({ name, isAlive, load }) => {
     const damage = isAlive ? load?.storage?.damage : undefined;

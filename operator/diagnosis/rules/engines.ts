@@ -18,7 +18,10 @@ export function findEngineBlockers({ nodes }: Pick<ClusterFacts, "nodes">): Find
   });
 }
 
-/** The managers do not have `spec.nodes.storage.engine`, but the nodes report the flag that it becomes. */
+/**
+ * Recommends RocksDB unless the user has chosen an engine. The managers do not know `spec.nodes.storage.engine`, so this checks
+ * the `--engine` flag that the nodes report.
+ */
 export function findOlderEngine({ nodes, status }: RuleInput): Finding[] {
   const isChosen = nodes.some(({ load }) => load?.storage?.requested !== undefined);
   if (isChosen || status.featureLevel < LEVEL_OF_ENGINE.RocksDB) return [];

@@ -16,7 +16,10 @@ export function findHeldQuotas({ tables }: RuleInput): Finding[] {
   });
 }
 
-/** @param bytes the table's size. One that is too small to explain the wait is incomplete. */
+/**
+ * @param bytes the table's reported size. If the quota would not evict most of that, the quota is held because some slots have
+ * not reported their size.
+ */
 export function explainHeldQuota({ maxBytes, evictionPolicy }: HeldQuota, bytes: number): Explanation {
   const size = formatSize(maxBytes);
   const change = `maxBytes ${size}${/\d$/.test(size) ? " (bytes)" : ""} with ${evictionPolicy}`;

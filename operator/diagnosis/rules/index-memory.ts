@@ -9,7 +9,7 @@ import { joinNames } from "../wording.ts";
 
 const MIB = 2 ** 20;
 
-/** All nodes share one memory limit, so there is one finding, and it names the largest recommendation. */
+/** All nodes have the same memory limit, so they share one finding, which recommends the highest limit that any of them needs. */
 export function findLowIndexMemory({ nodes, previous }: RuleInput): Finding[] {
   const known = previous.filter(({ reason }) => reason === "IndexMemoryLow").flatMap((one) => one.nodes ?? []);
   const found = nodes.flatMap(({ name, isAlive, load }) => {

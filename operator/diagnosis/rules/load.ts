@@ -1,4 +1,4 @@
-/** Nodes and ranges that carry too much, and tables with `leaders: Together` that outgrow their one leader. Pure. */
+/** Overloaded nodes and ranges, and tables with `leaders: Together` that outgrow their single leader. Pure. */
 
 import { formatBytes } from "../../../node/base/text/format-bytes.ts";
 import type { Finding } from "../../../node/meta/api/findings-api.ts";
@@ -6,12 +6,12 @@ import type { NodeLoad, NodeReply } from "../../../node/meta/api/manager-api.ts"
 import { listRunning, type RuleInput, type TableFacts } from "../facts.ts";
 import { type Explanation, makeFinding } from "../finding.ts";
 
-/** The share of the disk, or of the thread's time, that is reported. The rest leaves time to act. */
+/** The disk or thread utilization at which a finding is raised. It leaves the user time to act. */
 const FULL_PERCENT = 80;
 /** A finding stays until the load is this much lower, so that a load near the threshold is reported once. */
 const RELIEF_PERCENT = 10;
 const STEP_PERCENT = 5;
-/** A table with a smaller share of its node's data is not what fills the disk. The log alone takes gigabytes. */
+/** A table with less than this share of its node's data is not blamed for a filling disk. The binlog alone takes gigabytes. */
 const LEAST_SHARE = 0.1;
 
 export function findCrowding(input: RuleInput): Finding[] {
@@ -46,7 +46,10 @@ function judgeCrowding(table: TableFacts, { nodes, previous }: RuleInput): Findi
   });
 }
 
-/** Undefined while the slots gather, and while no running node reports that it leads them. */
+/**
+ * The node that leads all slots of a `Together` table. Undefined while the leaders are still moving to one node, or no running
+ * node reports the table.
+ */
 export function findSoleLeader(
   { id, isTogether }: TableFacts,
   nodes: readonly NodeReply[],
@@ -92,7 +95,7 @@ export function findUnevenRanges({ tables }: RuleInput): Finding[] {
   );
 }
 
-/** What is wrong and what to do, without a key. @param range the subject of the text. */
+/** Explains an uneven range and its remedy, without revealing any key. @param range how the text refers to the range. */
 export function explainUneven(kind: "RangeTooLarge" | "RangeTooHot", table: string, range: string): Explanation {
   const restore = "restore the table into a new one with those (docs/operations/ranges.md)";
   if (kind === "RangeTooLarge") {

@@ -1,4 +1,4 @@
-/** Nodes that do not serve, and states that a person has chosen and may have forgotten. Pure. */
+/** Nodes that do not serve, and drains or leader evictions that the user may have forgotten to undo. Pure. */
 
 import type { Finding } from "../../../node/meta/api/findings-api.ts";
 import { REPLACEMENT_FIELD, REPLACEMENT_OWNER } from "../../../node/meta/api/replacement-api.ts";
@@ -58,7 +58,10 @@ export function findChosenStates({ nodes }: RuleInput): Finding[] {
   ]);
 }
 
-/** If the replicas cannot move, the finding about the blocked moves says why. */
+/**
+ * The finding for a node that is being replaced automatically. If its replicas cannot move, a separate finding about blocked
+ * moves says why.
+ */
 function describeReplacement(name: string, replicas: number): Finding {
   const progress =
     replicas > 0

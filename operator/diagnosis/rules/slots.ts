@@ -11,13 +11,13 @@ interface SlotFault {
   readonly reason: Reason;
   readonly count: (slots: SlotCounts) => number;
   readonly verb: readonly [singular: string, plural: string];
-  /** Follows `3 of 64 slots`. */
+  /** The rest of a sentence that begins like `3 of 64 slots`. */
   readonly text: string;
-  /** @param comeBack asks for the nodes that are down; empty if none is. */
+  /** @param comeBack the advice to bring back the nodes that are down; empty if no node is down. */
   readonly remedy: (comeBack: string, tables: readonly string[]) => string;
 }
 
-/** A table has only the first of these that applies, because each implies the later ones. */
+/** The slot faults, worst first. A table gets only the first fault that applies, because each implies the later ones. */
 const FAULTS: readonly SlotFault[] = [
   {
     reason: "SlotsLost",

@@ -1,4 +1,4 @@
-/** Standby tables that do not follow their source, do not serve yet, or would surprise after their promotion. Pure. */
+/** Standby tables that do not follow their source, do not serve yet, or would behave unexpectedly after a promotion. Pure. */
 
 import type { Finding } from "../../../node/meta/api/findings-api.ts";
 import type { RuleInput, TableFacts } from "../facts.ts";

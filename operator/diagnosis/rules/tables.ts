@@ -1,4 +1,4 @@
-/** What a table's own settings cause: quotas, a restore, a change of consistency, too few replicas. Pure. */
+/** Findings caused by a table's own settings: quotas, a restore, a change of consistency, or too few replicas. Pure. */
 
 import { formatBytes } from "../../../node/base/text/format-bytes.ts";
 import type { Finding } from "../../../node/meta/api/findings-api.ts";
@@ -51,7 +51,7 @@ export function findRestores({ tables }: RuleInput): Finding[] {
   });
 }
 
-/** The manager reports the same reason if it knows what the change waits for. */
+/** Reports tables whose consistency is changing, unless the manager has already reported what the change waits for. */
 export function findModeChanges({ tables, reported }: RuleInput): Finding[] {
   return tables.flatMap((table) => {
     const { name, spec, presentConsistency } = table;
@@ -64,7 +64,7 @@ export function findModeChanges({ tables, reported }: RuleInput): Finding[] {
   });
 }
 
-/** Tables that the restart or loss of one node interrupts. */
+/** Reports tables whose service is interrupted if a single node restarts or is lost. */
 export function findFragility({ tables }: RuleInput): Finding[] {
   const minInSyncOf = ({ spec, presentConsistency = spec.consistency }: TableFacts) =>
     presentConsistency === "Consistent" ? 0 : (spec.minInSyncReplicas ?? 0);
