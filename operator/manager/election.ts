@@ -1,10 +1,11 @@
 /**
- * Who leads among the managers. Each registers its address under its lease and tries to create the leader's key under
- * the same lease; the revision of that creation is the winner's fencing token.
- * Invariants: `isLeading` is true only while the lease holds by this process's monotonic clock, counted from the sending
- * of the last renewal that was answered; a manager that lost its lease takes a new one before it campaigns again, and
- * leads only by a key that it put under that.
- * A write is never protected by this alone: every transaction compares the token.
+ * Leader election among the managers. Each manager registers its address under its lease, and tries to create the leader key
+ * under the same lease. The key's creation revision is the winner's fencing token.
+ * Invariants
+ * 1. `isLeading` is true only while the lease is valid by this process's monotonic clock, counted from when the last successful
+ *    renewal was sent.
+ * 2. A manager that lost its lease takes a new one before it campaigns again, and leads only with a key under that new lease.
+ * 3. Writes never rely on `isLeading` alone: every transaction compares the token.
  */
 
 import { type Clock, every, type Timer } from "../../node/base/clock.ts";
@@ -17,7 +18,7 @@ import { decodeRecord, encodeRecord, type ManagerAddress } from "./store/records
 
 export interface ElectionOptions {
   readonly self: ManagerAddress;
-  /** Whole seconds, at least one. */
+  /** The lease's TTL. It must be a whole number of seconds, at least one. */
   readonly leaseTtlMs: number;
 }
 
@@ -28,23 +29,29 @@ export interface ElectionDeps {
   readonly logger: Logger;
   /** This manager leads from now on, with this fencing token. */
   readonly onElected: (token: number) => void;
-  /** It does not lead any more. */
+  /** Called when this manager stops being the leader. */
   readonly onDeposed: () => void;
   /** The leader or the list of managers changed. */
   readonly onMembers: () => void;
 }
 
-/** Renewals in the life of a lease: two may fail. */
+/** The number of renewals per lease TTL. Two in a row may fail without losing the lease. */
 const RENEWALS_PER_LEASE = 4;
 
-/** With a whole cluster that stops, its etcd may be gone first: a manager must not be killed for waiting for it. */
+/**
+ * How long a stop waits for the lease to be revoked. When a whole cluster shuts down, etcd may be gone first, and the manager
+ * must not wait until it is killed.
+ */
 const STOP_TIMEOUT_MS = 2000;
 
-/** A manager that loses two leases within this time is starved, and takes longer ones for a while. */
+/**
+ * A manager that loses its lease twice within this time counts as starved.
+ * It then uses the longer `STARVED_TTL_MS` for `STARVED_FOR_MS`.
+ */
 const STARVED_WITHIN_MS = 60_000;
 const STARVED_TTL_MS = 6000;
 const STARVED_FOR_MS = 600_000;
-/** How often the log reports a store that stays away. */
+/** How often the warning about an unreachable store is repeated. */
 const WARN_EVERY_MS = 60_000;
 
 export class Election implements Service {
@@ -52,12 +59,12 @@ export class Election implements Service {
   readonly #deps: ElectionDeps;
   #lease: MetadataLease | undefined;
   #validUntilMs = Number.NEGATIVE_INFINITY;
-  /** Under which the leader's key was put last. */
+  /** The lease under which this manager last wrote the leader key. */
   #keyLease: MetadataLease | undefined;
   #token: number | undefined;
   #leader: ManagerAddress | undefined;
   #managers: readonly ManagerAddress[] = [];
-  /** By the prefix of the keys. */
+  /** The open watches, by key prefix. */
   readonly #watches = new Map<string, MetadataWatch>();
   #timer: Timer | undefined;
   #expiry: Timer | undefined;
@@ -89,7 +96,7 @@ export class Election implements Service {
     return this.#managers;
   }
 
-  /** Why could not reach the metadata store, for people; undefined while it answers. */
+  /** A message that says why the metadata store is unreachable. Undefined while the store answers. */
   get storeFault(): string | undefined {
     return this.#storeFault;
   }
@@ -108,7 +115,7 @@ export class Election implements Service {
     await this.withdraw();
   }
 
-  /** Makes way for the others for good, but goes on learning who leads. */
+  /** Steps down and stops campaigning permanently, but keeps tracking which manager leads. */
   async withdraw(): Promise<void> {
     if (!this.#isCandidate) return;
     this.#isCandidate = false;
@@ -117,7 +124,7 @@ export class Election implements Service {
     await this.#letGo();
   }
 
-  /** So that others need not wait for the lease's end; where the store is away, they do. */
+  /** Revokes the lease, so that the other managers need not wait for it to expire. Gives up if the store does not answer in time. */
   async #letGo(): Promise<void> {
     const { promise, resolve } = Promise.withResolvers<void>();
     const timer = this.#deps.clock.after(STOP_TIMEOUT_MS, resolve);
@@ -129,7 +136,7 @@ export class Election implements Service {
     timer.cancel();
   }
 
-  /** Gives up leadership: another transaction showed that somebody else leads, or the state cannot be read. */
+  /** Gives up leadership, because a transaction showed that another manager leads, or because the state cannot be read. */
   resign(reason: string): void {
     this.#stepDown(reason);
     const lease = this.#lease;
@@ -153,7 +160,7 @@ export class Election implements Service {
         this.#isAnotherRoundWanted = false;
         this.#runSoon();
       } else {
-        // From the round's start: one that waited for the store must not put the next renewal off.
+        // Count from the start of the round, so that a slow store does not delay the next renewal.
         const waitMs = Math.max(0, nextMs - this.#deps.clock.monotonicMs());
         this.#timer = this.#deps.clock.after(waitMs, () => this.#runSoon());
       }
@@ -162,7 +169,8 @@ export class Election implements Service {
 
   async #runRound(): Promise<void> {
     const { logger, clock } = this.#deps;
-    // A round may wait for a silent member of the store for as long as a lease lasts. Other members renew it meanwhile.
+    // A round can hang on an unresponsive etcd member for a whole lease TTL.
+    // Meanwhile, keep renewing the lease through the other members.
     const renewals = every(clock, this.#options.leaseTtlMs / RENEWALS_PER_LEASE / 2, () => {
       if (this.#isCandidate && clock.monotonicMs() < this.#validUntilMs) this.#keepAlive().catch(() => undefined);
     });
@@ -213,7 +221,8 @@ export class Election implements Service {
     try {
       await store.commit({ compares: [], writes: [{ kind: "put", key, value, lease }] });
     } catch (error) {
-      // The next round begins anew: a lease that is kept is only renewed, and the address would stay unknown.
+      // Drop the lease, so that the next round starts over. Otherwise that round would only renew the lease, and never register
+      // the address.
       lease.revoke().catch(() => undefined);
       throw error;
     }
@@ -221,7 +230,7 @@ export class Election implements Service {
     this.#holdUntil(sentMs + lease.ttlMs);
   }
 
-  /** Renewals may overlap, and be answered in any order. */
+  /** Renews the lease. Renewals may overlap, and their replies may arrive in any order. */
   async #keepAlive(): Promise<void> {
     const lease = this.#lease;
     if (lease === undefined) return;
@@ -240,7 +249,7 @@ export class Election implements Service {
     );
   }
 
-  /** Reads who leads and who is there, and campaigns where nobody leads. */
+  /** Reads the current leader and the list of managers, and campaigns if there is no leader. */
   async #look(): Promise<void> {
     const { store, keys } = this.#deps;
     const { entries, revision } = await store.list(keys.managers);
@@ -255,7 +264,8 @@ export class Election implements Service {
       await this.#campaign(0);
     } else {
       this.#leader = decodeRecord("manager", current);
-      // Ids are made anew at each start, so a key with this one is ours, also when the answer to its commit was lost.
+      // A manager gets a new id at each start, so a key with our id was written by this process, even if the commit's reply was
+      // lost.
       const isMine = this.#leader.id === this.#options.self.id;
       if (current.createdRevision !== this.#token) this.#stepDown("another manager was elected");
       if (isMine && this.#token === undefined) await this.#leadAgain(current.createdRevision);
@@ -264,8 +274,9 @@ export class Election implements Service {
   }
 
   /**
-   * The leader's key is this manager's still. It keeps its token, but may hang on an earlier lease that could not be revoked:
-   * with that it would vanish while this manager leads. A full store takes no write where none is needed.
+   * Resumes leading with the same token when the leader key still names this manager.
+   * The key may be attached to an earlier lease that could not be revoked, and would then expire while this manager leads.
+   * Only in that case is the key rewritten, because a full store refuses writes.
    */
   async #leadAgain(token: number): Promise<void> {
     if (this.#keyLease === this.#lease) this.#lead(token);
@@ -273,8 +284,8 @@ export class Election implements Service {
   }
 
   /**
-   * Puts the leader's key under the present lease, and leads if nobody was faster.
-   * @param createdRevision that of the key, if it is this manager's already; 0 where there is none.
+   * Writes the leader key under the current lease, and leads unless another manager was faster.
+   * @param createdRevision the key's creation revision if this manager already owns the key, or 0 if there is no key.
    */
   async #campaign(createdRevision: number): Promise<void> {
     const { store, keys } = this.#deps;

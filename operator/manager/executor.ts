@@ -1,12 +1,14 @@
 /**
- * Turns decisions into transactions. It holds the state as the store has it; `mutate` runs a pure function on it and
- * commits what changed.
- * Invariants: mutations run one after the other; every transaction compares the fencing token and the epoch's
- * revision, and puts the epoch, so a manager that was deposed writes nothing, nor does an earlier session of the one that
- * leads; each change of what nodes see is a new epoch; what does not fit in one transaction goes out in several, each
- * leaving a valid state.
- * The first change is preceded by one of its own, which lifts the numbers that are given above all that were given before.
- * After an error whose outcome is unknown the state is read again before anything else is decided.
+ * Turns decisions into store transactions. The executor caches the stored state.
+ * `mutate` runs a pure function on that state and commits the difference.
+ * Invariants
+ * 1. Mutations run one at a time.
+ * 2. Every transaction compares the fencing token and the epoch key's revision, and writes the epoch key.
+ *    So neither a deposed manager nor an earlier session of the current leader can write.
+ * 3. Each change that is visible to nodes gets a new epoch.
+ * 4. A change that is too large for one transaction is split into several, each of which leaves a valid state.
+ * 5. Before a session's first change, a separate commit raises the epoch and the id counters above all values issued earlier.
+ * 6. After an error with an unknown outcome, the state is read again before the next mutation.
  */
 
 import { OperatingError } from "../../node/base/errors.ts";
@@ -22,11 +24,14 @@ import type { StoredState } from "./store/stored-assignment.ts";
 export interface ExecutorOptions {
   readonly store: MetadataStore;
   readonly keys: MetadataKeys;
-  /** The revision at which the leader's key was created. */
+  /** The fencing token: the revision at which the leader key was created. */
   readonly token: number;
-  /** What precedes the first change: see recovery/core/numbers.ts. Absent: nothing. */
+  /** An optional change that is committed before the session's first change (recovery/core/numbers.ts). */
   readonly begin?: (state: ClusterState) => ClusterState;
-  /** What may be committed of a change: see consensus/core/voter-gate.ts. Absent: all. */
+  /**
+   * Reduces a change to the part that is safe to commit (consensus/core/voter-gate.ts).
+   * Without a guard, the whole change is committed.
+   */
   readonly guard?: (committed: ClusterState, next: ClusterState) => ClusterState;
   /** Called with each state that was committed or read. */
   readonly onState: (state: ClusterState) => void;
@@ -57,14 +62,14 @@ export class Executor {
     return this.#state;
   }
 
-  /** Nothing is decided or written from now on; a transaction that is on its way may still happen. */
+  /** Refuses all further mutations. A transaction that is already in flight may still commit. */
   close(): void {
     this.#isClosed = true;
   }
 
   /**
-   * Reads everything, or makes the cluster where there is none.
-   * @param make the id and time of a cluster that must be made, and whether the nodes have its metadata.
+   * Reads all metadata, first creating the cluster if the store has none.
+   * @param make used only to create the cluster: its id, its creation time, and whether to rebuild its metadata from the nodes.
    */
   load(make: {
     readonly clusterId: ClusterId;
@@ -99,23 +104,23 @@ export class Executor {
   }
 
   /**
-   * Changes the state by a pure function and commits the difference; the function may be given a newer state than the
-   * caller saw, and be called again. Resolves with the committed state.
-   * @throws OperatingError `NotLeader` when another manager has taken over or it is closed, `StoreUnavailable` when it is
-   *   not known whether the change happened.
+   * Applies a pure function to the state, commits the difference, and resolves with the committed state.
+   * The function may get a newer state than the caller saw, and may be called more than once.
+   * @throws OperatingError `NotLeader` if another manager has taken over or the executor is closed, or `StoreUnavailable` if it
+   * is unknown whether the change was committed.
    */
   mutate(change: Change): Promise<ClusterState> {
     return this.#enqueue(() => this.#apply(this.#guarded(change)));
   }
 
-  /** As `mutate`, for what nodes go by already: the history that restored metadata lack. */
+  /** Like `mutate`, but skips the guard. Used for changes that the nodes have already applied, but that restored metadata lacks. */
   mutateUnguarded(change: Change): Promise<ClusterState> {
     return this.#enqueue(() => this.#apply(change));
   }
 
   /**
-   * As `mutate`, for a change that clients wait for. It goes ahead of all that have not begun, and shares its epoch with the
-   * other urgent ones, so it waits for one mutation at most. It must not throw, since that would fail the others.
+   * Like `mutate`, for a change that clients are waiting for. It skips the queue, so it waits for at most one running mutation.
+   * All pending urgent changes are committed in one epoch, so `change` must not throw: that would fail them all.
    */
   mutateUrgently(change: Change): Promise<ClusterState> {
     if (this.#urgent === undefined) {

@@ -1,6 +1,6 @@
 /**
- * What nodes said last, in memory: life, loads, positions, reports of peers, and what was granted to them.
- * Lost with the manager, and asked for again in full by the next leader. Times are monotonic milliseconds.
+ * The latest reports of all nodes (liveness, load, log positions and peer links), and the leases granted to them.
+ * They are kept in memory only, so the next leading manager asks for full reports. Times are monotonic milliseconds.
  */
 
 import {
@@ -21,24 +21,24 @@ export interface NodeObservation extends NodeReport {
   readonly secretIds: readonly string[] | undefined;
   /** See HeartbeatRequest. */
   readonly displacedTables: readonly string[];
-  /** When a replica of it last had all that its leader has, for the first time since the node started; −Infinity: never. */
+  /** The last time that one of the node's replicas finished its first catch-up since the node started. −Infinity if none has. */
   readonly lastSyncMs: number;
 }
 
 interface Entry extends NodeObservation {
   readonly startId: string;
   readonly sequence?: number | undefined;
-  /** Replicas whose positions it has reported. */
+  /** The replicas whose positions the node has reported. */
   readonly replicas: Set<ReplicaId>;
-  /** Replicas that were in sync once. */
+  /** The replicas that have been in sync at least once since the node started. */
   readonly synced: Set<ReplicaId>;
-  /** All positions came once. */
+  /** Whether the node has sent a full report of its positions. */
   readonly isComplete: boolean;
 }
 
-/** What a clock may drift while a grant runs: the granter waits longer by this share. */
+/** The assumed maximum clock drift. The manager waits longer by this fraction before it treats a lease vote as expired. */
 const DRIFT_BOUND = 0.01;
-/** A node that was silent for so long was not ready meanwhile. */
+/** A gap between heartbeats of this length resets the node's `readySinceMs`. */
 const BREAK_MS = 2000;
 
 export class HeartbeatBook {
@@ -48,13 +48,14 @@ export class HeartbeatBook {
   readonly #positions = new Map<ReplicaId, ObservedPosition>();
   readonly #grantedUntilMs = new Map<NodeId, number>();
 
-  /** A node registered: everything known of an earlier start is forgotten. */
+  /** Records a node's registration, and discards the reports of its previous process. */
   register(
     node: NodeId,
     start: { startId: string; positions: readonly ReplicaPosition[]; knownEpoch: number; nowMs: number },
   ): void {
     const known = this.#entries.get(node);
-    // A late copy of a registration is older than the heartbeats since, whose positions the node will not send again.
+    // Ignore a delayed duplicate of the registration. It would overwrite newer positions from heartbeats, which the node will not
+    // send again.
     if (known?.startId === start.startId && known.sequence !== undefined) return;
     this.#forget(node);
     this.histories.forget(node);
@@ -78,11 +79,12 @@ export class HeartbeatBook {
     this.#record(node, start.positions);
   }
 
-  /** Takes a heartbeat; whether all of the node's positions are known now. */
+  /** Records a heartbeat. Returns whether all of the node's positions are now known. */
   heartbeat(request: HeartbeatRequest, nowMs: number): boolean {
     const before = this.#entries.get(request.nodeId);
     const isSameStart = before?.startId === request.startId;
-    // A node sends a heartbeat to several managers when the first is slow, and each passes it on.
+    // Ignore duplicate and outdated heartbeats. If one manager is slow, a node sends its heartbeat to others too, and each
+    // forwards it.
     if (isSameStart && (request.sequence ?? Number.POSITIVE_INFINITY) <= (before.sequence ?? 0))
       return before.isComplete;
     const isMerged = isSameStart && !request.isFull;
@@ -115,7 +117,7 @@ export class HeartbeatBook {
         ),
       secretIds: request.secretIds,
       displacedTables: request.displacedTables ?? [],
-      // A full report covers long ago, too.
+      // Only an incremental report shows a recent catch-up. A full report also lists replicas that caught up long ago.
       lastSyncMs: isMerged && caughtUp.length > 0 ? nowMs : (before?.lastSyncMs ?? Number.NEGATIVE_INFINITY),
       replicas: isMerged ? before.replicas : new Set(),
       synced,
@@ -126,17 +128,17 @@ export class HeartbeatBook {
     return entry.isComplete;
   }
 
-  /** Remembers a promise made at `nowMs` for `grantMs`, as long as the node may count on it. */
+  /** Records a lease of `grantMs` granted to the node at `nowMs`, with a margin for clock drift. */
   grant(node: NodeId, grantMs: number, nowMs: number): void {
     this.#grantedUntilMs.set(node, Math.max(this.grantedUntilMs(node), nowMs + grantMs * (1 + DRIFT_BOUND) + 1));
   }
 
-  /** When what was granted to a node has run out; −Infinity where nothing was granted. */
+  /** When the last lease granted to the node expires, or −Infinity if none was granted. */
   grantedUntilMs(node: NodeId): number {
     return this.#grantedUntilMs.get(node) ?? Number.NEGATIVE_INFINITY;
   }
 
-  /** Whether a node said all of its positions, and with them how it is. */
+  /** Whether the node has reported all its positions, so that its state is fully known. */
   isComplete(node: NodeId): boolean {
     return this.#entries.get(node)?.isComplete ?? false;
   }

@@ -1,7 +1,7 @@
 /**
- * What the leading manager does, from its election to its end: hears nodes, plans, commits, answers.
- * A new session starts with the metadata alone; nodes report the rest. Every change goes through the executor, so after
- * its end (`close`) a session can change nothing, whoever still holds it.
+ * One period of a manager's leadership. The session receives the nodes' reports, plans, commits changes and answers API calls.
+ * A new session starts with only the metadata, and nodes report the rest.
+ * Every change goes through the executor, so a closed session can change nothing, even if a caller still holds it.
  */
 
 import type { Clock, Timer } from "../../node/base/clock.ts";
@@ -79,7 +79,7 @@ export interface SessionOptions {
   readonly secretIds: () => readonly string[];
   readonly heartbeatMs: number;
   readonly grantMs: number;
-  /** A node is alive while it was heard of within so long. */
+  /** A node counts as alive for this long after its last heartbeat. */
   readonly aliveMs: number;
 }
 
@@ -94,24 +94,24 @@ export interface SessionDeps {
   readonly logger: Logger;
   /** Random bytes as hex. */
   readonly randomHex: (sizeBytes: number) => string;
-  /** Whether this manager leads by its own clock: only then it grants. */
+  /** Whether this manager still leads by its own clock. It grants leases to nodes only while it does. */
   readonly isLeading: () => boolean;
   readonly managerUrls: () => readonly string[];
   /** The highest feature level that each registered manager knows, this one included. */
   readonly managerLevels: () => readonly number[];
-  /** What a node led is served again after its restart. */
+  /** Called with the length of the outage when a restarted node serves its slots again. */
   readonly onPause?: (pause: LeadPause) => void;
   readonly takePulse: TakePulse;
   /** See BusyWatchDeps. */
   readonly findStall?: FindStall;
   readonly onFailover?: (failover: Failover) => void;
-  /** The session cannot go on. */
+  /** Called when the session cannot continue, so that the manager resigns. */
   readonly onFailed: (reason: string) => void;
 }
 
-/** How often what waits for time or positions is planned again … */
+/** The interval of periodic planning, which advances work that waits for a timeout or for log positions. */
 const TICK_MS = 500;
-/** … but the wait is at least so many times as long as the last planning took. */
+/** The pause before the next periodic planning pass is at least this many times the duration of the last pass. */
 const TICK_SHARE = 20;
 
 export class LeaderSession {
@@ -144,7 +144,7 @@ export class LeaderSession {
   readonly heldQuotas: HeldQuotaBook;
   readonly restarts: RestartReservations;
   readonly readOnly = new ReadOnlyWatch({ ...this.observed, epochsOf: (node) => this.heartbeats.of(node) });
-  /** What is observed, as the status shows it. */
+  /** The observations used for status replies: `observed`, with a grace period for slots that were just handed over. */
   readonly shown: HandOverGrace;
   readonly clock: Clock;
   readonly #tableLoads = new TableLoadBook(this.heartbeats);
@@ -154,7 +154,7 @@ export class LeaderSession {
   readonly #pacer: PlanPacer;
   readonly #reports: NodeReports;
   #tick: Timer | undefined;
-  /** How long to rest after the last plan. */
+  /** The minimum pause before the next periodic planning pass. */
   #restMs = 0;
   #isClosed = false;
 
@@ -264,11 +264,11 @@ export class LeaderSession {
     return this.#executor.state;
   }
 
-  /** Reads or makes the cluster, and begins to plan. @param isRebuilding an empty store is filled from the nodes. */
+  /** Reads or creates the cluster's metadata, and starts planning. @param isRebuilding rebuild an empty store from the nodes. */
   async load(clusterId: ClusterId, isRebuilding?: true): Promise<void> {
     const { gaps, nodes } = await this.#executor.load({ clusterId, nowMs: this.#deps.clock.wallMs(), isRebuilding });
-    // Managers of 0.1.0 may have used this epoch for another topology too, so all nodes get the whole topology with the next one. A store that
-    // takes no writes now gets that epoch with its first change.
+    // Managers of 0.1.0 may have used the current epoch for two different topologies. Force a new epoch, with which all nodes get
+    // the full topology. If the store refuses writes now, the session's first change does the same.
     if (gaps.epochs.length === 0 && nodes.size > 0)
       this.#executor.mutate((state) => ({ ...state })).catch(() => undefined);
     this.liveness.begin();
@@ -304,7 +304,7 @@ export class LeaderSession {
     return this.liveness.findUnheard(this.state);
   }
 
-  /** Why it is not known yet how nodes and slots are, for people; undefined: it is. */
+  /** A message that says why the state of nodes and slots is not known yet. Undefined once it is known. */
   get settlingReason(): string | undefined {
     const { state } = this;
     if (state === undefined) return undefined;
@@ -318,12 +318,12 @@ export class LeaderSession {
       : undefined;
   }
 
-  /** Why the store takes no writes, for people. */
+  /** A message that says why the store refuses writes, if it does. */
   get storeFault(): string | undefined {
     return this.#deps.storeFault?.();
   }
 
-  /** The list of managers changed: nodes get it with their next call. */
+  /** Republishes the topology after the list of managers has changed. Nodes get the new list with their next call. */
   refreshManagers(): void {
     if (this.state !== undefined) this.#publish(this.state);
   }
@@ -378,17 +378,18 @@ export class LeaderSession {
     return refusal ? fault(refusal.code, refusal.message) : answer({ clusterId, epoch });
   }
 
-  /** Commits a change that needs no plan after it. Resolves with the committed state. */
+  /** Commits a change without running a planning pass afterwards. Resolves with the committed state. */
   change(change: (state: ClusterState) => ClusterState): Promise<ClusterState> {
     return this.#executor.mutate(change);
   }
 
-  /** Does one imperative step; why it was refused, if it was. */
+  /** Commits a one-off operation, such as a drain, and then plans. Returns the refusal if the operation was refused. */
   async step(change: (state: ClusterState) => StepResult): Promise<StepFault | undefined> {
     let result: StepResult | undefined;
     let epoch: number | undefined;
     await this.#executor.mutate((current) => {
-      // Called again where a session's first change lifted the numbers before it: the caller has seen all but those.
+      // On a session's first change, the executor raises the epoch and calls this function again.
+      // Show `change` the original epoch, so that the caller's `expectedEpoch` still matches.
       epoch ??= current.epoch;
       const seen = current.epoch === epoch ? current : { ...current, epoch };
       result = change(seen);
@@ -399,7 +400,7 @@ export class LeaderSession {
     return undefined;
   }
 
-  /** Does what can be done now. Errors of the store are logged: the next tick tries again. */
+  /** Runs one planning pass and commits the result. Store errors are logged, and the next tick retries. */
   async plan(): Promise<void> {
     const { clock } = this.#deps;
     try {
@@ -407,7 +408,7 @@ export class LeaderSession {
       await this.#executor.mutate((state) => {
         const startMs = clock.monotonicMs();
         const isSettled = this.settlingReason === undefined;
-        // A drain starts or ends in an epoch of its own, as a person's does.
+        // A node replacement starts or ends its drain in a separate epoch, just like a manual drain.
         const replaced = this.replacer.plan(state, isSettled);
         if (replaced !== state) return replaced;
         const confirmed = isSettled ? this.readOnly.plan(state, clock.wallMs()) : state;
@@ -434,7 +435,7 @@ export class LeaderSession {
     }
   }
 
-  /** A node goes down before its slots fail over, so its event comes first. */
+  /** Adds an event to the timeline. Before a failover event, checks the nodes, so that the node's failure is listed first. */
   #noteIncident(step: EventStep): void {
     const { state, insight } = this;
     if (state !== undefined && step.kind === "Failover") insight.nodes.watch(state, this.leadership.viewOf(state));
@@ -445,7 +446,7 @@ export class LeaderSession {
     return isWhole(state, this.shown, (node) => this.heartbeats.of(node)?.isReady === true);
   }
 
-  /** Passes an error of the store on, and ends the session where another manager leads. */
+  /** Logs an error, and ends the session unless the store is merely unavailable. */
   #failed(error: unknown, message: string): void {
     if (this.#isClosed) return;
     this.#deps.logger.warn({ error: messageOf(error) }, message);
@@ -490,7 +491,7 @@ export class LeaderSession {
     });
   }
 
-  /** What nodes said of the tables that they lead slots of. */
+  /** The keys and bytes of each table, as reported by the leaders of its slots. */
   loads(): ReadonlyMap<TableId, TableLoad> {
     return this.#tableLoads.read(this.#loaded, this.leadership.viewOf(this.#loaded));
   }

@@ -1,7 +1,7 @@
 /**
- * Raises the cluster's feature level once every process knows a higher one and the cluster has been healthy for a while:
- * an upgrade that goes wrong can be rolled back until then. In memory only: a new leader restarts the wait.
- * A new cluster has nothing to take back, and begins at the highest level.
+ * Raises the cluster's feature level once every process supports a higher level and the cluster has been healthy for a while.
+ * Until then, a failed upgrade can be rolled back. The timer is in memory only, so a new leader restarts it.
+ * A new cluster has nothing to roll back, and starts at the highest level.
  */
 
 import type { PutClusterRequest, PutTableRequest } from "../../node/meta/api/manager-api.ts";
@@ -13,15 +13,18 @@ import { memberIds } from "./core/cluster-state.ts";
 import { commonLevel, reachableLevel, withLevel } from "./core/feature-level.ts";
 import { findLaterField, findUnstorableField } from "./core/field-levels.ts";
 
-/** How long the cluster must have been healthy, without a break, before there is no way back. */
+/** How long the cluster must be continuously healthy before the level is raised, which cannot be undone. */
 const HEALTHY_BEFORE_RAISE_MS = 10 * 60 * 1000;
 
 export interface LevelRaiserDeps {
   /** The highest level that each registered manager knows. */
   readonly managerLevels: () => readonly number[];
-  /** The same for the archivers. An older one would label new data with its own level, and older releases would accept them. */
+  /**
+   * The highest level that the archivers support. An older archiver would label data of a new format with its own lower level,
+   * and older releases would then accept that data.
+   */
   readonly archiverLevel: () => number;
-  /** Whether all that the cluster should have is there; asked only while the level could rise. */
+  /** Whether all nodes and replicas are healthy. Called only while the level could rise. */
   readonly isHealthy: (state: ClusterState) => boolean;
 }
 
@@ -33,7 +36,7 @@ export class LevelRaiser {
     this.#deps = deps;
   }
 
-  /** The state with the level that it has now. @param nowMs on the monotonic clock. */
+  /** Returns the state with the feature level raised, if that is due. @param nowMs on the monotonic clock. */
   raise(state: ClusterState, nowMs: number): ClusterState {
     const level = Math.min(reachableLevel(state, this.#deps.managerLevels()), this.#deps.archiverLevel());
     if (level > state.settings.featureLevel && isNew(state)) return withLevel(state, level);
@@ -45,7 +48,10 @@ export class LevelRaiser {
     return nowMs - this.#healthySinceMs < HEALTHY_BEFORE_RAISE_MS ? state : withLevel(state, level);
   }
 
-  /** A new cluster rises at once for a request that it could not store otherwise. Older nodes that come later are refused. */
+  /**
+   * Raises a new cluster's level immediately if the table could not be stored otherwise.
+   * Older nodes that register later are refused.
+   */
   raiseFor(state: ClusterState, { spec, restoreSource }: PutTableRequest): ClusterState {
     const isSourceLost = restoreSource !== undefined && state.settings.featureLevel < RESTORE_SOURCE_LEVEL;
     const needed = findUnstorableField(state, spec)?.level ?? (isSourceLost ? RESTORE_SOURCE_LEVEL : undefined);
@@ -54,7 +60,7 @@ export class LevelRaiser {
     return level < needed ? state : withLevel(state, level);
   }
 
-  /** The same for the first spec of a cluster. */
+  /** Raises a new cluster's level immediately if the cluster's first spec could not be stored otherwise. */
   raiseForCluster(state: ClusterState, { spec }: PutClusterRequest): ClusterState {
     const isFirst =
       state.settings.desired === undefined && state.assignments.size === 0 && !state.settings.isRebuilding;
@@ -68,8 +74,9 @@ export class LevelRaiser {
 }
 
 /**
- * Whether it holds no data yet, and all nodes that it is to have said what they know. A table that needs the level does not wait
- * for all: with one node late, another table would be placed first, and this one would wait for ten healthy minutes.
+ * Whether the cluster holds no data yet, and all expected nodes have registered with their levels.
+ * If a table needs a higher level, missing nodes are not awaited. Otherwise one late node would let another table be placed
+ * first, and the level could then rise only after ten healthy minutes.
  */
 function isNew(state: ClusterState): boolean {
   const { desired } = state.settings;

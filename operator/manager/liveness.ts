@@ -1,11 +1,14 @@
-/** Which nodes the leading manager takes to be alive, from their heartbeats and from the time that it has been listening. */
+/** Decides which nodes are alive, from their heartbeats and from how long this manager has been leading. */
 
 import type { Clock } from "../../node/base/clock.ts";
 import type { NodeId } from "../../node/meta/ids.ts";
 import type { ClusterState } from "./core/cluster-state.ts";
 import type { HeartbeatBook } from "./heartbeats.ts";
 
-/** A running node finds a new leader within this time: one call to a manager that is gone, and a wait (node/member/manager-agent.ts). */
+/**
+ * A running node finds a new leading manager within this time: one failed call to the old leader, plus the retry delay
+ * (node/member/manager-agent.ts).
+ */
 const SLOWEST_RETRY_MS = 5000;
 
 export class Liveness {
@@ -23,12 +26,12 @@ export class Liveness {
     this.#clock = clock;
   }
 
-  /** The manager answers nodes from now on. */
+  /** Marks the time from which this manager accepts heartbeats. */
   begin(): void {
     this.#hearsSinceMs = this.#clock.monotonicMs();
   }
 
-  /** Whether a running node may not have found this manager yet. */
+  /** Whether this manager was elected so recently that a running node may not have found it yet. */
   get isEarly(): boolean {
     return this.#clock.monotonicMs() - this.#hearsSinceMs < this.longestSilenceMs;
   }
@@ -38,12 +41,12 @@ export class Liveness {
     return this.#clock.monotonicMs() - heardMs < this.#aliveMs;
   }
 
-  /** A node that counts as dead here is removed for good, so this waits longer than `isAlive`. */
+  /** Like `isAlive`, with a longer timeout. Used before a node is removed permanently. */
   mayBeAlive(node: NodeId): boolean {
     return this.#wasHeardWithin(node, this.longestSilenceMs);
   }
 
-  /** For a node that holds nothing that could be lost. */
+  /** Like `mayBeAlive`, with the normal timeout. Used before removing a node that holds no data that could be lost. */
   wasHeardLately(node: NodeId): boolean {
     return this.#wasHeardWithin(node, this.#aliveMs);
   }
@@ -55,7 +58,7 @@ export class Liveness {
     return members.map(({ node }) => node.id).filter((id) => !this.#heartbeats.isComplete(id));
   }
 
-  /** Silence before this manager began to listen does not count. */
+  /** Whether the node has been silent for less than `ms`. Silence before this manager began to lead does not count. */
   #wasHeardWithin(node: NodeId, ms: number): boolean {
     const heardMs = Math.max(this.#heartbeats.of(node)?.lastHeardMs ?? 0, this.#hearsSinceMs);
     return this.#clock.monotonicMs() - heardMs < ms;

@@ -1,8 +1,8 @@
 /**
  * One manager process: it registers, campaigns, serves the API, and leads while it is elected.
- * Data are in the metadata store only; a manager can be killed at any moment and another goes on.
- * Refuses to work on the metadata of another cluster than the expected one, and to create a new cluster where one is
- * expected. Lost metadata is rebuilt from the nodes only on request (rebuilder.ts).
+ * All durable state is in the metadata store, so a manager can be killed at any moment and another takes over.
+ * If a cluster id is expected, the manager refuses another cluster's metadata, and does not create a new cluster in an empty
+ * store. Lost metadata is rebuilt from the nodes only on request (rebuilder.ts).
  */
 
 import { hostname } from "node:os";
@@ -38,55 +38,61 @@ import { observeQuotas } from "./tables/quota-status.ts";
 import { observeReadOnly } from "./tables/read-only-metric.ts";
 
 export interface ManagerOptions {
-  /** Where it listens. */
+  /** The address that the API listens on. */
   readonly host: string;
   /** 9230 by convention; 0: any free port. */
   readonly port: number;
-  /** What others call it by, as `https://demo-manager-0.demo-manager:9230`; absent: host (or this machine's name) and port. */
+  /**
+   * The URL at which others reach this manager, such as `https://demo-manager-0.demo-manager:9230`.
+   * By default it is built from `host` (or this machine's name) and the port.
+   */
   readonly announceUrl?: string;
   /** Prefix of the metadata, `/pika/<namespace>/<name>`. */
   readonly prefix: string;
   /**
-   * Secrets of the cluster that callers may prove; the first is used for calls of its own. Read for each call: a getter
-   * may follow a file.
+   * The cluster secrets that are accepted from callers. The manager uses the first for its own calls.
+   * The property is read for each call, so it can be a getter that tracks a file.
    */
   readonly secrets: readonly string[];
-  /** The id that the metadata must have, where it is known. */
+  /** The expected cluster id, if known. The stored metadata must have this id. */
   readonly clusterId?: string;
-  /** The id that the cluster gets where there is none yet, and must have otherwise; absent: a random one. */
+  /** The id for a cluster that is created in an empty store, random by default. If metadata already exists, it must have this id. */
   readonly newClusterId?: string;
-  /** As `clusterId`, but an empty store is rebuilt from the nodes of this cluster. It overrides the other two. */
+  /** Like `clusterId`, but an empty store is rebuilt from this cluster's nodes. Overrides `clusterId` and `newClusterId`. */
   readonly rebuildClusterId?: string;
   readonly programVersion: string;
-  /** Whole seconds; 5,000 when absent. */
+  /** The TTL of the manager's election lease, a multiple of 1,000 ms. Defaults to 5,000. */
   readonly leaseTtlMs?: number;
   /** How often nodes report; 500 when absent. */
   readonly heartbeatMs?: number;
-  /** How long a grant lasts; 2,000 when absent. */
+  /** The duration of a lease that is granted to a node. Defaults to 2,000. */
   readonly grantMs?: number;
 }
 
 export interface ManagerDeps {
   readonly store: MetadataStore;
-  /** The store's own members, if the managers may replace them. */
+  /** Access to etcd's membership, present if the managers may replace its members. */
   readonly members?: StoreMembers;
   readonly clock: Clock;
   readonly logger: Logger;
   readonly metrics: Metrics;
-  /** The manager must not go on (another cluster's metadata): end the process with this error. */
+  /** Called on an unrecoverable error, such as finding another cluster's metadata. It must end the process. */
   readonly onFatal: (error: OperatingError) => void;
-  /** What callers and other managers are shown and known by, started before the manager; absent: plain HTTP. */
+  /**
+   * The certificate and CA for connections with callers and other managers. Start it before the manager.
+   * If absent, the manager uses plain HTTP.
+   */
   readonly tls?: TlsSource;
 }
 
 const PAUSE_BUCKETS_SECONDS = [0.1, 0.25, 0.5, 1, 2, 4, 8, 15, 30, 60, 300];
 const DEFAULT_LEASE_TTL_MS = 5000;
 const DEFAULT_HEARTBEAT_MS = 500;
-/** With heartbeats of 500 ms three may be lost before a node that leads must stop. */
+/** With a heartbeat every 500 ms, three can be lost before a node must stop serving the slots that it leads. */
 const DEFAULT_GRANT_MS = 2000;
-/** Between two looks at a store that does not answer; each look may itself wait for the store. */
+/** The delay between attempts to reach an unavailable store. Each attempt may also wait for its own timeout. */
 const CHECK_AGAIN_MS = 500;
-/** A call passed on may be a long poll of 30 s. */
+/** The timeout of a request forwarded to the leader, which may be a long poll of 30 s. */
 const PASSED_CALL_TIMEOUT_MS = 40_000;
 
 export class Manager implements Service {
@@ -96,18 +102,18 @@ export class Manager implements Service {
   readonly #keys: MetadataKeys;
   readonly #server: ApiServer;
   readonly #caller: ProvenCaller;
-  /** The HTTP ports of nodes have no TLS. */
+  /** The client for liveness probes. It uses plain HTTP, because the nodes' HTTP ports have no TLS. */
   readonly #pulses: HttpClient;
   #url = "";
   #pauseSeconds: ReturnType<Metrics["histogram"]> | undefined;
   #election: Election | undefined;
   #session: LeaderSession | undefined;
   readonly #space: SpaceKeeper | undefined;
-  /** Why the store could not be asked whose metadata it has, until it was. */
+  /** The last error of the startup check of the store's cluster id. It is reported until that check succeeds. */
   #checkFault: string | undefined;
   #checkTimer: Timer | undefined;
   #isStopped = false;
-  /** Who answers calls: another manager's id, this one's session, or nobody. */
+  /** The last known leader, kept to detect changes: another manager's id, this manager's session, or undefined. */
   #answerer: string | LeaderSession | undefined;
   #leaderChange = new AbortController();
 
@@ -159,7 +165,7 @@ export class Manager implements Service {
     return this.#election?.isLeading === true && this.#session?.state !== undefined;
   }
 
-  /** Why it is not ready to answer; empty where it is. */
+  /** The reasons why this manager is not ready. Empty if it is ready. */
   get unready(): readonly string[] {
     const reason = this.#unreadyReason();
     return reason === undefined ? [] : [reason];
@@ -170,8 +176,9 @@ export class Manager implements Service {
   }
 
   /**
-   * A store that does not answer is no error: the manager serves, says so in /readyz, and takes part once it answers.
-   * @throws OperatingError when the port is taken, the metadata are another cluster's, or lost.
+   * Starts the manager. An unreachable store is not an error: the manager serves HTTP, reports the problem in /readyz, and joins
+   * the election once the store answers.
+   * @throws OperatingError if the port is taken, or if the metadata is lost or belongs to another cluster.
    */
   async start(): Promise<void> {
     await this.#server.start();
@@ -198,7 +205,7 @@ export class Manager implements Service {
     this.#isStopped = true;
     this.#checkTimer?.cancel();
     await this.#space?.stop();
-    // The server is still there while another is elected, and passes its open calls on to that one.
+    // Withdraw before stopping the server, so that it can forward its pending requests to the next leader.
     await this.#election?.withdraw();
     await this.#server.stop();
     await this.#election?.stop();
@@ -218,7 +225,7 @@ export class Manager implements Service {
     this.#checkTimer = this.#deps.clock.after(CHECK_AGAIN_MS, () => void this.#checkAgain());
   }
 
-  /** No part is taken in an election before it is known whose metadata they are. */
+  /** Retries the startup check. The manager joins the election only after verifying which cluster the metadata belongs to. */
   async #checkAgain(): Promise<void> {
     try {
       await this.#checkCluster();
@@ -251,7 +258,10 @@ export class Manager implements Service {
     await this.#election.start();
   }
 
-  /** Asked at the start and again at each election: the metadata may be exchanged meanwhile. */
+  /**
+   * Verifies that the store holds the expected cluster. Runs at startup and after each election, because the metadata may have
+   * been replaced in between.
+   */
   async #checkCluster(): Promise<void> {
     const { clusterId, newClusterId, rebuildClusterId, prefix } = this.#options;
     const settings = await this.#deps.store.get(this.#keys.settings);
@@ -312,7 +322,7 @@ export class Manager implements Service {
     });
   }
 
-  /** A store that does not answer for a moment costs no leadership: it is asked again for as long as a lease lasts. */
+  /** Loads the session's metadata. Retries for one lease TTL, so that a brief store outage does not cost the leadership. */
   async #load(session: LeaderSession): Promise<void> {
     const { clock } = this.#deps;
     const untilMs = clock.monotonicMs() + (this.#options.leaseTtlMs ?? DEFAULT_LEASE_TTL_MS);
@@ -390,7 +400,7 @@ export class Manager implements Service {
     observeDiskForecasts(metrics, () => this.#session);
   }
 
-  /** What only the manager that leads can count; 0 of the others. */
+  /** Registers the gauges that only the leading manager can compute. Other managers report 0. */
   #observeCounts(): void {
     const observe = (name: string, help: string, read: (session: LeaderSession) => number): void =>
       this.#deps.metrics.observe({ name: `pika_manager_${name}_count`, help: `${help}, while leading.` }, () =>
@@ -433,7 +443,7 @@ function isFatal(error: OperatingError): boolean {
   return ["WrongCluster", "MetadataLost", "BadRecord", "BadAssignment"].includes(error.code);
 }
 
-/** What others can dial: a wildcard address is no name. */
+/** A host that others can dial: this machine's host name if `host` is a wildcard address. */
 function reachableHost(host: string): string {
   return isWildcard(host) ? hostname() : host;
 }

@@ -62,14 +62,14 @@ interface NodeReportsDeps {
   /** The committed state. @throws OperatingError NotLeader while the metadata is being read. */
   readonly loaded: () => ClusterState;
   readonly requestPlan: () => Promise<void>;
-  /** Whether a heartbeat may cause a plan before the next tick. */
+  /** Whether planning is fast enough that a heartbeat may trigger it before the next tick. */
   readonly isPlanningCheap: () => boolean;
 }
 
 export class NodeReports {
   readonly #parts: SessionParts;
   readonly #deps: NodeReportsDeps;
-  /** Registrations under way by node and start. */
+  /** The registrations in flight, keyed by node id and start id. */
   readonly #registering = new Map<string, Promise<ApiReply>>();
 
   constructor(parts: SessionParts, deps: NodeReportsDeps) {
@@ -77,7 +77,10 @@ export class NodeReports {
     this.#deps = deps;
   }
 
-  /** Asked again before it is answered, as by a node that waits no longer, it is the same registration. */
+  /**
+   * Registers a node. If the node times out and retries while its first request is still in flight, both requests share one
+   * result.
+   */
   register(request: RegisterRequest): Promise<ApiReply> {
     const refusal = this.#parts.rebuilder.refuseRegistration(request);
     if (refusal !== undefined) return Promise.resolve(refusal);

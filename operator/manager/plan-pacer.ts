@@ -1,22 +1,22 @@
 /**
- * Spaces the plans that nodes ask for with their registrations and heartbeats. A plan walks all slots, and its epoch makes
- * every node write its topology. With a plan for each node's news, that work would grow with the square of the cluster.
+ * Rate-limits the planning passes that registrations and heartbeats trigger. A pass walks all slots, and its new epoch makes
+ * every node write its topology. With one pass for each node's update, that work would grow quadratically with the cluster size.
  *
- * Invariant: a request is served by a plan that begins after it.
+ * Invariant: a request is served by a pass that begins after the request.
  */
 
 import type { Clock, Timer } from "../../node/base/clock.ts";
 
-/** A cluster of at most this many nodes plans at once. */
+/** In a cluster of at most this many nodes, planning is never delayed. */
 const UNPACED_NODES = 12;
-/** Each further node adds this to the time between two plans. */
+/** Each node beyond `UNPACED_NODES` adds this to the minimum time between planning passes. */
 const GAP_PER_NODE_MS = 3;
 const MAX_GAP_MS = 250;
 
 export interface PlanPacerDeps {
   readonly clock: Clock;
   readonly countNodes: () => number;
-  /** It must not reject. */
+  /** Runs one planning pass. The promise must not reject. */
   readonly plan: () => Promise<void>;
 }
 
@@ -29,7 +29,7 @@ export class PlanPacer {
     this.#deps = deps;
   }
 
-  /** Plans now, or together with other requests when the gap has passed. Resolves after that plan. */
+  /** Plans now or, if the last pass was too recent, in one later pass for all waiting requests. Resolves after that pass. */
   request(): Promise<void> {
     if (this.#next !== undefined) return this.#next.promise;
     const { clock, countNodes } = this.#deps;
@@ -41,7 +41,7 @@ export class PlanPacer {
     return next.promise;
   }
 
-  /** Requests that wait are resolved without a plan. */
+  /** Cancels the scheduled pass, and resolves the requests that are waiting for it. */
   close(): void {
     this.#next?.timer.cancel();
     this.#next?.resolve();

@@ -1,6 +1,6 @@
 /**
- * The topology as nodes ask for it: the newest, the difference to the one they have, and waiting for the next.
- * It keeps the last topologies in memory. A node that is further behind gets the whole topology.
+ * Serves the topology to nodes, in full or as a delta, and lets them long-poll for the next epoch.
+ * The latest topologies are kept in memory. A node that is further behind gets the full topology.
  */
 
 import type { Clock } from "../../node/base/clock.ts";
@@ -9,14 +9,14 @@ import { encodeTopology } from "../../node/meta/topology/codec.ts";
 import { diffTopology } from "../../node/meta/topology/delta.ts";
 import type { Topology } from "../../node/meta/topology/topology.ts";
 
-/** Topologies kept; they share what did not change. */
+/** How many topologies are kept. They share their unchanged objects. */
 const HISTORY_COUNT = 64;
 
 export class TopologyFeed {
   readonly #clock: Clock;
   #history: Topology[] = [];
   readonly #waiters = new Set<() => void>();
-  /** By the epoch that a reply starts from, or 0 for the whole. Most nodes ask for the same one. */
+  /** Cached replies, keyed by the delta's base epoch, or by 0 for the full topology. Most nodes ask for the same reply. */
   readonly #replies = new Map<number, TopologyReply>();
   #isClosed = false;
 
@@ -28,7 +28,7 @@ export class TopologyFeed {
     return this.#history.at(-1);
   }
 
-  /** Takes a topology of a new epoch; one of the same epoch replaces it (the list of managers may differ). */
+  /** Publishes a topology. If its epoch is not new, it replaces the current topology, because the list of managers may differ. */
   publish(topology: Topology): void {
     const isNew = topology.epoch !== this.current?.epoch;
     if (!isNew) this.#history.pop();
@@ -54,7 +54,7 @@ export class TopologyFeed {
     return promise;
   }
 
-  /** What takes a node from `epoch` (0: it has none) to the newest. */
+  /** The reply that updates a node from `epoch` to the newest topology. Epoch 0 means that the node has none. */
   since(epoch: number): TopologyReply | undefined {
     const newest = this.current;
     if (newest === undefined) return undefined;
@@ -82,8 +82,8 @@ export class TopologyFeed {
 }
 
 /**
- * Whether another topology may have the same epoch. Managers of 0.1.0 reused epochs after a restore of the metadata, and only
- * their topologies have no gaps. A delta for one of the two would corrupt the other.
+ * Whether a different topology may have the same epoch, in which case a delta could corrupt a node's copy.
+ * Managers of 0.1.0 reused epochs after a metadata restore. Their topologies are the only ones without epoch gaps.
  */
 function mayBeDoubled({ history }: Topology): boolean {
   return history?.epochs.length === 0;

@@ -1,4 +1,4 @@
-/** The questions that the API answers, from a leader's session: status, nodes, tables, restart safety. */
+/** Builds the API's replies about status, nodes, tables and restart safety from the leader's session. */
 
 import type {
   ClusterReply,
@@ -30,14 +30,17 @@ import { listBrokenLinks } from "./broken-links.ts";
 import { diagnoseSession, linkReportsOf } from "./cluster-diagnosis.ts";
 
 const MAX_TABLES_OF_NODE = 100;
-/** Twice the 30 s for which a Kubernetes commonly caches names. A link that stays broken must not hold up an update for ever. */
+/**
+ * How long restarts wait for peers to reach a node that has just come back: twice the usual 30 s of DNS caching in Kubernetes.
+ * The wait is limited so that a permanently broken link cannot block an update forever.
+ */
 const FOUND_WITHIN_MS = 60_000;
 
-/** What an answer is made from. */
+/** The session, cluster state and time from which a reply is built. */
 export interface Question {
   readonly session: LeaderSession;
   readonly state: ClusterState;
-  /** Monotonic ms, for ages. */
+  /** Monotonic time in ms, used to compute ages. */
   readonly nowMs: number;
   /** Milliseconds since 1970. */
   readonly wallMs: number;
@@ -183,7 +186,7 @@ function allNodes(question: Question): NodeReply[] {
     .map((record) => nodeOf(question, record, holdings.get(record.node.id)));
 }
 
-/** With the same liveness that the timeline and the live figures have. */
+/** All nodes, each with the same `liveness` that the timeline and the live figures show. */
 function watchedNodes(question: Question): NodeReply[] {
   const { session, state } = question;
   const conditions = session.insight.nodes.watch(state, session.leadership.viewOf(state));
@@ -197,7 +200,7 @@ export function answerNodes(question: Question): ApiReply {
   return answer({ nodes: watchedNodes(question) });
 }
 
-/** One node with its tables; undefined where there is none. */
+/** Describes one node with its tables. Returns undefined if there is no such node. */
 export function describeOneNode(question: Question, idOrName: string): NodeReply | undefined {
   const { state } = question;
   const record = findNode(state, idOrName);
@@ -217,7 +220,8 @@ export function answerRestartSafety(question: Question, idOrName: string): ApiRe
   const { session, state } = question;
   const verdict = judgeRestart(state, record.node.id, session.shown);
   const { settlingReason } = session;
-  // What keeps its slots up may only not have been heard yet; who allows interruptions must not be notified of some.
+  // The restart may only look unsafe because some nodes have not reported to this new leader yet.
+  // Do not report false interruptions to a caller that would accept them and go ahead.
   if (!verdict.isSafe && settlingReason !== undefined) return fault("ManagerSettling", settlingReason);
   const unfound = findUnfound(question).find(({ id }) => id !== record.node.id);
   if (unfound !== undefined) return fault("ManagerSettling", `not all peers have a link to ${unfound.name} yet`);
@@ -225,8 +229,8 @@ export function answerRestartSafety(question: Question, idOrName: string): ApiRe
 }
 
 /**
- * Nodes that are back, but that some peer cannot dial yet because DNS still gives their old address. They follow in sync
- * over their own links and look well, but cannot be handed a slot.
+ * Nodes that have just restarted, but that some peer cannot dial yet because DNS still returns their old address.
+ * They replicate over their outgoing links and look healthy, but no slot can be handed over to them.
  */
 function findUnfound(question: Question): NodeReply[] {
   const alive = allNodes(question).filter((node) => node.isAlive && node.state !== "retired");
@@ -304,14 +308,14 @@ export function answerStatus(question: Question): ApiReply {
   return answer(reply);
 }
 
-/** How all slots are, for the metrics; nothing while that is not known yet. */
+/** Slot counts over all tables, for the metrics. All are zero until the new leader has heard from the nodes. */
 export function countAllSlots(session: LeaderSession): SlotCounts {
   const { state } = session;
   if (state === undefined || session.settlingReason !== undefined) return sumSlots([]);
   return sumSlots([...state.tables.values()].map((record) => countSlots(state, record, session.shown)));
 }
 
-/** How many nodes are wanted and alive, for the metrics; none while that is not known yet. */
+/** The numbers of desired and live nodes, for the metrics. Both are zero until the new leader has heard from the nodes. */
 export function countAllNodes(session: LeaderSession): ReturnType<typeof countNodes> {
   const { state } = session;
   if (state === undefined || session.settlingReason !== undefined) return { desired: 0, alive: 0 };

@@ -1,4 +1,4 @@
-/** What a call of the API answers: a status and a body, faults included. Faults are values, never thrown. */
+/** The reply to an API call: an HTTP status and a body. Errors ("faults") are returned as replies, never thrown. */
 
 import type { ErrorReply } from "../../../node/base/auth/error-reply.ts";
 
@@ -56,7 +56,7 @@ export function answer(body: object): ApiReply {
   return { status: 200, body };
 }
 
-/** The reply for a refusal that may have more fields than `fault` takes. */
+/** Like `fault`, but takes a whole error object, which may have more fields. */
 export function faultOf(error: ErrorReply["error"] & { readonly code: FaultCode }): ApiReply {
   return { status: FAULT_STATUS[error.code], body: { error } satisfies ErrorReply };
 }

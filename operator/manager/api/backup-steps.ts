@@ -1,4 +1,4 @@
-/** The calls of the archiver and about named backups (node/meta/api/backup-api.ts). */
+/** Handles the archiver's reports and the API calls for named backups (node/meta/api/backup-api.ts). */
 
 import type {
   BackupReport,
@@ -21,7 +21,10 @@ import type { ClusterState } from "../core/cluster-state.ts";
 import type { Question } from "./answers.ts";
 import { type ApiReply, answer, fault } from "./api-reply.ts";
 
-/** It writes nothing, so it is answered while the metadata store is down. The next plan records finished backups. */
+/**
+ * Handles the archiver's report in memory only, so it works while the metadata store is down.
+ * The next planning pass stores the finished backups.
+ */
 export function answerBackupReport({ session, state }: Question, report: BackupReport): ApiReply {
   for (const table of report.tables) {
     const span = listLostSpans(table).at(-1);
@@ -37,7 +40,10 @@ export function answerBackups({ session, state }: Pick<Question, "session" | "st
   return answer(reply);
 }
 
-/** The answer has `recordedMs` unless the leaders cannot be asked now. The manager then keeps trying. */
+/**
+ * Creates a named backup. The reply lacks `recordedMs` if the slots' leaders cannot be asked for their log positions now.
+ * The manager then keeps trying.
+ */
 export async function answerCreateBackup({ session, wallMs }: Question, request: BackupRequest): Promise<ApiReply> {
   let refusal: BackupRefusal | undefined;
   const state = await session.change((current): ClusterState => {
@@ -51,7 +57,7 @@ export async function answerCreateBackup({ session, wallMs }: Question, request:
 }
 
 export async function answerDeleteBackup({ session, state }: Question, name: string): Promise<ApiReply> {
-  // Restored metadata may lack a held backup.
+  // After the metadata was restored, it may not show that this backup is held.
   if (!session.backups.isHeldKnown(state))
     return fault("ManagerSettling", "this manager does not know yet which backups are held: try again in a moment");
   let refusal: BackupRefusal | undefined;

@@ -1,26 +1,30 @@
 /**
- * Reads the bodies of calls within two limits: of one body, and of all that are being read or answered. A caller has
- * proved nothing before its body is there (the proof is over it), so strangers must not be able to fill the memory.
- * A body that is refused is not kept; what still comes of it is dropped by Node.
+ * Reads request bodies within two size limits: one for each body, and one for the bodies of all requests in progress.
+ * A request's proof covers its body, so the caller is unauthenticated until the whole body has arrived.
+ * The limits keep such callers from exhausting the memory.
+ * A refused body is discarded, and Node.js drops the rest of it as it arrives.
  */
 
 import type { IncomingMessage } from "node:http";
 
-/** The largest heartbeat (200,000 positions) is below it. */
+/** The size limit of one body. The largest heartbeat (200,000 positions) fits. */
 export const MAX_BODY_BYTES = 16 * 1024 * 1024;
 /** The limit for all bodies together: eight of the largest, or one heartbeat of 64 KiB from each node of the largest cluster. */
 const MAX_HELD_BYTES = 128 * 1024 * 1024;
-/** A part of that is for bodies which are not longer: a few large ones, of strangers perhaps, keep no heartbeat out. */
+/**
+ * Bodies up to this size may use a reserved part of `MAX_HELD_BYTES`, so that a few large and possibly unauthenticated requests
+ * cannot crowd out heartbeats.
+ */
 const SMALL_BYTES = 256 * 1024;
 const SMALL_RESERVE_BYTES = 32 * 1024 * 1024;
 
 export type Body =
-  /** `release` gives its bytes back once the call is answered. */
+  /** Call `release` after the reply, to return the body's bytes to the shared budget. */
   | { readonly kind: "read"; readonly bytes: Buffer; readonly release: () => void }
   | { readonly kind: "tooLarge" }
-  /** Others hold too much at the moment. */
+  /** The bodies of other requests have used up the shared budget. */
   | { readonly kind: "busy" }
-  /** The caller left before its end. */
+  /** The caller disconnected before the end of the body. */
   | { readonly kind: "gone" };
 
 export class BodyReader {

@@ -1,4 +1,7 @@
-/** Links between running nodes that stay down. A node that cannot reach a leader answers CLUSTERDOWN for its slots. */
+/**
+ * Detects peer links that stay down although both nodes are running.
+ * A node that cannot reach a leader answers CLUSTERDOWN for that leader's slots.
+ */
 
 import { listSome } from "../../../node/base/text/list-some.ts";
 import type { Finding } from "../../../node/meta/api/findings-api.ts";
@@ -6,7 +9,7 @@ import type { NodeReply, PeerReport } from "../../../node/meta/api/manager-api.t
 import type { NodeId } from "../../../node/meta/ids.ts";
 import { makeFinding } from "../../diagnosis/finding.ts";
 
-/** Longer than DNS caches keep the old address of a restarted pod. */
+/** A link counts as broken after this time, which is longer than DNS caches keep a restarted pod's old address. */
 const BROKEN_LINK_MS = 90_000;
 const MAX_LINKS = 5;
 
@@ -16,7 +19,10 @@ export interface LinkReports {
   readonly readyForMs: (node: NodeId) => number;
 }
 
-/** By the nodes' names. No failover follows while other nodes reach that leader. */
+/**
+ * Lists the broken links to nodes that lead slots, as pairs of node names.
+ * Such a link causes no failover as long as other nodes reach the leader.
+ */
 export function listBrokenLinks(
   members: readonly NodeReply[],
   { peersOf, readyForMs }: LinkReports,

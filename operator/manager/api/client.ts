@@ -1,6 +1,6 @@
 /**
- * The typed client of the managers' API that the CLI and the operator use. It tries the managers in turn. A request that
- * was sent and not answered may go to the next one, because all calls are idempotent: desired state is put whole.
+ * The typed client of the managers' API, used by the CLI and the operator. It tries the managers in order. An unanswered request
+ * may be sent again to the next manager, because all calls are idempotent: desired state is always sent in full.
  */
 
 import { z } from "zod";
@@ -119,11 +119,11 @@ export interface ManagerClientOptions extends CallerOptions {
   /** Base URLs; the first that answers is used until it fails. */
   readonly managers: readonly string[];
   readonly timeoutMs?: number;
-  /** PEM texts, for managers with TLS: their authority, and what they are shown. Absent: plain HTTP. */
+  /** The CA and the client certificate in PEM, for managers that use TLS. If absent, the client uses plain HTTP. */
   readonly tls?: TlsMaterial;
-  /** Reads the cluster's secret again. It is called when a manager does not know the present one, as after a rotation. */
+  /** Reloads the cluster secret. Called when a manager does not know the client's current secret, as after a rotation. */
   readonly rereadSecret?: () => Promise<string>;
-  /** Why `secret` is the read-only token and not the cluster secret, such as a missing right. Refusals end with it. */
+  /** Why `secret` is only the read-only token, such as a missing permission. This text is appended to read-only errors. */
   readonly readOnlyCause?: string;
 }
 
@@ -134,13 +134,19 @@ interface ApiCall {
   readonly signal?: AbortSignal | undefined;
 }
 
-/** A manager that hangs must not keep a person waiting: another one is asked after this. A failover is answered within three. */
+/**
+ * After this time the client tries the next manager, so that a hung manager does not keep the user waiting.
+ * It leaves room for a failover request, which is answered within 3 s.
+ */
 const DEFAULT_TIMEOUT_MS = 4_000;
 const changedSchema = z.object({ clusterId: z.string(), epoch: z.number() });
 const nodePath = (node: string) => `/v1/nodes/${encodeURIComponent(node)}`;
 const tablePath = (name: string) => `/v1/tables/${encodeURIComponent(name)}`;
 
-/** The spec in a form that older managers refuse, and the field that they would drop. Undefined if it needs no such form. */
+/**
+ * Older managers silently drop fields that they do not know. If the spec has such a field, returns that field and a spec with
+ * `slots: 0`, which older managers refuse. Otherwise returns undefined.
+ */
 function guardSpec(spec: RequestedSpec): (FieldLevel & { readonly spec: RequestedSpec }) | undefined {
   const { splitKeys, distribution, ...rest } = spec;
   if (spec.replicaOf) return { field: "replicaOf", level: STANDBY_LEVEL, spec: { ...rest, slots: 0 } };
@@ -156,8 +162,8 @@ export class ManagerClient {
   #preferred = 0;
 
   /**
-   * @param tls certificates that may be renewed, in place of `options.tls`.
-   * @throws OperatingError `BadCertificate` where the texts for TLS are not right.
+   * @param tls a source of renewable certificates, used instead of `options.tls`.
+   * @throws OperatingError `BadCertificate` if the PEM texts are invalid.
    */
   constructor(options: ManagerClientOptions, clock: Clock, tls?: TlsSource) {
     this.#options = { ...options, managers: options.managers.map((url) => url.replace(/\/+$/, "")) };
@@ -169,7 +175,7 @@ export class ManagerClient {
     );
   }
 
-  /** Whether it has only the read-only token. */
+  /** Whether this client has only the read-only token. */
   get isReadOnly(): boolean {
     return isReadOnlyToken(this.#secret.secrets[0] ?? "");
   }
@@ -190,7 +196,7 @@ export class ManagerClient {
     return (await this.#ask({ method: "GET", path: "/v1/nodes" }, z.object({ nodes: z.array(nodeReplySchema) }))).nodes;
   }
 
-  /** With what it holds. @param node id or name. */
+  /** One node, with the tables of which it holds replicas. @param node id or name. */
   node(node: string): Promise<NodeReply> {
     return this.#ask({ method: "GET", path: nodePath(node) }, nodeReplySchema);
   }
@@ -200,7 +206,7 @@ export class ManagerClient {
     return this.#ask({ method: "POST", path: `${nodePath(node)}/drain`, body }, nodeStepReplySchema);
   }
 
-  /** @param node its id: once it is retired its name is free. */
+  /** @param node the node's id. Its name is not reliable, because retiring frees the name for another node. */
   retire(node: string, body: RetireRequest): Promise<NodeStepReply> {
     return this.#ask({ method: "POST", path: `${nodePath(node)}/retire`, body }, nodeStepReplySchema);
   }
@@ -220,7 +226,7 @@ export class ManagerClient {
     return this.#ask({ method: "POST", path: `${nodePath(node)}/restart-batch`, body }, restartBatchReplySchema);
   }
 
-  /** Gives all that a node leads, or one slot, to followers. */
+  /** Fails over one slot, or all slots that a node leads, to followers. */
   failOver(
     target: { readonly node: string } | { readonly table: string; readonly slot: number },
     body: FailoverRequest,
@@ -236,22 +242,22 @@ export class ManagerClient {
     throw new OperatingError("BadReply", "the manager's topology cannot be read by this version of the program");
   }
 
-  /** Changes nothing. */
+  /** Lists the running moves and those that a rebalance would add. Changes nothing. */
   moves(): Promise<MovesReply> {
     return this.#ask({ method: "GET", path: "/v1/moves" }, movesReplySchema);
   }
 
-  /** Has all of `moves` done, also after a cancellation or a failure. */
+  /** Starts all moves that `moves()` lists, including cancelled and failed ones. */
   rebalance(): Promise<MovesReply> {
     return this.#ask({ method: "POST", path: "/v1/moves/rebalance", body: {} }, movesReplySchema);
   }
 
-  /** Takes moves back, and begins none until `rebalance`, a drain, or another placement is declared. */
+  /** Cancels the running moves. No move starts until a `rebalance`, a drain or a change of the declared placement. */
   cancelMoves(): Promise<CancelReply> {
     return this.#ask({ method: "POST", path: "/v1/moves/cancel", body: {} }, cancelReplySchema);
   }
 
-  /** Begins a move. A table whose slots lead together moves as a whole. */
+  /** Starts moving a replica of a slot. A `Together` table moves as a whole. */
   moveSlot(table: string, slot: number, body: MoveSlotRequest): Promise<{ clusterId: string; epoch: number }> {
     return this.#ask({ method: "POST", path: `${tablePath(table)}/slots/${slot}/move`, body }, changedSchema);
   }
@@ -271,8 +277,8 @@ export class ManagerClient {
   }
 
   /**
-   * Managers before 0.3.0 would drop `splitKeys` and create a hash table. Managers before 0.4.0 would drop `replicaOf` and create a
-   * writable table. Both refuse 0 slots, so such tables are sent with that.
+   * Creates or updates a table. Managers before 0.3.0 would drop `splitKeys` and create a hash table. Managers before 0.4.0 would
+   * drop `replicaOf` and create a writable table. Such specs are therefore sent with `slots: 0`, which those managers refuse.
    */
   async putTable(name: string, request: PutTableRequest): Promise<{ clusterId: string; epoch: number }> {
     await this.#guardExpiries(request.spec);
@@ -287,7 +293,10 @@ export class ManagerClient {
     }
   }
 
-  /** Managers of 0.4.0 would drop the field, and promote the table with other expiries. */
+  /**
+   * Refuses `promote.expiries` if the feature level is too low. Managers of 0.4.0 would drop the field, and promote the table
+   * with the wrong expiries.
+   */
   async #guardExpiries({ replicaOf }: RequestedSpec): Promise<void> {
     if (replicaOf?.promote?.expiries === undefined || (await this.status()).featureLevel >= EXPIRIES_FIELD.level)
       return;
@@ -304,7 +313,7 @@ export class ManagerClient {
     return this.#ask({ method: "POST", path, body }, changedSchema);
   }
 
-  /** For a member of the metadata store whose volume is empty. */
+  /** Replaces an etcd member whose volume is empty. */
   replaceMember(name: string, request: ReplaceMemberRequest): Promise<ReplaceMemberReply> {
     const path = `/v1/etcd/members/${encodeURIComponent(name)}/replace`;
     return this.#ask({ method: "POST", path, body: request }, replaceMemberReplySchema);
@@ -320,12 +329,15 @@ export class ManagerClient {
     return this.#ask({ method: "POST", path: `${tablePath(table)}/standby`, body, signal }, standbyReplySchema);
   }
 
-  /** Repeat it until it is answered. `NotFound` also means that the managers are older than 0.5.0. */
+  /**
+   * Asks whether a standby can be promoted at a given backup or time. Poll until the replicator has answered.
+   * `NotFound` can also mean that the managers are older than 0.5.0.
+   */
   checkPromotion(table: string, body: PromotionMoment): Promise<MomentCheck> {
     return this.#ask({ method: "POST", path: `${tablePath(table)}/standby/check`, body }, momentCheckSchema);
   }
 
-  /** Requests a named backup that is not held. The same `id` again returns its present state. */
+  /** Requests a named backup that is not held. Repeating the request with the same `id` returns the backup's current state. */
   createBackup(body: BackupRequest): Promise<NamedBackup> {
     return this.#ask({ method: "POST", path: "/v1/backups", body }, namedBackupSchema);
   }
@@ -354,7 +366,7 @@ export class ManagerClient {
     return this.#watch(`${tablePath(name)}/slots`, slotsReplySchema, { what: "a table's slots" });
   }
 
-  /** The positions cover every write that was acknowledged before the call. */
+  /** The last log position of each slot of a table. The positions cover every write acknowledged before the call. */
   logEnds(name: string): Promise<LogEndsReply> {
     return this.#watch(`${tablePath(name)}/log-ends`, logEndsReplySchema, { what: "log positions", since: "0.6.0" });
   }
@@ -364,7 +376,7 @@ export class ManagerClient {
     return this.#watch(`${tablePath(name)}/keys`, keysReplySchema, { what: "hot and large keys" });
   }
 
-  /** Names and rules, also of the users that ACL SETUSER created. */
+  /** The names and ACL rules of a table's users, including users created by ACL SETUSER. */
   tableUsers(name: string): Promise<UsersReply> {
     return this.#watch(`${tablePath(name)}/users`, usersReplySchema, { what: "the rules of users", since: "0.4.0" });
   }
@@ -373,7 +385,7 @@ export class ManagerClient {
     return this.#watch(`${tablePath(name)}/ranges`, rangesReplySchema, { what: "ranges or propose split keys" });
   }
 
-  /** Changes nothing. Each call has the nodes draw a sample, unless they have just done so. */
+  /** Proposes split keys, and changes nothing. Each call makes the nodes sample their keys, unless they have just done so. */
   proposeSplitKeys(name: string, { count, by }: ProposalQuery): Promise<ProposalReply> {
     const query = new URLSearchParams({ by, ...(count && { count: String(count) }) });
     return this.#watch(`${tablePath(name)}/split-keys?${query}`, proposalReplySchema, {
@@ -390,12 +402,12 @@ export class ManagerClient {
     return this.#watch(query.size === 0 ? "/v1/events" : `/v1/events?${query}`, eventsReplySchema, { what: "events" });
   }
 
-  /** Changes nothing. @param node id or name. */
+  /** Shows what `handOver` would do, and changes nothing. @param node id or name. */
   previewHandOver(node: string): Promise<HandOverPreview> {
     return this.#watch(`${nodePath(node)}/hand-over/preview`, handOverPreviewSchema, { what: "previews" });
   }
 
-  /** Changes nothing. @param node id or name. */
+  /** Shows what `drain` would do, and changes nothing. @param node id or name. */
   previewDrain(node: string): Promise<DrainPreview> {
     return this.#watch(`${nodePath(node)}/drain/preview`, drainPreviewSchema, { what: "previews" });
   }
@@ -409,7 +421,7 @@ export class ManagerClient {
     this.#caller.close();
   }
 
-  /** A call that came with version `since`. @throws OperatingError `ManagerTooOld` where the manager does not know its path. */
+  /** Sends a GET to a route that was added in version `since`. @throws OperatingError `ManagerTooOld` if the manager is older. */
   async #watch<T>(
     path: string,
     schema: z.ZodType<T>,
@@ -418,7 +430,7 @@ export class ManagerClient {
     try {
       return await this.#ask({ method: "GET", path }, schema);
     } catch (error) {
-      // An unknown path and an unknown table have the same code, so the manager's version decides.
+      // An unknown route and an unknown table both return `NotFound`. The manager's version distinguishes them.
       if (codeOf(error) !== "NotFound" || !(await this.#isOlderThan(since))) throw error;
       const text = `managers before version ${since} cannot show ${what}: upgrade the cluster (docs/operations/upgrade.md)`;
       throw new OperatingError("ManagerTooOld", text, { cause: error });
@@ -442,7 +454,7 @@ export class ManagerClient {
         throw new OperatingError(code, `${message}\n${readOnlyCause}`, { data, cause: error });
       if (code !== "ManagerUnproven") throw error;
       await this.#secret.reread();
-      // A reply without proof does not show that a change was not made.
+      // Retry only a GET: a change may have been applied even though its reply had no valid proof.
       if (this.#secret.secrets[0] === used || call.method !== "GET") throw error;
       return this.#askInTurn(call, schema);
     }
@@ -477,7 +489,7 @@ export class ManagerClient {
         else throw error;
       }
     }
-    // One manager's reason says more than the silence of the others.
+    // A 503 from one manager is more informative than the connection errors of the others.
     if (refusal !== undefined) return readReply(refusal, schema);
     if (tooOld !== undefined) throw tooOld;
     const why = failure === undefined ? "" : `: ${messageOf(failure)}`;

@@ -1,4 +1,4 @@
-/** Gives the diagnosis what only the leading manager knows: its own findings, and which nodes hold each table. */
+/** Runs the diagnosis with the facts that only the leading manager has: its own findings, and which nodes hold each table. */
 
 import type { Finding } from "../../../node/meta/api/findings-api.ts";
 import type { NodeReply } from "../../../node/meta/api/manager-api.ts";
@@ -14,7 +14,7 @@ import type { LeaderSession } from "../leader-session.ts";
 import { findPlacementFaults } from "../moves/core/placement-findings.ts";
 import { findBrokenLinks, type LinkReports } from "./broken-links.ts";
 
-/** What an answer is made from. */
+/** The session, cluster state and time on which a diagnosis is based. */
 interface Moment {
   readonly session: LeaderSession;
   readonly state: ClusterState;
@@ -71,7 +71,7 @@ function reportTable({ session, state, wallMs }: Moment, id: TableId): Finding[]
   return [...ofConsensus, ...findPlacementFaults(state, record, wallMs)];
 }
 
-/** By the name of each member that holds a replica. */
+/** Maps the name of each member that holds a replica of the table to the number of the table's slots that it leads. */
 function countLeads(state: ClusterState, table: TableId): Map<string, number> {
   const leads = new Map<NodeId, number>();
   for (const { replicas, leader } of state.assignments.get(table) ?? []) {

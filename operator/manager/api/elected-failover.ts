@@ -1,7 +1,8 @@
 /**
- * What `pika failover` does to the slots of consistent tables. Their replicas elect by themselves, so it can only ask a live leader
- * to hand over,
- * replace a lost majority where the caller accepts the loss, or replace a former leader that a first election waits for.
+ * `pika failover` for the slots of consistent tables. Their replicas elect leaders by themselves, so the command can only:
+ * - ask a live leader to hand over,
+ * - replace a lost majority, if the caller accepts data loss, or
+ * - replace a former leader that a slot's first election is waiting for.
  */
 
 import { present } from "../../../node/base/assert.ts";
@@ -25,9 +26,12 @@ export type FailoverOutcome = Pick<FailoverReply, "moved" | "left" | "reason" | 
 const LOOK_MS = 25;
 
 export class ElectedFailover {
-  /** As they were when the caller asked: those that the node must give up, and those of its slots that cannot elect a leader. */
+  /**
+   * The affected slots at the time of the request: those that the node must stop leading, and those of its slots that cannot
+   * elect a leader.
+   */
   readonly slots: readonly PlacedSlot[];
-  /** The caller accepts a loss, and a majority is missing. A node that can be reached then keeps the slots that it leads. */
+  /** Whether a slot has lost its majority and the caller accepts data loss. A reachable node then keeps the slots that it leads. */
   readonly isRecovery: boolean;
   readonly #stuck: readonly PlacedSlot[];
   readonly #session: LeaderSession;
@@ -47,7 +51,7 @@ export class ElectedFailover {
     this.slots = this.isRecovery && view.isAlive(node) && !view.isAbsent(node) ? this.#stuck : meant;
   }
 
-  /** The change that the request makes at once. */
+  /** Applies the immediate part of the request: names successors, and replaces lost majorities if data loss is accepted. */
   begin(state: ClusterState): ClusterState {
     if (this.slots.length === 0) return state;
     const { acceptsLoss, to } = this.#replacement;
@@ -86,13 +90,16 @@ export class ElectedFailover {
         const majorities = this.isRecovery ? this.#countMajorities(state) : undefined;
         return { moved: this.slots.length - left.length, left: left.length, reason, majorities };
       }
-      // Right after another change of leaders, followers have not reported their new streams yet.
+      // Retry naming successors: right after another leader change, followers have not reported their new streams yet.
       if (this.#ask(state) !== state) await session.step((current) => ({ ok: true, state: this.#ask(current) }));
       await delay(session.clock, LOOK_MS);
     }
   }
 
-  /** A slot whose voters came back in time has elected by itself, and is in neither count. */
+  /**
+   * Counts the lost majorities that were replaced and those still missing.
+   * A slot whose voters came back and elected a leader is in neither count.
+   */
   #countMajorities(state: ClusterState): FailoverOutcome["majorities"] {
     const replaced = this.#stuck.filter(
       ({ table, index, slot }) => (state.assignments.get(table)?.[index]?.term ?? 0) >= slot.term + TERM_LEAP,
@@ -106,7 +113,7 @@ export class ElectedFailover {
     return nameSuccessors(state, { slots, to }, this.#session.leadership.viewOf(state));
   }
 
-  /** The slots, as they are now, that have no new leadership yet. */
+  /** The current assignments of those `slots` that have not failed over yet. */
   #listLeft(state: ClusterState, slots = this.slots): PlacedSlot[] {
     return slots.flatMap(({ table, index, slot: before }) => {
       const slot = state.assignments.get(table)?.[index];
@@ -138,7 +145,10 @@ export class ElectedFailover {
   }
 }
 
-/** A voter that only the manager misses may still be part of a majority, so it counts as alive. */
+/**
+ * Extends `view` so that a node also counts as alive if its peers reach it.
+ * A voter that only the manager cannot reach may still be part of a majority.
+ */
 function withHearsay(state: ClusterState, view: FailoverView): Observations {
   const peers = [...state.nodes.keys()].filter(view.isAlive).flatMap((node) => view.reportOf(node)?.peers ?? []);
   const reached = new Set<NodeId>(peers.filter((peer) => !isTroubled(peer)).map(({ node }) => node));

@@ -1,4 +1,4 @@
-/** The calls that ask the nodes, and the time line (node/meta/api/insight-api.ts). */
+/** Handles the API calls that query the nodes, and the call for the timeline (node/meta/api/insight-api.ts). */
 
 import { BACKUP_POSITIONS_LEVEL } from "../../../node/meta/api/backup-moment.ts";
 import {
@@ -31,7 +31,7 @@ import { listRunningMoves } from "./move-steps.ts";
 
 export type WaitingCall = Question & { readonly signal: AbortSignal };
 
-/** What the nodes answered, and the cluster as it is after the wait for them. */
+/** The nodes' answers to one query, with the cluster state after they arrived. */
 interface Survey<Kind extends NodeQuestion["kind"]> {
   readonly state: ClusterState;
   readonly conditions: ReadonlyMap<NodeId, NodeCondition>;
@@ -75,7 +75,7 @@ function describeNode({ session }: Question, { state, conditions, answers }: Sur
   return {
     id,
     name: nameOf(state, id),
-    // Released clients know no other states. `GET /v1/nodes` says what blocks the node.
+    // Released clients do not know the state "busy". `GET /v1/nodes` shows why a node is busy.
     state: condition === "busy" ? "up" : condition,
     traffic: counted === undefined ? null : new TrafficSum().add(counted.total, counted.elapsedMs).traffic,
     memoryBytes: load?.memoryBytes ?? null,
@@ -135,7 +135,7 @@ export async function answerKeys(call: WaitingCall, name: string): Promise<ApiRe
   return answer({ table: name, ...joinKeyLists(answers), missing: survey.missing } satisfies KeysReply);
 }
 
-/** Every node is asked, since a command is noted where its client is connected. */
+/** Queries every node, because a slow command is recorded on the node that its client is connected to. */
 export async function answerSlowCommands(call: WaitingCall, name: string): Promise<ApiReply> {
   const table = findTable(call.state, name)?.table.id;
   if (table === undefined) return noTable(name);
@@ -167,7 +167,7 @@ export async function answerInsightPoll(call: WaitingCall, node: NodeId): Promis
   return answer(await call.session.insight.relay.poll(node, call.signal));
 }
 
-/** Undefined where too many other questions are open. */
+/** Sends a question to `nodes` and collects their answers. Returns undefined if too many other questions are pending. */
 export async function askNodes<Kind extends NodeQuestion["kind"]>(
   call: WaitingCall,
   question: NodeQuestion & { readonly kind: Kind },

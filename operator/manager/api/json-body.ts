@@ -1,21 +1,21 @@
 /**
- * Reads the JSON of a call. How deep it is nested is looked at first: a few megabytes of brackets take the parser
- * more than a second, in which the manager would renew no lease and answer nobody.
+ * Parses a request's JSON body. The nesting depth is checked first: parsing a few megabytes of brackets takes more than a second,
+ * during which the manager could not renew leases or answer requests.
  */
 
 import { messageOf } from "../../../node/base/errors.ts";
 
-/** The API's own bodies are nested half as deep at most. */
+/** At least twice the nesting depth of any valid request. */
 export const MAX_JSON_DEPTH = 16;
 
-/** Bytes that are no UTF-8 are refused, not replaced. */
+/** Invalid UTF-8 is refused instead of being replaced. */
 const UTF8 = new TextDecoder("utf-8", { fatal: true });
 
 export type JsonBody =
   | { readonly ok: true; readonly value: unknown }
   | { readonly ok: false; readonly message: string };
 
-/** The value that the body's bytes stand for, or what is wrong with them. */
+/** Returns the parsed value, or a message that says why the body is invalid. */
 export function parseJsonBody(body: Buffer): JsonBody {
   if (isDeeperThan(body, MAX_JSON_DEPTH)) {
     return { ok: false, message: `the body's JSON is nested more than ${MAX_JSON_DEPTH} deep` };

@@ -1,4 +1,4 @@
-/** The steps by which people and stopping nodes change who leads: hand-over and failover. */
+/** The API calls by which users and stopping nodes change the leaders of slots: hand-over and failover. */
 
 import { present } from "../../../node/base/assert.ts";
 import { delay } from "../../../node/base/clock.ts";
@@ -28,10 +28,10 @@ import type { Question } from "./answers.ts";
 import { type ApiReply, answer, fault } from "./api-reply.ts";
 import { ElectedFailover, type FailoverOutcome } from "./elected-failover.ts";
 
-/** How long a caller waits for a failover. It is below the time for which clients wait for a reply. */
+/** How long a failover request waits for the outcome. It is below the API client's timeout. */
 const FAILOVER_WAIT_MS = 3000;
 const LOOK_MS = 25;
-/** For this long, the spread of leaders leaves a slot where a person has put it. */
+/** After a manual failover, leader balancing leaves the slot alone for this long. */
 const CHOSEN_MS = 10 * 60 * 1000;
 
 export function levelFault({ settings }: ClusterState): ApiReply | undefined {
@@ -49,14 +49,14 @@ export async function answerHandOver(
   if (node === undefined) return fault("NotFound", `there is no node ${name}`);
   const refusal = levelFault(state);
   if (refusal !== undefined) return refusal;
-  // Callers ask again and again, and each step plans over all slots.
+  // Callers poll this route, and each `step` plans over all slots, so run a step only if the request changes the node.
   const apply = (current: ClusterState) => session.restarts.applyRequest(current, node, request);
   if (relieveNode(state, node, request) !== state)
     await session.step((current) => ({ ok: true, state: apply(current) }));
   else if (session.restarts.has(node)) await session.change(apply);
   const now = session.state ?? state;
   const view = session.leadership.viewOf(now);
-  // A manager that was just elected has not heard the followers yet.
+  // A newly elected manager has had no heartbeat from the followers yet, so count such nodes as alive.
   const { unheard } = session;
   const isAlive = (one: NodeId) => view.isAlive(one) || unheard.includes(one);
   const reply: HandOverReply = {
@@ -94,7 +94,10 @@ export async function answerSlotFailover(
   return await failOver(question, { node, only: { table: table.id, index } }, request);
 }
 
-/** A leader that can be reached hands over and loses nothing, unless the request is about a lost majority. Any other is replaced. */
+/**
+ * A reachable leader hands over without data loss, unless the request is to recover a lost majority.
+ * An unreachable leader is replaced.
+ */
 async function failOver(
   { session, state }: Question,
   target: Replacement,
@@ -135,7 +138,7 @@ async function failOver(
   return answer(reply);
 }
 
-/** Waits for the slots of asynchronous tables. `state` and `view` are from before the request's step. */
+/** Waits until the slots of asynchronous tables have failed over. `state` and `view` are from before the request was applied. */
 async function replaceLeader(
   session: LeaderSession,
   replacement: Replacement,
@@ -167,7 +170,10 @@ async function replaceLeader(
   return { moved, left: left.length, ...(left.length > 0 && { reason }) };
 }
 
-/** Where a loss is accepted, a leader that waits to hear enough replicas begins without them. */
+/**
+ * Names successors for the slots of a reachable leader. If data loss is accepted, a leader that is still waiting for other
+ * replicas starts serving without them.
+ */
 function askLeader(state: ClusterState, replacement: Replacement, view: FailoverView): ClusterState {
   const slots = slotsToReplace(state, replacement);
   const waiting = slots.filter(({ slot }) => replacement.acceptsLoss && !isLed(slot, view));
@@ -185,7 +191,7 @@ async function waitForChange(session: LeaderSession, replacement: Replacement): 
     const slots = slotsToReplace(state, replacement);
     const isAsked = !leadership.requested.has(replacement);
     if (slots.every(({ slot }) => isAsked && slot.acceptsLoss) || clock.monotonicMs() >= untilMs) return state;
-    // Right after another change of leaders, followers have not reported their new streams yet.
+    // Retry naming successors: right after another leader change, followers have not reported their new streams yet.
     const name = (current: ClusterState) =>
       nameSuccessors(
         current,

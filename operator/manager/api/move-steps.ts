@@ -1,4 +1,4 @@
-/** The calls by which people see and steer moves. */
+/** The API calls that list, start and cancel replica moves. */
 
 import type { CancelReply, MoveSlotRequest, MovesReply, ShownMove } from "../../../node/meta/api/moves-api.ts";
 import type { NodeId } from "../../../node/meta/ids.ts";
@@ -32,7 +32,7 @@ export function answerMoves(question: Question): ApiReply {
   return answer({ ...moves, summary } satisfies MovesReply);
 }
 
-/** The first thousand of the moves of these slots. */
+/** Describes the running moves of the given slots, up to `MAX_SHOWN`. */
 export function listRunningMoves(
   question: Pick<Question, "session" | "state">,
   moving: readonly PlacedSlot[],
@@ -56,7 +56,7 @@ function describeRunningMove({ session, state }: Pick<Question, "session" | "sta
   };
 }
 
-/** The moves that run in a state, those that a rebalance would add, and what is in their way. */
+/** The running moves, the moves that a rebalance would add, and their blockers. */
 export function describeMoves(
   question: Pick<Question, "session" | "state">,
 ): Omit<MovesReply, "summary"> & Pick<MovePlan, "obstacles"> {

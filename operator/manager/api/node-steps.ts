@@ -1,4 +1,4 @@
-/** The imperative steps of nodes, as calls of the API: the step, and the node as it is after it. */
+/** The API calls that drain and retire a node. Each applies the change and returns the updated node. */
 
 import type { ErrorReply } from "../../../node/base/auth/error-reply.ts";
 import type { DrainRequest, NodeStepReply, RetireRequest } from "../../../node/meta/api/node-steps-api.ts";
@@ -36,7 +36,7 @@ export async function answerRetire(question: Question, idOrName: string, request
   return reply;
 }
 
-/** A damaged node asks again by itself, so a refusal that passes must not send a person to do anything. */
+/** A damaged node retries its request by itself, so the text for a transient refusal must not ask the user to act. */
 function explainRefusal({ error }: ErrorReply): string {
   const isPassing = error.code === "NodeAlive" || error.code === "EpochChanged";
   return isPassing ? "the manager decides within a few seconds" : error.message;
@@ -52,7 +52,7 @@ async function step(
   const refusal = await session.step(change);
   if (refusal) return fault(refusal.code, refusal.message);
   const state = session.state ?? question.state;
-  // By its id: a retired node is no longer found by its name.
+  // Look the node up by id, because a retired node cannot be found by name.
   const node = describeOneNode({ ...question, state }, known?.id ?? idOrName);
   if (node === undefined) return fault("NotFound", `there is no node ${idOrName}`);
   const reply: NodeStepReply = { clusterId: state.clusterId, epoch: state.epoch, node };

@@ -6,7 +6,7 @@ import { PROOF_HEADERS } from "../../../node/base/auth/request-proof.ts";
 import type { Route } from "./routes/route.ts";
 import { ROUTES } from "./routes.ts";
 
-/** The document; the same for every manager of one version. */
+/** Builds the OpenAPI document, which is the same for all managers of one version. */
 export function makeOpenApi(programVersion: string): object {
   const paths: Record<string, Record<string, object>> = {};
   for (const route of ROUTES) {

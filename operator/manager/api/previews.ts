@@ -1,4 +1,4 @@
-/** What a hand-over or a drain would do. Each runs the pure plans of the real step on a state that is never committed. */
+/** Previews of a hand-over and of a drain. Each runs the real operation's pure planners on a state that is never committed. */
 
 import type { DrainPreview, HandOverPreview } from "../../../node/meta/api/insight-api.ts";
 import type { NodeId } from "../../../node/meta/ids.ts";

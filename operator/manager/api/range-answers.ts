@@ -89,7 +89,10 @@ function listLeaders(slots: readonly SlotAssignment[] = []): NodeId[] {
   return [...new Set(slots.flatMap((slot) => leaderNodeOf(slot) ?? []))];
 }
 
-/** Down to one of four steps between two powers of two, so that callers of a growing table still share one question. */
+/**
+ * Rounds down to one of four steps between consecutive powers of two.
+ * Concurrent requests about a growing table then produce the same question, and share the nodes' answers.
+ */
 function coarsen(figure: number): number {
   const step = 2 ** Math.max(0, Math.floor(Math.log2(figure)) - 2);
   return step * Math.floor(figure / step);

@@ -1,7 +1,7 @@
 /**
- * What a caller with the read-only token gets. The manager that receives the call enforces this, because it passes calls on
- * to the leader with the cluster secret.
- * Invariant: a reply has only the fields of its route's schema, so a field of a newer leader cannot pass unseen.
+ * Restricts and redacts the replies to callers with the read-only token.
+ * The manager that receives a call must enforce this, because it forwards calls to the leader with the cluster secret.
+ * Invariant: a reply has only the fields of its route's schema, so a field added by a newer leader cannot escape redaction.
  */
 
 import type { SlowCommandsReply } from "../../../node/meta/api/insight-api.ts";
@@ -9,10 +9,10 @@ import type { ClusterReply, TableReply } from "../../../node/meta/api/manager-ap
 import { type ApiReply, answer, fault } from "./api-reply.ts";
 import type { Route } from "./routes/route.ts";
 
-/** It replaces each hash, so that a reader still sees whether there is a password. */
+/** A placeholder for each password hash, so that a read-only caller still sees whether a password is set. */
 const HIDDEN_HASH = "0".repeat(64);
 
-/** @param ask answers the call as it would for the cluster secret. */
+/** @param ask produces the unredacted reply that a caller with the cluster secret would get. */
 export async function answerReadOnly(route: Route, ask: () => Promise<ApiReply>): Promise<ApiReply> {
   const { readOnly, method, path } = route;
   if (readOnly === "refused") {
@@ -48,7 +48,7 @@ export function redactTable(reply: TableReply): TableReply {
   return { ...reply, spec: { ...spec, passwordHashes: hideHashes(spec.passwordHashes), ...(users && { users }) } };
 }
 
-/** Keeps each command's name. Its arguments are keys and values. */
+/** Keeps only each command's name, because its arguments contain keys and values. */
 export function redactSlowCommands(reply: SlowCommandsReply): SlowCommandsReply {
   return { ...reply, commands: reply.commands.map((command) => ({ ...command, args: command.args.slice(0, 1) })) };
 }

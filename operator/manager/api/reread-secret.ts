@@ -1,10 +1,10 @@
-/** The cluster's secret of a client that runs for long, such as the console, and so can outlive a rotation. */
+/** A reloadable cluster secret for long-running clients, such as the console, which can outlive a secret rotation. */
 
 import { type SecretSource, secretsOf } from "../../../node/base/auth/cluster-secret.ts";
 import type { Clock } from "../../../node/base/clock.ts";
 import { OperatingError } from "../../../node/base/errors.ts";
 
-/** A read can be a call of kubectl. */
+/** The minimum time between reloads, because each may run kubectl. */
 const MIN_INTERVAL_MS = 5000;
 
 export class RereadSecret implements SecretSource {
@@ -23,7 +23,7 @@ export class RereadSecret implements SecretSource {
     return secretsOf(this.#secret);
   }
 
-  /** Keeps the present secret if none can be read. */
+  /** Reloads the secret. Keeps the current secret if that fails. */
   reread(): Promise<void> {
     const atMs = this.#clock.monotonicMs();
     if (!this.#last || atMs - this.#last.atMs >= MIN_INTERVAL_MS) this.#last = { atMs, done: this.#readNow() };

@@ -38,7 +38,7 @@ export async function answerRestartBatch(
     return batch.nodes.length === 0 ? current : session.restarts.reserve(current, [first, ...batch.nodes]);
   });
   const { nodes, stayingCount, waiting } = present(batch, "the batch of a committed change");
-  // The hand-overs begin now, and not with the next tick.
+  // Plan now, so that the hand-overs do not wait for the next tick.
   if (nodes.length > 0) void session.plan();
   const limits = [...Map.groupBy(waiting.values(), (limit) => limit)].map(
     ([limit, { length }]) => `${LIMITS[limit]} (${length})`,
@@ -54,7 +54,10 @@ export async function answerRestartBatch(
   return answer(reply);
 }
 
-/** A node that has just come back serves once all peers have a link to it, which is also what the operator waits for. */
+/**
+ * The view from which a batch is chosen. A restarted node counts as serving only once all peers have a link to it.
+ * The operator waits for the same condition.
+ */
 function viewOf(session: LeaderSession, state: ClusterState): BatchView {
   const view = session.leadership.viewOf(state);
   const reports = memberIds(state).flatMap((node) => (view.isAlive(node) ? (view.reportOf(node)?.peers ?? []) : []));

@@ -1,4 +1,4 @@
-/** The PKRESTORE commands that nodes relay (node/meta/api/backup-api.ts). Each may be repeated. */
+/** Handles the PKRESTORE commands that nodes relay (node/meta/api/backup-api.ts). Each is safe to retry. */
 
 import { delay } from "../../../node/base/clock.ts";
 import {
@@ -26,7 +26,7 @@ import { type ApiReply, answer, fault, faultOf } from "./api-reply.ts";
 
 type WaitingCall = Question & { readonly signal: AbortSignal };
 
-/** A step waits at most twice so long for heartbeats. */
+/** The timeout of one wait for heartbeats. A restore step waits at most twice. */
 const NODE_WAIT_MS = 1500;
 const POLL_MS = 25;
 
@@ -40,7 +40,8 @@ export async function answerRestoreStep(call: WaitingCall, step: RestoreStep): P
   const refusal = await findRefusal(call, record, step);
   if (refusal !== undefined) return refusal;
   if (step.action === "report" && step.progress) session.backups.noteRestore(record, step.progress);
-  // The table must open with its final count of keys. The last heartbeats have an earlier one, with the journal.
+  // Wait for fresh heartbeats, so that the table opens with its final key count.
+  // The previous heartbeats have an older count, which includes the restore's journal.
   if (step.action === "end" && record.table.isRestoring) await waitForHeartbeats(call);
   const change = changeOf(step, Math.round(call.wallMs));
   const next = change ? await session.change((current) => withRestoreStep(current, step.table, change)) : state;
@@ -52,7 +53,10 @@ export async function answerRestoreStep(call: WaitingCall, step: RestoreStep): P
   return answer(awaitsRestore(changed) ? { ...reply, isDeclared: true } : reply);
 }
 
-/** The table gets a new id, so the step is repeated under that. It then only waits for the nodes. */
+/**
+ * Gives the table the source's hash seed. That changes the table's id, so a retry arrives with the new id and only waits for the
+ * nodes.
+ */
 async function answerSeed(call: WaitingCall, record: TableRecord, source: SeedSource | undefined): Promise<ApiReply> {
   const { session, state } = call;
   const { id, name, hashSeed } = record.table;
@@ -107,7 +111,10 @@ async function findRefusal(call: WaitingCall, record: TableRecord, step: Restore
   return fault("RestoreRefused", `table ${name} was created with spec.restore, so ${remedy}`);
 }
 
-/** It counts with heartbeats that arrive after the call, so that it knows of a write or a FLUSHALL just before. */
+/**
+ * Refuses a restore into a table that has keys. The count comes from heartbeats that arrive after the request, so it reflects a
+ * write or a FLUSHALL just before.
+ */
 async function refuseIfFilled(call: WaitingCall, { table }: TableRecord): Promise<ApiReply | undefined> {
   const { session } = call;
   const isFresh = await waitForHeartbeats(call);
@@ -124,12 +131,12 @@ async function refuseIfFilled(call: WaitingCall, { table }: TableRecord): Promis
   return fault("ManagerSettling", `not all slots of table ${table.name} have reported whether they have keys`);
 }
 
-/** Whether every live node has sent a heartbeat after the call in time. */
+/** Waits until every live node has sent a heartbeat since the request arrived. Returns false on timeout. */
 function waitForHeartbeats(call: WaitingCall): Promise<boolean> {
   return waitForNodes(call, ({ lastHeardMs }) => lastHeardMs > call.nowMs);
 }
 
-/** Whether all live nodes came to meet the condition in time. */
+/** Waits until the last heartbeat of every live node satisfies `isMet`. Returns false on timeout or abort. */
 async function waitForNodes(
   { session, state, signal }: WaitingCall,
   isMet: (heard: NodeObservation) => boolean,

@@ -1,6 +1,6 @@
 /**
- * The API as one table: method, path, schemas, and what answers. The server, the OpenAPI document and the tests read
- * it; a call that is not in it is 404.
+ * The API's route table: method, path, schemas and handler. The server, the OpenAPI document and the tests all read this table.
+ * Any other path gets 404.
  */
 
 import { BACKUP_ROUTES } from "./routes/backup-routes.ts";
@@ -29,7 +29,7 @@ export type RouteMatch =
 export function matchRoute(method: string, path: string): RouteMatch {
   const segments = path.split("/");
   const allowed: string[] = [];
-  // A segment without parameter wins over one with: /v1/nodes/register is no node of that name.
+  // The first match wins, and literal paths come first: /v1/nodes/register does not mean a node named "register".
   for (const candidate of ROUTES) {
     const params = matchPath(candidate.path.split("/"), segments);
     if (params === undefined) continue;

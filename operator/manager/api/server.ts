@@ -1,8 +1,8 @@
 /**
- * The manager's HTTP server: reads requests, checks proofs, finds routes, passes on what only the leader can answer,
- * and proves replies. The routes are in routes.ts, and the rules for the read-only token in read-only.ts.
- * With TLS, a caller with an invalid certificate is refused. One without a certificate is accepted, since people have none.
- * Limits: bodies (body-reader.ts), 16 KiB of headers (Node's limit), requests of 60 s, 2,048 connections.
+ * The manager's HTTP server. It reads requests, checks their proof of the cluster secret, routes them or forwards them to the
+ * leader, and adds a proof to each reply. The routes are in routes.ts, and the rules for the read-only token in read-only.ts.
+ * With TLS, a caller with an invalid certificate is refused. A caller without one is accepted, because human users have none.
+ * Limits: body sizes (body-reader.ts), 16 KiB of headers (Node's limit), 60 s for a request, 2,048 connections.
  */
 
 import type { IncomingMessage, Server, ServerResponse } from "node:http";
@@ -45,7 +45,7 @@ export interface ApiServerOptions {
   readonly programVersion: string;
 }
 
-/** A call as it is passed on to the leader. */
+/** A request that is forwarded to the leading manager. */
 export interface PassedCall {
   readonly method: string;
   readonly path: string;
@@ -60,25 +60,25 @@ export interface ApiServerDeps {
   readonly metrics: Metrics;
   /** The session while this manager leads. */
   readonly session: () => LeaderSession | undefined;
-  /** Asks the leader; undefined where none is known. */
+  /** Forwards a request to the leader. Returns undefined if no leader is known. */
   readonly passOn: (call: PassedCall) => Promise<{ status: number; body: Buffer } | undefined>;
-  /** Aborts at the next change of who leads. */
+  /** Returns a signal that aborts when the leading manager next changes. */
   readonly leaderChange: () => AbortSignal;
   /** Why this manager is not ready; undefined when it is. */
   readonly unreadyReason: () => string | undefined;
   /** Why the metadata store cannot be reached; undefined while it answers. */
   readonly storeFault: () => string | undefined;
-  /** What callers are shown and known by, once it is started; undefined: plain HTTP. */
+  /** The server's certificate and the CA for verifying callers, first read at `start`. Undefined means plain HTTP. */
   readonly tls?: TlsSource | undefined;
 }
 
-/** A call that a manager passes on carries it, so that none goes round in a circle. */
+/** This header marks a forwarded request, which is never forwarded again. That prevents loops. */
 export const PASSED_ON_HEADER = "pika-passed-on";
 
 const REQUEST_TIMEOUT_MS = 60_000;
-/** A call that finds no leader waits so long for one. That covers a hand-over between managers. */
+/** How long a request waits for a leader if there is none. This covers a hand-over between managers. */
 const LEADER_WAIT_MS = 500;
-/** How long a stop waits for calls that are being answered. */
+/** How long `stop` waits for requests in flight. */
 const DRAIN_MS = 1000;
 const MAX_CONNECTIONS = 2048;
 const NODE_POLLS = ["/v1/verify/poll", "/v1/insight/poll"];
@@ -110,7 +110,7 @@ export class ApiServer implements Service {
   readonly #bodies = new BodyReader();
   readonly #requests;
   readonly #stopping = new AbortController();
-  /** Made once: anybody may ask for it. */
+  /** The OpenAPI document. It is cached because unauthenticated callers can request it. */
   #openApi: ApiReply | undefined;
 
   constructor(options: ApiServerOptions, deps: ApiServerDeps) {
@@ -124,12 +124,12 @@ export class ApiServer implements Service {
     });
   }
 
-  /** The port that it listens on; 0 before `start`. */
+  /** The port that the server listens on, or 0 before `start`. */
   get port(): number {
     return (this.#server?.address() as AddressInfo | null)?.port ?? 0;
   }
 
-  /** @throws OperatingError `ListenFailed` when the address cannot be had. */
+  /** @throws OperatingError `ListenFailed` if the address cannot be bound. */
   start(): Promise<void> {
     const { host, port } = this.#options;
     const { promise, resolve, reject } = Promise.withResolvers<void>();
@@ -153,7 +153,8 @@ export class ApiServer implements Service {
     server.close(() => resolve());
     const timer = this.#deps.clock.after(DRAIN_MS, () => {
       server.closeAllConnections();
-      // That leaves out callers in the middle of a TLS handshake, and one whose pod is gone never finishes it.
+      // Stop waiting: `closeAllConnections` misses connections in a TLS handshake, and a caller whose pod is gone never finishes
+      // its handshake.
       resolve();
     });
     await promise;
@@ -199,7 +200,7 @@ export class ApiServer implements Service {
     const isQuestion = incoming.method === "GET" || incoming.method === "HEAD";
     if (isQuestion && (await this.#serveOpen(path, outgoing))) return;
     if (incoming.headers[PROOF_HEADERS.proof] === undefined) {
-      // Nothing of a stranger's body is kept.
+      // Refuse an unauthenticated request without buffering its body.
       send(outgoing, fault("ProofMissing", FAULT_TEXTS.ProofMissing));
       return;
     }
@@ -233,7 +234,8 @@ export class ApiServer implements Service {
       book: this.#book,
     });
     const gone = new AbortController();
-    // Nobody listens after a complete reply, and an abort would create an error with a stack for each heartbeat.
+    // Abort only if the reply is unfinished. Aborting after every reply would needlessly create an error with a stack trace for
+    // each heartbeat.
     outgoing.once("close", () => outgoing.writableEnded || gone.abort());
     const isPoll = (path === "/v1/topology" && incoming.method === "GET") || NODE_POLLS.includes(path);
     const signal = isPoll ? AbortSignal.any([gone.signal, this.#stopping.signal]) : gone.signal;
@@ -264,7 +266,7 @@ export class ApiServer implements Service {
     sendText(outgoing, { status: reply.status, text, headers: { "content-type": "application/json", ...proof } });
   }
 
-  /** What needs no proof; false where the path is none of it. */
+  /** Serves the paths that need no authentication. Returns false for any other path. */
   async #serveOpen(path: string, outgoing: ServerResponse): Promise<boolean> {
     const plain = { "content-type": "text/plain; charset=utf-8" };
     switch (path) {
@@ -296,7 +298,7 @@ export class ApiServer implements Service {
     }
   }
 
-  /** Tries again at each change of leader, as the caller would after `NoLeader`. */
+  /** Answers a request. After `NoLeader`, retries at each leader change for up to `LEADER_WAIT_MS`, as the caller otherwise would. */
   async #answerAcrossLeaders(request: ProvenRequest): Promise<ApiReply> {
     const { clock, leaderChange } = this.#deps;
     for (let leftMs = LEADER_WAIT_MS; ; ) {
@@ -359,7 +361,10 @@ export class ApiServer implements Service {
     }
   }
 
-  /** Without its store no manager can lead: then the store is what somebody must look at. */
+  /**
+   * The error for a missing leader. If the metadata store is down, no manager can lead, so the error names the store as the
+   * cause.
+   */
   #noLeader(text: string): ApiReply {
     const reason = this.#deps.storeFault();
     return reason === undefined

@@ -1,4 +1,7 @@
-/** The list of a table's users, and the ACL SETUSER and DELUSER commands that nodes relay (node/meta/api/users-api.ts). Each may be repeated. */
+/**
+ * Lists a table's users, and handles the ACL SETUSER and DELUSER commands that nodes relay (node/meta/api/users-api.ts).
+ * Each call is safe to retry.
+ */
 
 import { present } from "../../../node/base/assert.ts";
 import { delay } from "../../../node/base/clock.ts";
@@ -11,7 +14,7 @@ import { type ApiReply, answer, fault } from "./api-reply.ts";
 
 type WaitingCall = Question & { readonly signal: AbortSignal };
 
-/** The reply waits at most so long for the other nodes. */
+/** The longest time that a reply waits for the other nodes to apply the change. */
 const NODE_WAIT_MS = 1000;
 const POLL_MS = 5;
 
@@ -24,7 +27,8 @@ export function answerUsers({ state }: Question, table: string): ApiReply {
 
 export async function answerChangeUsers(call: WaitingCall, request: ChangeUsersRequest): Promise<ApiReply> {
   const { session, state, nowMs } = call;
-  // A change of an old copy would replace the users that the nodes are about to report.
+  // The restored metadata has outdated users. Changing them now would override the newer users that the nodes are about to
+  // report.
   if (session.found.isUnknown(request.knownEpoch) || session.found.isAwaited(state))
     return fault("ManagerSettling", "the metadata was restored from a backup, and nodes are reporting newer changes");
   if (!session.userPace.allows(request.table, nowMs))
@@ -45,7 +49,10 @@ export async function answerChangeUsers(call: WaitingCall, request: ChangeUsersR
   return answer(reply);
 }
 
-/** So that the client's next connection finds the change at any node. Nodes send a heartbeat as soon as users change. */
+/**
+ * Waits until all live nodes know `epoch`, so that the client's next connection sees the change on any node.
+ * Nodes send a heartbeat as soon as users change.
+ */
 async function waitForNodes({ session, state, signal }: WaitingCall, epoch: number): Promise<void> {
   const { clock, heartbeats, observed } = session;
   const untilMs = clock.monotonicMs() + NODE_WAIT_MS;

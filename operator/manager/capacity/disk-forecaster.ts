@@ -14,7 +14,7 @@ import { MAX_STEP_MS, Trend } from "./core/trend.ts";
 const SAMPLE_EVERY_MS = 2000;
 
 interface Moment {
-  /** Monotonic. */
+  /** Monotonic time. */
   readonly nowMs: number;
   readonly loads: ReadonlyMap<TableId, TableLoad>;
 }
@@ -31,12 +31,12 @@ export class DiskForecaster {
     this.#heartbeats = heartbeats;
   }
 
-  /** Undefined if the node's disk is not filling, if too little is known, or if its last report is stale. */
+  /** The node's forecast. Undefined if its disk is not filling, there are too few samples, or its last report is stale. */
   of(node: NodeId): DiskForecast | undefined {
     return this.#forecasts.get(node);
   }
 
-  /** Takes a sample if one is due. Each plan calls it. */
+  /** Takes a sample if one is due. Called in every planning pass. */
   watch(state: ClusterState, moment: Moment): void {
     if (this.#last !== undefined && moment.nowMs - this.#last.nowMs < SAMPLE_EVERY_MS) return;
     this.#recordTables(moment);
@@ -69,7 +69,10 @@ export class DiskForecaster {
     this.#tableGrowth.add(gainedBytes, moment.nowMs - last.nowMs);
   }
 
-  /** The sources count too, because they keep their log and old SST files until the copy ends. */
+  /**
+   * The nodes that are receiving or sending a copy of a slot. Senders count because they keep their log and old SST files until
+   * the copy ends.
+   */
   #findCopying(state: ClusterState): Set<NodeId | undefined> {
     const nodes = new Set<NodeId | undefined>();
     for (const { slot } of findSlots(state, ({ replicas }) => replicas.some(({ isLearner }) => isLearner))) {

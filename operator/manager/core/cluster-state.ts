@@ -1,7 +1,7 @@
 /**
- * Everything that the manager decides on, as one immutable value: what the metadata store holds, decoded.
- * Whoever makes a new state keeps the objects that did not change: what is written, and what nodes are sent, is found
- * by identity. `nodes`, `tables` and `assignments` hold the very objects of the topology.
+ * The decoded contents of the metadata store as one immutable value, on which the manager bases its decisions.
+ * Code that derives a new state must reuse unchanged objects, because the writes to the store and the updates for nodes are found
+ * by comparing object identity. `nodes`, `tables` and `assignments` share their objects with the topology.
  */
 
 import type { RestoreProgress, StoredBackup } from "../../../node/meta/api/backup-api.ts";
@@ -27,21 +27,21 @@ import type { LoadMark } from "../leader-load/core/load-marks.ts";
 
 export interface NodeRecord {
   readonly node: TopologyNode;
-  /** The id of the process start that was given its terms. */
+  /** Identifies the run of the node's process that last registered and was assigned new terms. */
   readonly startId: string;
   readonly programVersion: string;
   readonly maxFeatureLevel: number;
-  /** The machine that it runs on. Stored from feature level 3 on (machine-book.ts). */
+  /** The machine that the node runs on. Stored from feature level 3 on (machine-book.ts). */
   readonly machine?: string | undefined;
-  /** Who asked for the draining; undefined where nobody did. */
+  /** The owner that requested the node's drain, if any. */
   readonly drainedBy?: string | undefined;
-  /** A person cancelled or took over its replacement. None starts until it has served again. */
+  /** A user cancelled or took over this node's replacement. No new replacement starts until the node has served again. */
   readonly isReplacementDeclined?: true | undefined;
-  /** It hands over what it leads, and is handed nothing, until its next start. */
+  /** The node's leaders are evicted: it hands over the slots that it leads, and is handed none until it restarts. */
   readonly isRelieved?: true | undefined;
 }
 
-/** Who wants something, and in which generation of its desired state. */
+/** The owner of a spec, and the spec's generation. */
 export interface Intent {
   readonly owner: string;
   readonly generation: number;
@@ -50,60 +50,60 @@ export interface Intent {
 export interface TableRecord extends Intent {
   readonly table: TopologyTable;
   readonly spec: TableSpec;
-  /** When the table was asked for, ms since 1970. */
+  /** When the table was first declared, in ms since 1970. */
   readonly createdMs: number;
-  /** The first epoch whose topology has its present passwords and declared users. */
+  /** The first epoch whose topology has the table's current passwords and declared users. */
   readonly credentialsEpoch?: number | undefined;
-  /** The first epoch whose topology has `orderedKeys` since it was last switched on. Absent: from the start, or never. */
+  /** The epoch at which `orderedKeys` was last switched on. Absent if the table was created with it, or never had it. */
   readonly orderedKeysEpoch?: number | undefined;
-  /** Present once `readOnly` is in force: the epoch that every node with a replica had stored, and when. */
+  /** Set once `readOnly` is in force: the epoch that all nodes with a replica had stored, and the time of that confirmation. */
   readonly readOnlyConfirmed?: { readonly epoch: number; readonly atMs: number } | undefined;
   /** The epoch of the last ACL SETUSER or DELUSER. */
   readonly usersEpoch?: number | undefined;
-  /** `[request id, deleted users]` of the latest of these, oldest first (table-users.ts). */
+  /** `[request id, number of deleted users]` for the latest ACL SETUSER and DELUSER requests, oldest first (table-users.ts). */
   readonly userChanges?: [string, number][] | undefined;
   readonly restore?: RestoreRecord | undefined;
-  /** What `spec.restore` asked for. It stays when that is removed. */
+  /** The source that `spec.restore` named. It is kept after `spec.restore` is removed. */
   readonly restoreSource?: RestoreSource | undefined;
   readonly standby?: StoredStandby | undefined;
 }
 
-/** What is stored of a table's restores (operator/manager/backup/core/marks.ts). */
+/** The stored state of a table's restores (operator/manager/backup/core/marks.ts). */
 interface RestoreRecord {
-  /** A restore has ended, so `spec.restore` closes the table no more. */
+  /** A restore has finished, so `spec.restore` no longer closes the table to clients. */
   readonly isFinished?: true | undefined;
-  /** Absent if that was only inferred from the nodes' topology. */
+  /** When the restore finished. Absent if its end was only inferred from the nodes' topology. */
   readonly finishedMs?: number | undefined;
-  /** The report of a failure, or of the end. */
+  /** The progress report that the restore sent when it failed or finished. */
   readonly progress?: RestoreProgress | undefined;
   readonly reportedMs?: number | undefined;
 }
 
 export interface Settings {
   readonly featureLevel: number;
-  /** Absent until somebody states what the cluster should be. */
+  /** The cluster's desired state. Undefined until it is first declared. */
   readonly desired: (Intent & { readonly spec: ClusterSpec }) | undefined;
-  /** The first epochs whose topologies have the present options of nodes, and the present admin passwords. */
+  /** The first epoch whose topology has the current node options. `credentialsEpoch` is the same for the admin passwords. */
   readonly configEpoch?: number | undefined;
   readonly credentialsEpoch?: number | undefined;
-  /** From feature level 2 on. */
+  /** The rules for node leases. Present from feature level 2 on. */
   readonly leases?: LeaseRules | undefined;
   readonly moves?: MoveSettings | undefined;
   /** The leaders that were placed by load, the oldest first. From feature level 4 on, and absent instead of empty. */
   readonly loadMarks?: LoadMark[] | undefined;
-  /** The store was empty, and the nodes' topology is not stored yet (rebuild.ts). */
+  /** Set while the metadata is being rebuilt: the store was found empty, and the nodes' topology is not stored yet (rebuild.ts). */
   readonly isRebuilding?: true | undefined;
 }
 
-/** Names what is declared: the cluster's spec, a table's spec, or whether a node is drained. */
+/** Identifies one piece of desired state: the cluster's spec, a table's spec, or whether a node is drained. */
 export type DeclarationId = "cluster" | TableId | NodeId;
 
 interface MoveSettings {
-  /** A person's last word, until the cluster is balanced. */
+  /** The user's latest request about moves. It applies until the cluster is balanced. */
   readonly wish?: "rebalance" | "cancel" | undefined;
-  /** The most moves that were open at once since the cluster was last at rest. */
+  /** The peak number of unfinished moves since the cluster last had none. */
   readonly total?: number | undefined;
-  /** See stale-declarations.ts. Absent instead of empty. */
+  /** The declarations that may be outdated after a metadata restore (stale-declarations.ts). Absent instead of empty. */
   readonly stale?: DeclarationId[] | undefined;
 }
 
@@ -119,23 +119,23 @@ export interface ClusterState {
   readonly settings: Settings;
   readonly nodes: ReadonlyMap<NodeId, NodeRecord>;
   readonly tables: ReadonlyMap<TableId, TableRecord>;
-  /** A table without one is not placed yet. */
+  /** The slot assignments of each table. A table without an entry is not placed yet. */
   readonly assignments: ReadonlyMap<TableId, readonly SlotAssignment[]>;
-  /** Epochs and table ids that these metadata never gave. */
+  /** The epochs and table ids that this metadata skipped and never issued. */
   readonly gaps: Gaps;
   /** Requests for named backups, by id. Absent: none. */
   readonly backups?: ReadonlyMap<string, StoredBackup>;
 }
 
-/** What the manager hears from nodes, held in memory only. */
+/** The state that nodes have reported to the manager, held in memory only. */
 export interface Observations {
-  /** Heard of within the last few heartbeats. */
+  /** Whether the manager has heard from the node within the last few heartbeat intervals. */
   isAlive(node: NodeId): boolean;
-  /** The last position that a replica's node sent; undefined where none came since this manager leads. */
+  /** The replica's last reported log position. Undefined if none has arrived since this manager became the leader. */
   positionOf(replica: ReplicaId): ObservedPosition | undefined;
-  /** Whether its node lists it in `suspectReplicas`. Absent: none is listed. */
+  /** Whether the replica's node lists it in `suspectReplicas`. Without this method, no replica is suspect. */
   isSuspect?(replica: Replica): boolean;
-  /** By the node's last heartbeat. Absent: all nodes are fit. */
+  /** How unfit the node is to lead, according to its last heartbeat. Without this method, all nodes are fit. */
   unfitnessOf?(node: NodeId): Unfitness;
 }
 
@@ -149,7 +149,7 @@ export interface ObservedPosition {
   readonly index: number;
   /** One of the REPLICA_ constants of node/meta/api/manager-api.ts. */
   readonly state: number;
-  /** REPLICA_ELECTED or REPLICA_SETTLED, at the serving leader of a consistent table's slot. */
+  /** REPLICA_ELECTED or REPLICA_SETTLED if the replica is the serving leader of a consistent table's slot. */
   readonly elected?: number;
 }
 
@@ -167,7 +167,7 @@ export function emptyState(clusterId: ClusterId): ClusterState {
   };
 }
 
-/** What nodes are sent: every member, and retired nodes that a replica still refers to. */
+/** Builds the topology that is sent to nodes. It lists every member, and the retired nodes that a replica still refers to. */
 export function toTopology(state: ClusterState, managers: readonly string[]): Topology {
   const referred = new Set<NodeId>();
   for (const slots of state.assignments.values()) {
@@ -201,7 +201,7 @@ export function toTopology(state: ClusterState, managers: readonly string[]): To
   };
 }
 
-/** That of the transaction which a single visible change becomes (store/state-diff.ts). */
+/** The epoch that the next topology change will get, if it is written as one transaction (store/state-diff.ts). */
 export function comingEpoch({ epoch }: ClusterState): number {
   return epoch + 1;
 }
@@ -218,7 +218,7 @@ export function withMoves(state: ClusterState, change: MoveSettings): ClusterSta
     : { ...state, settings: { ...state.settings, moves } };
 }
 
-/** A cancellation ends when somebody declares another placement. */
+/** Lets moves start again after they were cancelled. Called when a new placement is declared. */
 export function resumeMoves(state: ClusterState): ClusterState {
   return state.settings.moves?.wish === "cancel" ? withMoves(state, { wish: undefined }) : state;
 }
@@ -232,7 +232,7 @@ export function copyLimitsOf(settings: Settings): CopyLimits | undefined {
   return settings.featureLevel < FAILOVER_LEVEL ? undefined : { bandwidthMiBps, maxConcurrentMoves };
 }
 
-/** Nodes that may be given new replicas, by name (`nodes-2` before `nodes-10`), then by id. */
+/** The nodes that may be given new replicas, sorted by name (`nodes-2` before `nodes-10`), then by id. */
 export function usableNodes(state: ClusterState): TopologyNode[] {
   return [...state.nodes.values()]
     .map(({ node }) => node)
@@ -243,7 +243,7 @@ export function usableNodes(state: ClusterState): TopologyNode[] {
     );
 }
 
-/** The node of an id or, among members, of a name. */
+/** Finds a node by id or by name. Retired nodes are found only by id. */
 export function findNode(state: ClusterState, idOrName: string): NodeRecord | undefined {
   const byId = state.nodes.get(idOrName as NodeId);
   if (byId !== undefined) return byId;
@@ -264,12 +264,15 @@ export function findTable(state: ClusterState, name: string): TableRecord | unde
   return undefined;
 }
 
-/** Whether it is a standby that has no shape yet. It has no slots, and is in no topology. */
+/**
+ * Whether the table is a standby that does not know its source's layout yet.
+ * Such a table has no slots, and is left out of the topology.
+ */
 export function isAwaitingSource({ standby }: TableRecord): boolean {
   return standby?.isWaiting === true;
 }
 
-/** A map with one entry put. */
+/** Returns a copy of `map` with one entry set. */
 export function withEntry<K, V>(map: ReadonlyMap<K, V>, key: K, value: V): ReadonlyMap<K, V> {
   return new Map(map).set(key, value);
 }

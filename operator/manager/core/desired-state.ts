@@ -1,7 +1,7 @@
 /**
- * Desired state as it is put: who may change what (docs/formats/metadata.md, "HTTP API"). Pure.
- * The same owner must not go back to an older generation; another owner must show the cluster's id. What cannot
- * work is refused with the field and the reason.
+ * Validates and applies changes to the desired state of the cluster and its tables (docs/formats/metadata.md, "HTTP API"). Pure.
+ * An owner must not go back to an older generation. A different owner must supply the cluster id to adopt the cluster or a table.
+ * An invalid spec is refused with the field and the reason.
  */
 
 import { isSameData } from "../../../node/base/plain-data.ts";
@@ -63,13 +63,13 @@ function refuse(code: DesiredFault["code"], message: string, path?: string): Des
   return { ok: false, fault: { code, message, path } };
 }
 
-/** Why `request` may not change what `current` wants; undefined where it may. */
+/** Checks the request's owner and generation against the stored ones. Returns the refusal, or undefined if the change is allowed. */
 function intentFault(
   state: ClusterState,
   what: string,
   { current, request }: { readonly current: Intent; readonly request: IntentRequest },
 ): DesiredFault | undefined {
-  // Nobody owns what was found at nodes after the metadata had gone back.
+  // A spec that was recovered from the nodes after a metadata restore has no owner, so any owner may claim it.
   if (current.owner === "") return undefined;
   if (request.owner === current.owner) {
     if (request.generation >= current.generation) return undefined;
@@ -93,7 +93,7 @@ export function putCluster(stored: ClusterState, request: PutClusterRequest): De
     return { ok: false, fault: { code: "NotSupported", ...refusal } };
   }
   const before = current?.spec;
-  // Below its feature level, a change of the external addresses makes no epoch that nodes could be behind.
+  // Below `EXTERNAL_ACCESS_LEVEL`, external addresses are not in the topology, so changing them creates no epoch to wait for.
   const isExternalKept = settings.featureLevel < EXTERNAL_ACCESS_LEVEL || isSameData(before?.external, spec.external);
   const isConfigKept = isExternalKept && isSameData(before?.nodeConfig ?? {}, spec.nodeConfig ?? {});
   const isAdminKept = isSameData(before?.adminPasswordHashes ?? [], spec.adminPasswordHashes);
@@ -111,10 +111,13 @@ export function putCluster(stored: ClusterState, request: PutClusterRequest): De
   return { ok: true, state: isPlacedAlike ? changed : resumeMoves(changed) };
 }
 
-/** Nodes do not hold exactly the same: below what one may report in one call. */
+/**
+ * The limit on the average number of replicas per node. It is 10% below the number that a node can report in one call, because
+ * replicas are not spread exactly evenly.
+ */
 const MAX_REPLICAS_OF_NODE = Math.floor(0.9 * MAX_POSITIONS);
 
-/** Why nodes could not hold a table beside the others; undefined where they can. */
+/** Returns a refusal if this table would push the replicas per node over the limit, and otherwise undefined. */
 export function roomFault(state: ClusterState, record: TableRecord): DesiredFault | undefined {
   const byDefault = defaultReplicas(state);
   const nodes = Math.max(1, state.settings.desired?.spec.nodes ?? 0, usableNodes(state).length);
@@ -128,7 +131,7 @@ export function roomFault(state: ClusterState, record: TableRecord): DesiredFaul
   return { code: "NotSupported", message, path: record.spec.splitKeys ? "spec.splitKeys" : "spec.slots" };
 }
 
-/** What a put brings along that is not in the request. */
+/** A request to put a table, with the table's name, the time and a random hash seed. */
 export interface PutTableInput {
   readonly name: string;
   readonly request: PutTableRequest;
@@ -150,7 +153,7 @@ export function putTable(stored: ClusterState, input: PutTableInput): DesiredRes
   if (unworkable) return unworkable;
   const ofUsers = findDeclaredFault(state, name, spec.users) ?? (current ? undefined : findLoginClash(state, name));
   if (ofUsers) return { ok: false, fault: ofUsers };
-  // Before the feature level, since waiting for it would not help.
+  // Check immutable fields before the feature level: waiting for a higher level would not make this change valid.
   const change = current && findRangeChange(current.spec, spec);
   if (change) return refuse("Immutable", `table ${name} ${change.message}`, `spec.${change.field}`);
   const field = state.assignments.size > 0 ? findLaterField(state, spec) : findUnstorableField(state, spec);
@@ -172,7 +175,7 @@ export function putTable(stored: ClusterState, input: PutTableInput): DesiredRes
   const isAsBefore =
     isSameData(wanted.passwordHashes, current.table.passwordHashes) &&
     isSameData(listDeclared(wanted.users), listDeclared(current.table.users));
-  // An equal one stays the same object: nodes need not hear of it.
+  // If the table's topology entry is unchanged, keep the same object, so that nodes get no update.
   const isSeenAlike = isSameData<TopologyTable>(wanted, current.table);
   const table = isSeenAlike ? current.table : wanted;
   const isSameIntent =
@@ -187,7 +190,7 @@ export function putTable(stored: ClusterState, input: PutTableInput): DesiredRes
     spec.consistency === current.spec.consistency &&
     table.leaders === current.table.leaders &&
     isSameData(spec.placement, current.spec.placement);
-  // Put again as it is, nothing is stored: clients repeat what they had no answer to, and some put all their tables.
+  // An unchanged PUT stores nothing. Clients retry unanswered requests, and some send all their tables again.
   if (isSameIntent && isSeenAlike && isPlacedAlike) return { ok: true, state };
   const credentialsEpoch = isAsBefore ? current.credentialsEpoch : comingEpoch(state);
   const switchedOn = table.orderedKeys && !current.table.orderedKeys && { orderedKeysEpoch: comingEpoch(state) };
@@ -210,7 +213,10 @@ export function putTable(stored: ClusterState, input: PutTableInput): DesiredRes
   };
 }
 
-/** Older managers would erase it. Without it the restore works as well, so a lower level is no reason to refuse. */
+/**
+ * Returns `restoreSource` only from `RESTORE_SOURCE_LEVEL` on, because older managers would erase it.
+ * The restore also works without it, so a lower level does not refuse the request.
+ */
 function sourceToStore(
   { settings }: ClusterState,
   { spec, restoreSource }: PutTableRequest,
@@ -228,7 +234,7 @@ function distributionFault(spec: RequestedSpec): DesiredResult | undefined {
   return fault && refuse("BadRequest", `${fault.field} ${fault.message}`, `spec.${fault.field}`);
 }
 
-/** The fields of a table in the topology that follow its spec. */
+/** The fields of a table's topology entry that are derived from its spec. */
 function fieldsForNodes(state: ClusterState, spec: TableSpec, before?: TopologyTable) {
   return {
     consistency: spec.consistency,
@@ -311,7 +317,7 @@ function createTable(
   return { ok: true, state: markTables({ ...state, counters, tables }) };
 }
 
-/** Takes a table away; its data go with it. */
+/** Deletes a table, and with it the table's data. */
 export function deleteTable(state: ClusterState, name: string, request: DeleteTableRequest): DesiredResult {
   const current = findTable(state, name);
   if (current === undefined) return refuse("NotFound", `there is no table ${name}`);

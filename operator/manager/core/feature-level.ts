@@ -1,20 +1,22 @@
 /**
- * Which feature level the cluster may go up to (docs/formats/metadata.md, "Feature level"). Pure.
- * A form that older programs refuse is stored and sent only from the level that brought it on. There is no way back.
+ * Computes how far the cluster's feature level may rise (docs/formats/metadata.md, "Feature level"). Pure.
+ * A data format that older versions refuse is stored and sent only once the cluster has reached the level that introduced it.
+ * The level can never be lowered.
  */
 
 import { type ClusterState, memberIds } from "./cluster-state.ts";
 
 /**
- * The highest level that every process knows and that nobody holds back; the present one where there is none above it.
- * @param managers what each registered manager knows, the leader included. One that is away may be older: it cannot lead then.
+ * The highest level that all processes support and `spec.featureLevel` allows. It is never below the current level.
+ * @param managers the highest level of each registered manager, including the leader. A manager that is down is not counted.
+ * If it is older, it can no longer lead once the level has risen.
  */
 export function reachableLevel(state: ClusterState, managers: readonly number[]): number {
-  // Without nodes nobody has shown yet what the cluster runs.
+  // Until a node has registered, the nodes' version is unknown.
   return memberIds(state).length === 0 ? state.settings.featureLevel : commonLevel(state, managers);
 }
 
-/** The same among the processes that have registered so far, even if no node is among them. */
+/** Like `reachableLevel`, but goes by the managers alone if no node has registered yet. */
 export function commonLevel(state: ClusterState, managers: readonly number[]): number {
   const { featureLevel, desired } = state.settings;
   const members = [...state.nodes.values()].filter(({ node }) => node.state !== "retired");

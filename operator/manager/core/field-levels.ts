@@ -29,18 +29,18 @@ export interface FieldLevel {
 type FieldRow = FieldLevel & { readonly isUsed: (spec: Partial<RequestedSpec>) => boolean };
 
 const SPEC_PATH = "spec.";
-/** Stands for the rules of those users that name JSON or Bloom filter commands. */
+/** A pseudo-field for the ACL rules of users that name JSON or Bloom filter commands. */
 const USER_RULES = "users.rules";
 
-/** The whole promotion waits for the level, because it cannot be undone. */
+/** If this field is set, the whole promotion waits for its feature level, because a promotion cannot be undone. */
 export const EXPIRIES_FIELD: FieldLevel = { field: "replicaOf.promote.expiries", level: RETIMING_LEVEL };
 
-/** The feature level that brought `redisVersion` and the routing Standalone. */
+/** The feature level that introduced `redisVersion` and `clientRouting: Standalone`. */
 const IDENTITY_LEVEL = 3;
 
 /**
- * Older processes would erase these, or refuse the whole record and topology. Not even an unplaced table has them too early.
- * The highest level comes first.
+ * Fields that must not be stored below their feature level, even for a table that is not placed yet.
+ * Older processes would erase them, or refuse the whole record and topology. Sorted with the highest level first.
  */
 const UNSTORABLE_FIELDS: readonly FieldRow[] = [
   { ...EXPIRIES_FIELD, isUsed: (spec) => spec.replicaOf?.promote?.expiries !== undefined },
@@ -91,12 +91,15 @@ export function findUnstorableField({ settings }: ClusterState, spec: RequestedS
   return UNSTORABLE_FIELDS.find(({ level, isUsed }) => settings.featureLevel < level && isUsed(spec));
 }
 
-/** All fields of the spec that cannot be stored at some feature level. */
+/** The entries of `UNSTORABLE_FIELDS` that the spec uses, regardless of the cluster's level. */
 export function listUnstorableFields(spec: Partial<RequestedSpec>): FieldLevel[] {
   return UNSTORABLE_FIELDS.filter(({ isUsed }) => isUsed(spec));
 }
 
-/** A copy of `spec` in which `field` has its stored value, or is absent if it has none. An object that this empties is removed. */
+/**
+ * A copy of `spec` with `field` reverted to its value in `stored`, or removed if `stored` lacks it.
+ * A parent object that becomes empty is removed too.
+ */
 export function withStoredField<Spec extends object>(spec: Spec, stored: Spec | undefined, field: string): Spec {
   if (field === USER_RULES) return withStoredRules(spec, stored);
   if (field === EXPIRIES_FIELD.field) return withStoredField(spec, stored, "replicaOf.promote");
@@ -106,7 +109,10 @@ export function withStoredField<Spec extends object>(spec: Spec, stored: Spec | 
   return dropAbsent({ ...spec, [name]: Object.keys(inner).length > 0 ? inner : undefined }) as Spec;
 }
 
-/** Only the rules that need the level wait, so that no user's removal or new password does. A new user with such rules waits whole. */
+/**
+ * Reverts only the ACL rules that need a higher level, so that removing a user or changing a password is not delayed.
+ * A new user with such rules is left out entirely.
+ */
 function withStoredRules<Spec extends Pick<RequestedSpec, "users">>(spec: Spec, stored: Spec | undefined): Spec {
   const users = (spec.users ?? []).flatMap((user) => {
     if (!namesModuleCommands(user.rules)) return [user];
@@ -116,7 +122,7 @@ function withStoredRules<Spec extends Pick<RequestedSpec, "users">>(spec: Spec, 
   return dropAbsent({ ...spec, users: users.length > 0 ? users : undefined }) as Spec;
 }
 
-/** The fields of a `NotSupported` refusal. */
+/** Builds the details of the `NotSupported` error for a field that needs a higher feature level. */
 export function describeLevelRefusal({ field, level }: FieldLevel): {
   message: string;
   path: string;
@@ -126,7 +132,7 @@ export function describeLevelRefusal({ field, level }: FieldLevel): {
   return { message, path: `${SPEC_PATH}${field}`, neededLevel: level };
 }
 
-/** The field and level of such a refusal, as the managers' client throws it; undefined for any other error. */
+/** Extracts the field and the needed level from a feature-level refusal thrown by `ManagerClient`. Undefined for any other error. */
 export function readLevelRefusal(error: unknown): FieldLevel | undefined {
   if (!(error instanceof OperatingError) || error.code !== "NotSupported") return undefined;
   const { path, neededLevel } = error.data;

@@ -15,7 +15,10 @@ export interface Location {
   readonly zone: string;
 }
 
-/** One pair of replicas on a machine costs more than any number of pairs in a zone, since a slot has far fewer replicas than this. */
+/**
+ * The placement cost of two replicas sharing a machine. Sharing a zone costs 1, and a slot has far fewer than 1024 replicas, so a
+ * shared machine always costs more than any number of shared zones.
+ */
 export const SHARED_MACHINE_COST = 1024;
 
 export function locate(state: ClusterState, { id, zone }: TopologyNode): Location {
@@ -49,7 +52,7 @@ export function interleave(nodes: readonly Location[]): Location[] {
   return nodes.toSorted(byRank(zoneRanks)).sort(byRank(machineRanks));
 }
 
-/** For each node, how many earlier ones have the same key. */
+/** Maps each node to the number of earlier nodes in the list that have the same key. */
 function rankWithin(nodes: readonly Location[], keyOf: (node: Location) => string): Map<Location, number> {
   const groups = [...Map.groupBy(nodes, keyOf).values()];
   return new Map(groups.flatMap((group) => group.map((node, rank) => [node, rank] as const)));
@@ -60,15 +63,15 @@ function byRank(ranks: ReadonlyMap<Location, number>): (a: Location, b: Location
 }
 
 /**
- * Sorts nodes into domains, within which every node has the same `colocationCost` for any slot that it does not hold: the nodes of
- * one shared machine, or all nodes of a zone that have a machine to themselves.
+ * Groups nodes into failure domains. A domain is either the nodes of one shared machine, or all nodes of a zone that have their
+ * own machine. All nodes of a domain have the same `colocationCost` for a slot that they do not hold.
  */
 export class Domains {
-  /** By node number. */
+  /** Each node's domain, indexed by node number. */
   readonly ofNode: Int32Array;
-  /** By domain. */
+  /** Each domain's zone number. */
   readonly #zones: number[] = [];
-  /** By domain; −1 where no machine is shared. */
+  /** Each domain's machine number, or −1 if its nodes do not share a machine. */
   readonly #machines: number[] = [];
 
   constructor(nodes: readonly Location[]) {
@@ -86,13 +89,13 @@ export class Domains {
     });
   }
 
-  /** One domain for each zone that the nodes are in. */
+  /** Picks one representative domain for each zone that `nodes` are in. */
   onePerZone(nodes: readonly number[]): number[] {
     const domains = nodes.map((node) => this.ofNode[node] as number);
     return [...new Map(domains.map((domain) => [this.#zones[domain], domain])).values()];
   }
 
-  /** What a replica on `node` adds to the `colocationCost` of another node in `domain`. */
+  /** The `colocationCost` that an existing replica on `node` adds to placing another replica in `domain`. */
   costOf(domain: number, node: number): number {
     const other = this.ofNode[node] as number;
     const machine = this.#machines[domain];

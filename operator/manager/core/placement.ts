@@ -1,8 +1,11 @@
 /**
- * Where replicas go. Pure and deterministic: the same nodes, loads and slots give the same placement.
- * Invariants: never two replicas of a slot on one node; replicas of a slot are on different machines, and then in
- * different zones, as far as the nodes allow; a fresh table's leaders differ by at most one between nodes, and lie in contiguous blocks of slots
- * (so CLUSTER SLOTS is short) unless they are interleaved; what is already placed does not move, and unchanged slots stay the same objects.
+ * Chooses the nodes for replicas. Pure and deterministic: the same nodes, loads and slots give the same placement.
+ * Invariants
+ * 1. A node never has two replicas of one slot.
+ * 2. A slot's replicas are on different machines, and then in different zones, as far as the nodes allow.
+ * 3. In a new table, the nodes' leader counts differ by at most one.
+ *    Unless leaders are interleaved, each node leads a contiguous block of slots, which keeps CLUSTER SLOTS short.
+ * 4. Placed replicas do not move, and unchanged slots keep their object identity.
  */
 
 import { assert, present } from "../../../node/base/assert.ts";
@@ -13,12 +16,12 @@ import type { TableRoom } from "./room-ledger.ts";
 
 export type PlacementNode = Location;
 
-/** How much each node has: leaders and replicas over all tables, and replicas of the table at hand. */
+/** Counts the leaders and replicas on each node, either over all tables or for a single table. */
 export class NodeLoads {
   readonly #leaders = new Map<NodeId, number>();
   readonly #replicas = new Map<NodeId, number>();
 
-  /** Counts slots of one table. */
+  /** Adds the leaders and replicas of `slots` to the counts. */
   add(slots: Iterable<SlotAssignment>): void {
     for (const slot of slots) {
       for (const [index, { node }] of slot.replicas.entries()) this.addReplica(node, index === slot.leader);
@@ -43,7 +46,7 @@ export class NodeLoads {
   }
 }
 
-/** Gives replica ids in order; the caller stores `next` with what it made of them. */
+/** Allocates replica ids in sequence. The caller must store `next` together with the new replicas. */
 export class ReplicaIdSource {
   #next: number;
 
@@ -61,11 +64,11 @@ export class ReplicaIdSource {
 }
 
 export interface PlacementInput {
-  /** In the order that ties are decided by; at least one. */
+  /** The candidate nodes, at least one. Their order breaks ties. */
   readonly nodes: readonly PlacementNode[];
-  /** Replicas of each slot that are aimed at; fewer where there are fewer nodes. */
+  /** The desired number of replicas per slot. A slot gets fewer if there are not enough nodes. */
   readonly replicas: number;
-  /** Over all tables that are placed; what is placed here is added to it. */
+  /** The nodes' loads over all placed tables. Newly placed replicas are added to it. */
   readonly loads: NodeLoads;
   readonly ids: ReplicaIdSource;
   /** All slots get the same nodes. A missing replica then goes to the first of `nodes` with the lowest `colocationCost`. */
@@ -74,7 +77,7 @@ export interface PlacementInput {
   readonly isInterleaved?: boolean;
 }
 
-/** A whole new table: every slot with a leader in term 1. */
+/** Places all slots of a new table, each with a leader in term 1. */
 export function placeTable(slotCount: number, input: PlacementInput): readonly SlotAssignment[] {
   assert(input.nodes.length > 0, "a table is placed on at least one node");
   if (input.isTogether) return placeTogether(slotCount, input);
@@ -86,7 +89,7 @@ export function placeTable(slotCount: number, input: PlacementInput): readonly S
   const firstSlots = quotas.map((_, i) => quotas.slice(0, i).reduce((sum, quota) => sum + quota, 0));
   const groups: NodeId[][] = Array.from({ length: slotCount }, () => []);
   let placedCount = 0;
-  // One slot of each leader in turn, so that no node's followers are chosen before the others have theirs.
+  // Go round-robin over the leaders, one slot at a time, so that no leader picks all its followers before the others.
   for (let round = 0; round < Math.max(...quotas); round++) {
     for (const [i, node] of input.nodes.entries()) {
       if (round >= (quotas[i] as number)) continue;
@@ -118,7 +121,10 @@ function placeTogether(slotCount: number, input: PlacementInput): readonly SlotA
   return [first, ...others];
 }
 
-/** How many slots each node leads: even, the rest to those that lead the fewest of all tables. */
+/**
+ * The number of slots that each node is to lead. Slots are split evenly, and the remainder goes to the nodes with the fewest
+ * leaders over all tables.
+ */
 function leaderQuotas(slotCount: number, input: PlacementInput): number[] {
   const count = input.nodes.length;
   const quotas: number[] = new Array(count).fill(Math.floor(slotCount / count));
@@ -133,7 +139,7 @@ interface Choice {
   readonly nodes: readonly PlacementNode[];
   readonly loads: NodeLoads;
   readonly table: NodeLoads;
-  /** Which node ties begin with. */
+  /** The index in `nodes` at which the search starts. The first node found wins a tie. */
   readonly rotation: number;
 }
 
@@ -176,30 +182,36 @@ function isBetter(a: Candidate, b: Candidate): boolean {
   return a.inAll < b.inAll;
 }
 
-/** What a slot that is placed already should become: see `repairTable`. */
+/** The input of `repairTable`, which adjusts slots that are already placed. */
 export interface RepairInput extends PlacementInput {
-  /** Members that may keep replicas (draining ones too). A replica elsewhere is gone. */
+  /** Whether the node is a member, active or draining. A replica on any other node counts as lost. */
   readonly isMember: (node: NodeId) => boolean;
   /**
-   * The replica that shall lead a slot that has no leader now, an index into its replicas; −1 where none may yet.
-   * Asked only while members hold replicas of it.
+   * Chooses a leader for a slot that has none. Returns an index into `slot.replicas`, or −1 if no replica may lead yet.
+   * Called only for slots that still have a replica on a member.
    */
   readonly chooseLeader: (slot: SlotAssignment) => number;
-  /** The highest term that a member said it knows of the slot; 0 where none said anything. */
+  /** The highest term that any member has reported for the slot, or 0 if none has reported. */
   readonly reportedTerm: (slot: SlotAssignment) => number;
-  /** Whether it is alive and has all that its leader has; leaders do. */
+  /** Whether the replica's node is alive and the replica has caught up with its leader. A live leader counts as in sync. */
   readonly isInSync: (replica: Replica) => boolean;
-  /** A leader that the manager does not hear keeps its term, since its followers would leave it for the new one. */
+  /**
+   * Whether the node is alive. A slot's term is not raised while its leader is silent: the followers would move to the new term
+   * and stop following that leader.
+   */
   readonly isAlive?: (node: NodeId) => boolean;
-  /** Whether the feature level has moves. New replicas are then learners, and surplus ones are left to the plan of moves. */
+  /**
+   * Whether the feature level supports moves. If so, new replicas start as learners, and the move planner removes surplus
+   * replicas.
+   */
   readonly hasMoves?: boolean;
-  /** Absent: every disk has room. */
+  /** The free disk space for this table's new replicas. If absent, every disk is assumed to have space. */
   readonly room?: TableRoom | undefined;
 }
 
 /**
- * A table's slots with lost replicas replaced, missing ones added and surplus ones removed; the same array where
- * nothing is to do. A slot all of whose replicas are gone keeps them and has no leader: its data may come back.
+ * Replaces a table's lost replicas, adds missing ones and removes surplus ones. Returns the same array if nothing changes.
+ * A slot that has lost all its replicas keeps listing them and has no leader, because its data may come back.
  */
 export function repairTable(slots: readonly SlotAssignment[], input: RepairInput): readonly SlotAssignment[] {
   const context = new RepairContext(slots, input);
@@ -214,7 +226,7 @@ export function repairTable(slots: readonly SlotAssignment[], input: RepairInput
   return repaired ?? slots;
 }
 
-/** Counts the table only once something must be chosen: most of the time nothing is wrong. */
+/** The state of one `repairTable` call. It counts the table's replicas lazily, because most calls have nothing to repair. */
 class RepairContext {
   readonly input: RepairInput;
   readonly #slots: readonly SlotAssignment[];
@@ -237,7 +249,7 @@ class RepairContext {
 
 function repairSlot(slot: SlotAssignment, context: RepairContext): SlotAssignment {
   const { input } = context;
-  // A hand-over keeps its replicas until it is finished or given up.
+  // Do not change a slot's replicas until its hand-over has finished or been abandoned.
   if (slot.successor !== undefined) return slot;
   if (slot.consensus !== undefined) return repairLearners(slot, context);
   const hasGone = slot.replicas.some(({ node }) => !input.isMember(node));
@@ -248,14 +260,14 @@ function repairSlot(slot: SlotAssignment, context: RepairContext): SlotAssignmen
   const leader = slot.replicas[slot.leader];
   if (leader === undefined || !input.isMember(leader.node)) {
     const chosen = input.chooseLeader(slot);
-    // Until a leader may be chosen the group stays as it is: a lost replica is replaced together with its leadership.
+    // Leave the replicas unchanged until a leader can be chosen. The lost replica is replaced in the same change as the leader.
     if (chosen === -1) return slot.leader === -1 ? slot : { ...slot, leader: -1 };
     const replicas = slot.replicas.map((one, i) =>
       i === chosen && one.id === slot.move?.to ? { id: one.id, node: one.node } : one,
     );
     led = { ...slot, replicas, leader: chosen, term: Math.max(slot.term, input.reportedTerm(slot)) + 1 };
   } else if (input.reportedTerm(slot) > slot.term && input.isAlive?.(leader.node) !== false) {
-    // A replica has seen a later term (metadata of an old copy): it would follow nobody in this one.
+    // A replica has seen a later term, as after a metadata restore. Raise the term, or that replica would follow no leader.
     led = { ...slot, term: input.reportedTerm(slot) + 1 };
   }
   if (hasGone) led = keepReplicas(led, (replica) => input.isMember(replica.node));
@@ -267,7 +279,7 @@ function repairSlot(slot: SlotAssignment, context: RepairContext): SlotAssignmen
   return led;
 }
 
-/** In a consistent table's slot, only learners are added and removed here. Its voters change through the gate (voter-changes.ts). */
+/** Repairs a consistent table's slot by adding and removing learners only. Voters are changed in voter-changes.ts. */
 function repairLearners(slot: SlotAssignment, context: RepairContext): SlotAssignment {
   const { input } = context;
   const isKept = ({ node, isLearner }: Replica) => !isLearner || input.isMember(node);
@@ -276,7 +288,7 @@ function repairLearners(slot: SlotAssignment, context: RepairContext): SlotAssig
   return kept.replicas.length < wanted ? addMissing(kept, { wanted, had: 0 }, context) : kept;
 }
 
-/** A move ends with either of its replicas. */
+/** Drops the slot's replicas that fail `isKept`. Dropping the source or the target of a move also ends the move. */
 export function keepReplicas({ move, ...slot }: SlotAssignment, isKept: (replica: Replica) => boolean): SlotAssignment {
   const leader = slot.replicas[slot.leader];
   const replicas = slot.replicas.filter(isKept);
@@ -292,8 +304,9 @@ export function keepReplicas({ move, ...slot }: SlotAssignment, isKept: (replica
 }
 
 /**
- * A new replica waits for a node with room, unless it stands in for one that the slot `had`. A failover counts the replicas that
- * may have acknowledged a write, so a lost one must not vanish from that count. The plan of moves finds such a replica a better node.
+ * Adds replicas until the slot has `wanted`. An additional replica waits for a node with enough disk space.
+ * A replacement for a lost replica (up to the previous count, `had`) is placed even without space: a failover counts the replicas
+ * that may have acknowledged a write, and that count must not shrink. The move planner finds it a better node later.
  */
 function addMissing(
   slot: SlotAssignment,
@@ -326,8 +339,8 @@ function addMissing(
 }
 
 /**
- * Removes followers: of a zone that has another replica first, then from the node with the most replicas. None goes before
- * those that stay are in sync: it may be the one that has what they lack.
+ * Removes surplus followers: first those that share a zone with another replica, then those on the node with the most replicas.
+ * Nothing is removed until all remaining replicas are in sync, because a surplus replica may have data that they lack.
  */
 function removeSurplus(slot: SlotAssignment, context: RepairContext): SlotAssignment {
   const { input, table } = context;

@@ -1,7 +1,7 @@
 /**
- * What should be done next, from what is and what is wanted. Pure; the executor commits what comes out.
- * Each function gives a new state, or the same one where nothing is to do, so that planning again after a crash or a
- * lost answer goes on where it stopped.
+ * Plans the placement and repair of tables from the observed and the desired state. Pure: the executor commits the result.
+ * Each planning function returns a new state, or the same object if there is nothing to do.
+ * Planning again after a crash or a lost reply therefore continues where it stopped.
  */
 
 import { present } from "../../../node/base/assert.ts";
@@ -31,27 +31,27 @@ import { chooseHome, isAllowed } from "./table-nodes.ts";
 export interface PlanContext extends Observations {
   /** Milliseconds since 1970. */
   readonly nowMs: number;
-  /** Whether a retired node can hold no lease any more (leases.ts). */
+  /** Whether any lease of a retired node has certainly expired (leases.ts). */
   readonly isFenced: (node: NodeId) => boolean;
   /**
-   * Whether replicas may be placed: all members were heard since the election, and none is about to report what these metadata
-   * do not know since they were put back from an older copy (tables that are declared anew may be there).
+   * Whether replicas may be placed. All members must have reported since the election. After a metadata restore, no node may
+   * still have a newer topology to report, because a table that looks new could already exist on the nodes.
    */
   readonly mayPlace: boolean;
-  /** Absent: every disk has room. It is heeded from the feature level of moves on. */
+  /** The nodes' free disk space, used from the feature level that supports moves. If absent, every disk is assumed to have space. */
   readonly disks?: DiskView;
 }
 
-/** A table that was asked for waits so long for nodes that are expected; then those that are there take it. */
+/** How long a new table waits for all expected nodes to register. After that, it is placed on the nodes that have. */
 export const PLACEMENT_WAIT_MS = 60_000;
 
-/** The state with everything done that can be done now. */
+/** Updates the tables' replica counts, places new tables and repairs placed ones, as far as is possible now. */
 export function planState(state: ClusterState, context: PlanContext): ClusterState {
   const resolved = resolveReplicas(state);
   return context.mayPlace ? repairTables(placeTables(resolved, context), context) : resolved;
 }
 
-/** How many replicas a table's spec asks for. By default it has at least those that its writes wait for. */
+/** The number of replicas that a table's spec asks for. The default is high enough to satisfy `minInSyncReplicas`. */
 export function wantedReplicas({ spec }: TableRecord, byDefault: number): number {
   const least = Math.max(byDefault, 1 + (spec.minInSyncReplicas ?? 0));
   return Math.min(
@@ -60,7 +60,10 @@ export function wantedReplicas({ spec }: TableRecord, byDefault: number): number
   );
 }
 
-/** How many it aims at now. While it changes its mode, it keeps the replicas that its present mode needs. */
+/**
+ * The table's current target number of replicas. While its consistency mode is changing, the table keeps the replicas that the
+ * old mode needs.
+ */
 export function aimedReplicas(state: ClusterState, record: TableRecord, byDefault: number): number {
   const { table, spec } = record;
   const wanted = wantedReplicas(record, byDefault);
@@ -70,8 +73,9 @@ export function aimedReplicas(state: ClusterState, record: TableRecord, byDefaul
 }
 
 /**
- * Replicas of a table that does not say how many: two where there are two nodes. A draining node counts while it cannot go, or the
- * second replicas would be gone for nothing. Without moves that is one which leads slots, and with them one which another table needs.
+ * The replica count of a table whose spec sets none: two, or one in a single-node cluster.
+ * A draining node still counts while its drain cannot finish, so that second replicas are not dropped needlessly.
+ * At a feature level without moves, that is while the node leads slots. With moves, it is while some table needs the node.
  */
 export function defaultReplicas(state: ClusterState): number {
   const members = [...state.nodes.values()].map(({ node }) => node).filter((node) => node.state !== "retired");
@@ -104,7 +108,7 @@ function resolveReplicas(state: ClusterState): ClusterState {
   return tables === undefined ? state : { ...state, tables };
 }
 
-/** Why a table is not placed yet; undefined when it may be. */
+/** The reason why a table cannot be placed yet, or undefined if it can. */
 export function placementBlocker(state: ClusterState, record: TableRecord, nowMs: number): string | undefined {
   const count = usableNodes(state).length;
   const expected = Math.max(state.settings.desired?.spec.nodes ?? 1, record.table.replicas);
@@ -160,7 +164,10 @@ function placeTables(state: ClusterState, context: PlanContext): ClusterState {
   return { ...state, assignments, counters: { ...state.counters, nextReplicaId: ids.next } };
 }
 
-/** For a slot that was just placed. Slots that lead together list their nodes in the same order, so they get the same leader. */
+/**
+ * Makes the replica on the fittest node the leader of a newly placed slot.
+ * All slots of a `Together` table list their nodes in the same order, so they get the same leader.
+ */
 function withFittestLeader(slot: SlotAssignment, observed: Observations): SlotAssignment {
   const unfitness: number[] = slot.replicas.map(({ node }) => unfitnessOf(node, observed));
   return { ...slot, leader: unfitness.indexOf(Math.min(...unfitness)) };
@@ -194,7 +201,7 @@ function repairTables(state: ClusterState, context: PlanContext): ClusterState {
       nodes: isTogether ? chooseHome(slots, allowed.length, { nodes: allowed, loadOf }) : allowed,
       replicas,
       isTogether,
-      // Counted only where something must be placed.
+      // A getter, so that the loads are counted only if a replica must be placed.
       get loads() {
         return countLoads();
       },
@@ -217,7 +224,10 @@ function repairTables(state: ClusterState, context: PlanContext): ClusterState {
 
 type MemberObservations = Observations & { readonly isMember: (node: NodeId) => boolean };
 
-/** One node leads all the slots that it can. It fetches what another replica has more. */
+/**
+ * Wraps `choose` for a `Together` table, so that one node leads as many slots as it can.
+ * If another replica of a slot is ahead, that node fetches the missing entries.
+ */
 function onOneNode(
   slots: readonly SlotAssignment[],
   choose: (slot: SlotAssignment) => number,
@@ -233,8 +243,8 @@ function onOneNode(
 }
 
 /**
- * The member that could lead all slots, and has the most entries in all of them. One that is ahead in a single
- * slot may be in the middle of its copies, and have a part of a transaction.
+ * Among the members that could lead every slot, finds the one with the most log entries in total.
+ * Being ahead in one slot is not enough: such a node may still be copying other slots, and have only part of a transaction.
  */
 function findWholeFollower(slots: readonly SlotAssignment[], observed: MemberObservations): NodeId | undefined {
   const mayLead = (slot: SlotAssignment, node: NodeId) => {
@@ -252,9 +262,11 @@ function findWholeFollower(slots: readonly SlotAssignment[], observed: MemberObs
 }
 
 /**
- * Who leads a slot whose leader's node was retired: the follower with the highest {term, index}, once every member of the
- * group has said where it stands; −1 until then. Without a leader none of them is in sync any more. Never chosen is a
- * replica that copies a snapshot, nor one that holds nothing, unless no replica did, the lost leader included.
+ * Chooses the new leader of a slot whose leader's node was retired: the follower with the highest {term, index}. Returns −1 until
+ * every replica on a member has reported its position. Being in sync is not required, because no follower is in sync without a
+ * leader.
+ * A replica that is copying a snapshot is never chosen. An empty replica is chosen only if all replicas were empty, including the
+ * lost leader.
  */
 export function chooseSuccessor(
   slot: SlotAssignment,
@@ -281,12 +293,12 @@ export function chooseSuccessor(
   return best;
 }
 
-/** As its node says, which is alive; a leader always is. */
+/** Whether the replica's node is alive and reports the replica as in sync. A leader is always reported as in sync. */
 export function isReplicaInSync({ id, node }: Replica, observed: Observations): boolean {
   return observed.isAlive(node) && observed.positionOf(id)?.state === REPLICA_IN_SYNC;
 }
 
-/** Whether the replica's node is alive and says that the replica has no entry and takes no copy. */
+/** Whether the replica's node is alive and reports that the replica has no log entries and is not copying a snapshot. */
 export function isKnownEmpty({ id, node }: Replica, observed: Observations): boolean {
   const position = observed.positionOf(id);
   return observed.isAlive(node) && position?.index === 0 && position.state !== REPLICA_COPYING;

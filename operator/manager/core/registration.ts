@@ -1,7 +1,8 @@
 /**
- * What a registering node is: known, new, new under a known name, or retired (docs/formats/metadata.md, "Identity").
- * Pure. A start is recorded only after its terms are: `raiseTerms` is committed first, `recordStart` second, so that a
- * manager that dies between them gives new terms again.
+ * Classifies and records a registering node: known, new, new under a known name, or retired (docs/formats/metadata.md,
+ * "Identity"). Pure.
+ * `raiseTerms` must be committed before `recordStart`. If the manager dies between the two, the retried registration raises the
+ * terms again instead of skipping that.
  */
 
 import { hostPort } from "../../../node/base/network/host-port.ts";
@@ -15,7 +16,7 @@ import { type ClusterState, type NodeRecord, withEntry } from "./cluster-state.t
 
 export type RegistrationVerdict =
   | { readonly kind: "accepted" }
-  /** This id is no member any more. */
+  /** The node with this id has been retired from the cluster. */
   | { readonly kind: "retired" }
   | {
       readonly kind: "refused";
@@ -69,7 +70,10 @@ function countMembers(state: ClusterState): number {
   return count;
 }
 
-/** At the same address there can be no second one: the first is being restarted. */
+/**
+ * Whether the node registers from a new address. Two processes cannot share an address, so the same address means a restart and
+ * not a copy.
+ */
 function hasMoved(node: TopologyNode, request: RegisterRequest): boolean {
   return node.host !== request.host || node.peerPort !== request.peerPort;
 }
@@ -82,7 +86,10 @@ function findNamesake(state: ClusterState, request: RegisterRequest): TopologyNo
   return undefined;
 }
 
-/** Gives new terms to the slots that the node leads, where this start has none yet; the same state where it has. */
+/**
+ * Raises the terms of the slots that the node leads, once per process start.
+ * Returns the same state if this start is already recorded.
+ */
 export function raiseTerms(state: ClusterState, request: RegisterRequest): ClusterState {
   if (state.nodes.get(request.nodeId)?.startId === request.startId) return state;
   const reported = new Map<ReplicaId, number>(request.replicas.map(([id, term]) => [id, term]));
@@ -98,7 +105,10 @@ export function raiseTerms(state: ClusterState, request: RegisterRequest): Clust
   return { ...state, assignments };
 }
 
-/** Gives new terms to the node's leaders that found their terms in use. A report about an earlier term changes nothing. */
+/**
+ * Raises the term of each slot whose leader on `node` reports that its assigned term was already used.
+ * A report about an earlier term is ignored.
+ */
 export function replaceUsedTerms(state: ClusterState, node: NodeId, usedTerms: readonly UsedTerm[]): ClusterState {
   const given = new Map<ReplicaId, number>(usedTerms.map(([id, term]) => [id, term]));
   const seen = new Map<ReplicaId, number>(usedTerms.map(([id, , highest]) => [id, highest]));
@@ -115,23 +125,33 @@ export function replaceUsedTerms(state: ClusterState, node: NodeId, usedTerms: r
   return assignments === state.assignments ? state : { ...state, assignments };
 }
 
-/** An elected leader gets its terms from its voters. */
+/**
+ * Whether the node leads the slot by the manager's assignment. Slots of consistent tables do not count, because their terms come
+ * from elections.
+ */
 function leadsSlot(slot: SlotAssignment, node: NodeId): boolean {
   return slot.consensus === undefined && slot.replicas[slot.leader]?.node === node;
 }
 
-/** A term above both what was given and what the replica knows (it may have raised its own while managers were away). */
+/**
+ * Raises the slot's term above both the stored term and the term that its leader reported.
+ * The leader may have raised its own term while the managers were down.
+ */
 function withNewTerm(slot: SlotAssignment, reported: ReadonlyMap<ReplicaId, number>): SlotAssignment {
   const leader = slot.replicas[slot.leader];
   return { ...slot, term: Math.max(slot.term, leader ? (reported.get(leader.id) ?? 0) : 0) + 1 };
 }
 
-/** Records the node as this start has it; a namesake with another id is retired, and its draining goes on here. */
+/**
+ * Stores the node's record from its registration. A member with the same name but another id is retired, and the new node
+ * inherits its drain.
+ */
 export function recordStart(state: ClusterState, request: RegisterRequest): ClusterState {
   const known = state.nodes.get(request.nodeId);
   const namesake = findNamesake(state, request);
   const replaced = namesake && state.nodes.get(namesake.id);
-  // A node that is being removed stays draining, whatever disk it returns with. A replacement ends with the new disk.
+  // A node that is being removed stays draining, even if it returns with a new disk.
+  // A drain for a node replacement ends once the new disk registers.
   const drained = known ?? (replaced && !isBeingReplaced(replaced) ? replaced : undefined);
   const node: TopologyNode = {
     id: request.nodeId,

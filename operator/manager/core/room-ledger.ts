@@ -1,17 +1,17 @@
-/** The room that is left on the nodes' disks while one plan adds missing replicas. Pure. */
+/** Tracks the free disk space of the nodes while one planning pass adds missing replicas. Pure. */
 
 import type { NodeId, TableId } from "../../../node/meta/ids.ts";
 import type { SlotAssignment } from "../../../node/meta/topology/topology.ts";
 
-/** By slot number. */
+/** The sizes of a table's slots, indexed by slot number. */
 export interface SlotSizes {
-  /** Uncompressed. */
+  /** Each slot's uncompressed size. */
   readonly bytes: Float64Array;
-  /** What a replica is expected to take on a disk. Absent: `bytes`. */
+  /** The expected disk usage of one replica of each slot. Defaults to `bytes`. */
   readonly diskBytes?: Float64Array;
 }
 
-/** What `count` slots from `first` on need on a disk. */
+/** The disk space needed by `count` slots, starting at slot `first`. */
 export function diskBytesOf(sizes: SlotSizes | undefined, first: number, count = 1): number {
   const bytes = sizes?.diskBytes ?? sizes?.bytes;
   let sum = 0;
@@ -20,7 +20,7 @@ export function diskBytesOf(sizes: SlotSizes | undefined, first: number, count =
 }
 
 export interface DiskView {
-  /** What may still be copied to the node, beside the copies that are on their way; Infinity where that is not known. */
+  /** How many more bytes may be copied to the node, after the copies in flight. Infinity if unknown. */
   roomOf(node: NodeId): number;
   loadsOf(table: TableId): SlotSizes | undefined;
 }
@@ -33,7 +33,7 @@ export class RoomLedger {
     this.#view = view;
   }
 
-  /** A table whose slots lead together fits a node only with all the slots that the node lacks. */
+  /** Returns the space checks for one table. A `Together` table fits a node only if all slots that the node lacks fit at once. */
   forTable(table: TableId, together: readonly SlotAssignment[] | undefined): TableRoom {
     const bytesOf = (slot: number) => diskBytesOf(this.#view.loadsOf(table), slot);
     const verdicts = new Map<NodeId, boolean>();

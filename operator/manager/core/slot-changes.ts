@@ -1,4 +1,4 @@
-/** Finding and changing slots over all tables. Pure. What does not change stays the same object. */
+/** Finds and changes slots across all tables. Pure. Unchanged values keep their object identity. */
 
 import type { NodeId, ReplicaId, TableId } from "../../../node/meta/ids.ts";
 import type { SlotAssignment } from "../../../node/meta/topology/topology.ts";
@@ -25,10 +25,13 @@ export function findSlots(state: ClusterState, isWanted: (slot: SlotAssignment) 
   return found;
 }
 
-/** A table's slot numbers by their leader's node. When a zone fails, each of its nodes is looked up many times a second. */
+/**
+ * A cache of each table's slot numbers, grouped by the leader's node.
+ * When a zone fails, each of its nodes is looked up many times a second.
+ */
 const LED_INDEXES = new WeakMap<readonly SlotAssignment[], ReadonlyMap<NodeId | undefined, readonly number[]>>();
 
-/** The slots whose leader is on one of the nodes, in order. Undefined stands for the slots without a leader. */
+/** The slots led by any of `nodes`, in order. Pass undefined as a node to get the slots without a leader. */
 export function slotsLedBy(state: ClusterState, ...nodes: readonly (NodeId | undefined)[]): PlacedSlot[] {
   return [...state.assignments].flatMap(([table, slots]) => {
     const at = (index: number) => slots[index] as SlotAssignment;
@@ -42,14 +45,14 @@ export function slotsLedBy(state: ClusterState, ...nodes: readonly (NodeId | und
 }
 
 /**
- * The slots that the manager has assigned to it under a lease, so not those of consistent tables.
+ * The slots that the node leads by the manager's assignment, under a lease. Slots of consistent tables are excluded.
  * A table that is becoming consistent still counts, because its first election needs this leader.
  */
 export function slotsAssignedTo(state: ClusterState, node: NodeId): PlacedSlot[] {
   return slotsLedBy(state, node).filter(({ slot }) => (slot.consensus ?? "joining") === "joining");
 }
 
-/** The state with each of the slots replaced by what `change` makes of it; undefined leaves a slot alone. */
+/** Returns the state with `change` applied to each of `slots`. A slot is unchanged if `change` returns undefined. */
 export function changeSlots(
   state: ClusterState,
   slots: readonly PlacedSlot[],
@@ -66,7 +69,10 @@ export function changeSlots(
   return changed.size === 0 ? state : { ...state, assignments: new Map([...state.assignments, ...changed]) };
 }
 
-/** The slot in a new term, without the marks of the old one; a move goes on. A `leader` that is undefined leaves it without one. */
+/**
+ * Starts a new term of the slot under `leader`, or without a leader if that is undefined.
+ * Fields of the old term, such as `successor`, are cleared. A running move continues.
+ */
 export function ledBy(slot: SlotAssignment, leader: ReplicaId | undefined, observed: Observations): SlotAssignment {
   return {
     term: Math.max(slot.term, highestTerm(slot, observed)) + 1,

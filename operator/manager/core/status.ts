@@ -1,4 +1,7 @@
-/** The facts of a status: counts of slots and nodes, what nodes have applied, and which may be restarted. Pure. */
+/**
+ * Computes the facts for status replies: counts of slots and nodes, which nodes lag behind the topology, and whether a node is
+ * safe to restart. Pure.
+ */
 
 import type { RestartSafetyReply, SlotCounts, StatusReply } from "../../../node/meta/api/manager-api.ts";
 import type { NodeId } from "../../../node/meta/ids.ts";
@@ -14,10 +17,13 @@ import { isReplicaInSync } from "./plan.ts";
 import { isInPlacement } from "./table-nodes.ts";
 import { areTogether } from "./together.ts";
 
-/** Blockers listed in one answer; all are counted. */
+/** The most blockers that one reply lists. `blockerCount` still counts all of them. */
 const MAX_BLOCKERS = 100;
 
-/** How the slots of a table are. A leader counts once its node said that it leads in its term, a follower while in sync. */
+/**
+ * Counts a table's slots by health. A leader counts once its node has reported that it leads in the slot's term.
+ * A follower counts while it is in sync.
+ */
 export function countSlots(state: ClusterState, record: TableRecord, observed: Observations): SlotCounts {
   const slots = state.assignments.get(record.table.id);
   const counts: SlotCounts = { total: record.table.slots, withLeader: 0, underReplicated: 0, lost: 0 };
@@ -49,7 +55,10 @@ export function isLed(slot: SlotAssignment, observed: Observations): boolean {
   return (observed.positionOf(leader.id)?.term ?? 0) >= slot.term;
 }
 
-/** How many nodes the cluster should have (as many as it has where nobody said), and how many members are heard of. */
+/**
+ * The desired number of nodes, and the number of live members. If no size is declared, the desired number is the number of
+ * members.
+ */
 export function countNodes(
   state: ClusterState,
   observed: Observations,
@@ -89,10 +98,10 @@ export function judgeLeading(
   return { slots, isServing };
 }
 
-/** The epoch of the topology that a node said it has; 0 where it said nothing yet. */
+/** Returns the topology epoch that a node last reported, or 0 if it has not reported yet. */
 export type KnownEpochs = (node: NodeId) => number;
 
-/** Names of the members that have no topology of `epoch` or later yet, in order. */
+/** The sorted names of the members whose topology is older than `epoch`. */
 function membersBehind(state: ClusterState, knownEpochOf: KnownEpochs, epoch = 0): string[] {
   return [...state.nodes.values()]
     .filter(({ node }) => node.state !== "retired" && knownEpochOf(node.id) < epoch)
@@ -100,7 +109,7 @@ function membersBehind(state: ClusterState, knownEpochOf: KnownEpochs, epoch = 0
     .toSorted();
 }
 
-/** Members that have not taken over what nodes are given beside placement. */
+/** The members that have not applied the latest node configuration, and those that have not applied the latest credentials. */
 export function listBehind(state: ClusterState, knownEpochOf: KnownEpochs): NonNullable<StatusReply["behind"]> {
   const { configEpoch, credentialsEpoch = 0 } = state.settings;
   const ofTables = [...state.tables.values()].map((record) => record.credentialsEpoch ?? 0);
@@ -148,7 +157,7 @@ export function describeTable(
   };
 }
 
-/** The mode that a placed table is changing from; undefined once it has the one of its spec. */
+/** The consistency mode that a placed table is changing from. Undefined once the table has the mode in its spec. */
 function findFormerMode(state: ClusterState, { table }: TableRecord): Consistency | undefined {
   if (!state.assignments.has(table.id)) return undefined;
   const consensus = consensusOf(state, table.id);
@@ -195,7 +204,8 @@ function restartBlocker(
   const counted = others.filter((replica) => replica.id !== uncountedOf(slot) && isReplicaInSync(replica, observed));
   if (minInSync > 0 && counted.length <= minInSync) return "fewer followers than minInSyncReplicas would be left";
   const leader = slot.replicas[slot.leader];
-  // One that is alive and still takes over what this node has would go on without it.
+  // A follower may restart only if the leader is already serving. A new leader that is still fetching entries from this node
+  // would continue without them.
   if (leader?.node !== node && isLed(slot, observed)) return undefined;
   return inSync > 0 ? undefined : "no other replica is alive and in sync";
 }

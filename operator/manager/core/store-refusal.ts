@@ -10,7 +10,7 @@ import { codeOf, messageOf } from "../../../node/base/errors.ts";
 const refusalSchema = z.object({ refusal: z.enum(["WrongCluster", "MetadataLost"]), message: z.string() });
 export type StoreRefusal = z.infer<typeof refusalSchema>;
 
-/** The fields of the log line for an error that ends a manager; undefined if the error is no such refusal. */
+/** Converts a manager's fatal error into the fields of its last log line. Undefined if the error is not a `StoreRefusal`. */
 export function refusalOfError(error: unknown): StoreRefusal | undefined {
   return refusalSchema.safeParse({ refusal: codeOf(error), message: messageOf(error) }).data;
 }
@@ -23,7 +23,7 @@ export function metadataLostText(prefix: string, expected: string): string {
   return `the metadata under ${prefix} are gone, but cluster ${expected} is expected there; restore the store from a backup, name the one that has them, or rebuild them from the nodes (docs/operations/metadata.md#all-metadata-is-lost)`;
 }
 
-/** Managers up to 0.3.0 log no code. These are their released texts, which cannot change any more. */
+/** Managers up to 0.3.0 log no refusal code, so their refusals are recognized by these fixed messages. */
 const RELEASED_TEXTS: readonly (readonly [StoreRefusal["refusal"], RegExp])[] = [
   ["WrongCluster", /the metadata under \S+ are of cluster [0-9a-f]+, expected is [0-9a-f]+.*/],
   ["MetadataLost", /the metadata under \S+ are gone, but cluster [0-9a-f]+ is expected there.*/],

@@ -16,8 +16,8 @@ export function isInPlacement({ spec }: TableRecord, node: TopologyNode): boolea
 }
 
 /**
- * Where the slots of a table that is to lead together gather: on the nodes that hold most of it, on different machines and zones.
- * Each move towards them confirms the choice.
+ * Chooses the nodes on which all slots of a `Together` table are gathered: the nodes that already hold most of the table, spread
+ * over machines and zones. The choice is stable, because each move to these nodes reinforces it.
  */
 export function chooseHome(
   slots: readonly SlotAssignment[],

@@ -1,6 +1,7 @@
 /**
- * Slots that change as one. Pure.
- * In a table with `leaders: Together`, a group is all slots that have the same nodes, leader and move. In any other it is one slot.
+ * Groups of slots that must change together. Pure.
+ * In a table with `leaders: Together`, a group is all slots that have the same nodes, leader and move.
+ * In other tables, each slot is its own group.
  */
 
 import type { NodeId, ReplicaId, TableId } from "../../../node/meta/ids.ts";
@@ -41,7 +42,10 @@ export function groupSlots(state: ClusterState, slots: readonly PlacedSlot[]): G
   return [...groups.values()] as [PlacedSlot, ...PlacedSlot[]][];
 }
 
-/** Decides once for each group, and changes all of its slots alike; undefined leaves a group alone. */
+/**
+ * Calls `decide` once for each group, and applies the returned change to all slots of the group.
+ * Undefined leaves the group unchanged.
+ */
 export function changeGroups(
   state: ClusterState,
   slots: readonly PlacedSlot[],
@@ -55,7 +59,7 @@ export function changeGroups(
   return changeSlots(state, [...changes.keys()], (placed) => changes.get(placed)?.(placed.slot));
 }
 
-/** The nodes that have a fitting replica of each of the slots. */
+/** The nodes that hold one of the `fitting` replicas in every one of `slots`. */
 export function commonNodes(
   slots: readonly PlacedSlot[],
   fitting: (placed: PlacedSlot) => readonly Replica[],

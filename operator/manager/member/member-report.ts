@@ -1,13 +1,13 @@
 /**
- * What a member that cannot start says of itself: the pod's termination message, which the operator reads. JSON; fields
- * are only added.
+ * The report of an etcd member that cannot start. It is written as JSON to the pod's termination message, which the operator
+ * reads. Fields may be added, but never changed or removed.
  */
 
 import { z } from "zod";
 import { decodeJson } from "../../../node/base/decode.ts";
 
 const memberReportSchema = z.object({
-  /** `VolumeLost`: no manager could be asked. Else what the managers answered: `MemberPending`, `MemberRefused`, … */
+  /** The managers' error code, such as `MemberPending` or `MemberRefused`, or `VolumeLost` if no manager answered. */
   code: z.string(),
   message: z.string(),
   volumeId: z.string(),
@@ -18,7 +18,7 @@ export function encodeReport(report: MemberReport): string {
   return JSON.stringify(report);
 }
 
-/** Undefined where the text is something else. */
+/** Returns undefined if the text is not a member report. */
 export function decodeReport(text: string): MemberReport | undefined {
   const decoded = decodeJson(memberReportSchema, text);
   return decoded.ok ? decoded.value : undefined;

@@ -1,8 +1,8 @@
 /**
- * Runs before a member of etcd, on its volume: decides how it starts, and leaves etcd's configuration beside its data.
- * A volume that was emptied under a running pod has no configuration either, so etcd cannot start on it by itself.
- * Where the data are lost it asks the managers until they have exchanged the member. It ends, once for each new reason,
- * with a report: a container that runs has no other way to say why it waits.
+ * Runs on an etcd member's volume before etcd starts. It decides how the member starts, and writes etcd's configuration next to
+ * the data. If the volume is wiped under a running pod, the configuration is gone too, so etcd cannot restart on it.
+ * If the data is lost, this program polls the managers until they have replaced the member. Whenever the reason for waiting
+ * changes, it exits with a report, because the termination message is a container's only way to report that reason.
  */
 
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
@@ -18,15 +18,15 @@ import { chooseStart, configFileOf, type EtcdFlags, joining } from "./core/start
 import { encodeReport } from "./member-report.ts";
 
 export interface PrepareMemberOptions {
-  /** As for the first start; `name`, `data-dir` and `initial-advertise-peer-urls` must be there. */
+  /** etcd's flags for the first start. `name`, `data-dir` and `initial-advertise-peer-urls` are required. */
   readonly flags: EtcdFlags;
-  /** Where etcd reads its configuration; on the volume. */
+  /** The path of etcd's configuration file, which is on the member's volume. */
   readonly configFile: string;
   /** Whether the cluster's metadata exist. */
   readonly isBootstrapped: boolean;
-  /** Where the report is left; "": nowhere. */
+  /** The file that the termination report is written to, or "" for no report. */
   readonly reportFile: string;
-  /** Where it keeps what it reported last; it goes with the pod. */
+  /** The file that remembers the last reported code across container restarts. It is deleted with the pod. */
   readonly noteFile: string;
 }
 
@@ -40,7 +40,7 @@ export interface PrepareMemberDeps {
 
 const ASK_AGAIN_MS = 1000;
 
-/** Resolves when etcd may start. @throws OperatingError of the code that the report has. */
+/** Resolves when etcd may start. @throws OperatingError with the same code as the termination report. */
 export async function prepareMember(options: PrepareMemberOptions, deps: PrepareMemberDeps): Promise<void> {
   const { isBootstrapped, configFile, flags } = options;
   const dataDirectory = textOf(flags, "data-dir");
@@ -57,7 +57,7 @@ async function askUntilReplaced(options: PrepareMemberOptions, deps: PrepareMemb
   const peerUrl = textOf(options.flags, "initial-advertise-peer-urls");
   for (;;) {
     deps.signal.throwIfAborted();
-    // Anew each time: secret and certificates are renewed meanwhile.
+    // Create a new client for each attempt, because the secret and the certificates may have been rotated.
     const client = deps.connect();
     try {
       const { members } = await client.replaceMember(name, { peerUrl, volumeId });
@@ -72,20 +72,23 @@ async function askUntilReplaced(options: PrepareMemberOptions, deps: PrepareMemb
   }
 }
 
-/** Throws where the reason is another than the one that was reported last. */
+/** Writes the termination report and throws, unless the same code was reported last time. */
 function report(error: unknown, options: PrepareMemberOptions, volumeId: string): void {
   const answered = error instanceof OperatingError && isAnswer(error.code) ? error.code : undefined;
   const code = answered ?? "VolumeLost";
   const { noteFile, reportFile } = options;
   if (existsSync(noteFile) && readFileSync(noteFile, "utf8") === code) return;
   const message = `the volume is empty though the cluster has metadata: ${messageOf(error)}`;
-  // Not whole-file: Kubernetes mounts this one file.
+  // Write in place: Kubernetes mounts this single file, so it cannot be replaced by a rename.
   if (reportFile !== "") writeFileSync(reportFile, encodeReport({ code, message, volumeId }));
   writeWhole(noteFile, code);
   throw new OperatingError(code, message, { cause: error });
 }
 
-/** Whether a leading manager said so. Others are about who could be asked, and change by the second. */
+/**
+ * Whether the error code is a decision of the leading manager. Other codes only reflect which managers were reachable, and change
+ * too often to report.
+ */
 function isAnswer(code: string): boolean {
   return ["MemberRefused", "MemberPending", "NotSupported"].includes(code);
 }
@@ -103,7 +106,7 @@ function textOf(flags: EtcdFlags, name: string): string {
 
 const volumeSchema = z.object({ id: z.string().regex(/^[0-9a-f]{32}$/) });
 
-/** The volume's own name, made at the first look and kept on it. */
+/** Reads the volume's id from a file on the volume, creating the id on first use. */
 function readVolumeId(file: string, makeId: () => string): string {
   const kept = existsSync(file) ? decodeJson(volumeSchema, readFileSync(file, "utf8")) : undefined;
   if (kept?.ok) return kept.value.id;
@@ -112,7 +115,7 @@ function readVolumeId(file: string, makeId: () => string): string {
   return id;
 }
 
-/** All of it or, after a crash, what was there before. */
+/** Writes a file atomically: after a crash, it has either the old or the new contents. */
 function writeWhole(file: string, text: string): void {
   mkdirSync(dirname(file), { recursive: true });
   replaceFile(file, text);

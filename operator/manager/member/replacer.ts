@@ -1,7 +1,7 @@
 /**
- * Exchanges members of the metadata store that lost their volumes, as member/core/replacement.ts decides.
- * Invariants: one replacement at a time; before a member is removed or added the metadata say so, in a transaction that compares
- * the leader's fencing token. A leader that is deposed in between can only repeat a step that is done already.
+ * Replaces etcd members that have lost their volumes, by running the steps that member/core/replacement.ts plans.
+ * Invariants: only one replacement runs at a time. It is recorded in the metadata, under the leader's fencing token, before a
+ * member is removed or added. A leader that is deposed after that can only repeat a step that is already done.
  */
 
 import { OperatingError } from "../../../node/base/errors.ts";
@@ -18,14 +18,17 @@ import { type JoiningMember, nextMemberStep } from "./core/replacement.ts";
 export interface MemberReplacerDeps {
   readonly store: MetadataStore;
   readonly keys: MetadataKeys;
-  /** Absent: the store has no members, or they are not ours. */
+  /** Access to etcd's membership. Undefined for the embedded store and for an external etcd. */
   readonly members: StoreMembers | undefined;
   readonly logger: Logger;
   /** The leader's fencing token. */
   readonly token: number;
 }
 
-/** Four change something, one looks at the end; more only where another manager works on the same. */
+/**
+ * A replacement takes four steps that make changes, and a final check.
+ * It needs more only if another manager is replacing the same member.
+ */
 const MAX_STEPS = 8;
 
 export class MemberReplacer {
@@ -89,7 +92,10 @@ export class MemberReplacer {
   }
 }
 
-/** A member that has not started has no name yet: its host's first label is it. */
+/**
+ * Builds the reply's member list. A member that has not started has no name in etcd yet, so the first label of its host name is
+ * used.
+ */
 function replyOf(memberId: string, joiner: JoiningMember, members: readonly StoreMember[]): ReplaceMemberReply {
   return {
     memberId,

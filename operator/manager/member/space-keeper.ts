@@ -1,6 +1,7 @@
 /**
- * Keeps room in a metadata store that is ours. etcd that has used up its quota refuses writes until somebody makes room and
- * says so. Every manager looks, whether it leads or not: without writes none can be elected, and twice does no harm.
+ * Reclaims space in a managed etcd. Once etcd has used up its quota, it refuses writes until space is freed and its NOSPACE alarm
+ * is disarmed.
+ * Every manager polls for the alarm, because no leader can be elected without writes. Reclaiming space twice is harmless.
  */
 
 import { type Clock, every, type Timer } from "../../../node/base/clock.ts";
@@ -17,7 +18,10 @@ export interface SpaceKeeperDeps {
 }
 
 const LOOK_EVERY_MS = 5_000;
-/** Making room stops each member for a while. Full again within so long: what is kept takes the room, not its history. */
+/**
+ * The minimum time between reclaims, because defragmenting blocks each member for a while.
+ * If etcd is full again within this time, the cause is live data and not history.
+ */
 const MAKE_ROOM_EVERY_MS = 60_000;
 
 export class SpaceKeeper implements Service {
@@ -32,7 +36,7 @@ export class SpaceKeeper implements Service {
     this.#deps = deps;
   }
 
-  /** Why the store takes no writes, for people; undefined while it has room. */
+  /** A message that says why etcd refuses writes. Undefined while it has space. */
   get fault(): string | undefined {
     if (!this.#hasFault) return undefined;
     const use = formatBytes(this.#bytesInUse);
@@ -53,7 +57,7 @@ export class SpaceKeeper implements Service {
       const isFull = await members.isFull();
       const nowMs = clock.monotonicMs();
       if (!isFull) {
-        // Said again only by the next write: not believed at once.
+        // A full etcd raises the alarm again only at the next write, so wait before clearing the fault.
         if (nowMs - this.#wasFullMs >= MAKE_ROOM_EVERY_MS) this.#hasFault = false;
         return;
       }

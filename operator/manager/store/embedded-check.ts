@@ -8,7 +8,7 @@ import { findDamagedLog } from "../../../node/base/level-files/record-log.ts";
 import { readTable } from "../../../node/base/level-files/table-blocks.ts";
 import type { Logger } from "../../../node/base/log.ts";
 
-/** The metadata are a few megabytes. */
+/** An hourly check is cheap, because the metadata is only a few megabytes. */
 const CHECK_EVERY_MS = 3600 * 1000;
 const PART_BYTES = 256 * 1024;
 

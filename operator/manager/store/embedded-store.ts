@@ -1,10 +1,11 @@
 /**
- * MetadataStore in one LevelDB directory, for one manager process (`pika up`, development, a single node).
- * LevelDB's lock keeps a second process out. All data are in memory too; the database is read once, at opening.
- * Invariants: a commit is answered after it is on disk (one synced batch); commits run one after the other; leases live
- * in the process: whatever was put under a lease is deleted at the next opening, since its owner ended with the process.
- * A batch that failed, as on a full disk, may be in the database nevertheless, and LevelDB takes no other before it was closed
- * and opened: then the next commit puts back what that batch would have changed.
+ * A MetadataStore in one LevelDB directory, for a single manager process (`pika up`, development, a single node).
+ * LevelDB's lock keeps a second process out. All data is also kept in memory, and the database is read only when it is opened.
+ * Invariants
+ * 1. Commits run one at a time, and each resolves only after its batch is synced to disk.
+ * 2. Leases end with the process, so keys under a lease are deleted when the store is next opened.
+ * 3. A failed batch, as on a full disk, may still have reached the database, and LevelDB refuses writes until it is reopened.
+ *    The next commit therefore reopens it, and restores the keys of the failed batch.
  *
  * Keys in the database: `r` → revision (u64); `k` + key → created u64, modified u64, flags u8 (1: under a lease), value.
  */
@@ -64,7 +65,10 @@ export class EmbeddedMetadataStore implements MetadataStore {
   #revision = 1;
   readonly #queue = new SerialQueue();
   #isClosed = false;
-  /** What batches that failed would have changed; empty: the database is as the entries in memory. */
+  /**
+   * The keys of failed batches, whose values on disk are uncertain. If the set is empty, the database matches the entries in
+   * memory.
+   */
   readonly #doubtful = new Set<string>();
 
   private constructor(db: LevelDatabase, clock: Clock) {
@@ -205,7 +209,10 @@ export class EmbeddedMetadataStore implements MetadataStore {
     return { isCommitted: true, revision };
   }
 
-  /** @throws OperatingError `StoreUnavailable`: nothing has happened, unless the process ends before the next commit. */
+  /**
+   * @throws OperatingError `StoreUnavailable`. The next commit undoes the failed write, but it may survive if the process ends
+   * before that.
+   */
   async #write(updates: readonly { key: string; entry: StoredEntry | undefined }[], revision: number): Promise<void> {
     try {
       if (this.#doubtful.size > 0) {
@@ -295,12 +302,12 @@ class EmbeddedLease implements MetadataLease {
     await this.#onEnd(this);
   }
 
-  /** @throws OperatingError `LeaseLost` after its end. */
+  /** @throws OperatingError `LeaseLost` if the lease has expired or was revoked. */
   check(): void {
     if (this.#isEnded) throw new OperatingError("LeaseLost", "the lease has expired or was revoked");
   }
 
-  /** Ends it without notifying anybody (the store closes). */
+  /** Ends the lease without deleting its keys or notifying watchers, as when the store closes. */
   forget(): void {
     this.#isEnded = true;
     this.#timer.cancel();
@@ -319,7 +326,7 @@ function asLease(lease: MetadataLease): EmbeddedLease {
   return lease;
 }
 
-/** What makes a key in the database as this entry is; undefined: there is none. */
+/** The LevelDB operation that stores `entry` under the key, or deletes the key if `entry` is undefined. */
 function writeOf(name: string, entry: StoredEntry | undefined): LevelOperation {
   const key = Buffer.from(`k${name}`);
   if (entry === undefined) return { type: "del", key };

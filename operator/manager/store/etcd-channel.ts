@@ -1,6 +1,6 @@
 /**
- * The channels (gRPC) to etcd's endpoints: which goes through the environment's proxy, and by what etcd is known.
- * An endpoint given by its address is known by a certificate that names that address, as kubeadm makes them.
+ * Creates the gRPC channels to etcd's endpoints, with the proxy setting and the TLS verification for each.
+ * An endpoint given as an IP address must have a certificate for that address, like the certificates that kubeadm creates.
  */
 
 import { isIP } from "node:net";
@@ -8,12 +8,12 @@ import { checkServerIdentity, rootCertificates } from "node:tls";
 import { Channel, type ChannelCredentials, type ChannelOptions, credentials } from "@grpc/grpc-js";
 import type { EtcdCredentials } from "./etcd-credentials.ts";
 
-/** What an endpoint given by its address is sent as the server's name: TLS allows no address there (RFC 6066). */
+/** The placeholder server name (SNI) for an endpoint given as an IP address. TLS does not allow an address there (RFC 6066). */
 const NAME_OF_ADDRESS = "etcd";
 
 export type ChannelFactory = (address: string, unused: ChannelCredentials, options: ChannelOptions) => Channel;
 
-/** @param usesProxy whether the proxy of the environment is asked for what is at this `host:port`. */
+/** @param usesProxy whether connections to a `host:port` use the proxy from the environment. */
 export function channelFactory(tls: EtcdCredentials["tls"], usesProxy: (address: string) => boolean): ChannelFactory {
   // Channels to one endpoint share a connection only where their credentials are the same object.
   const known = new Map<string, ChannelCredentials>();
@@ -42,7 +42,7 @@ function checkAddress(ip: string): typeof checkServerIdentity {
   return (_, certificate) => checkServerIdentity(ip, certificate);
 }
 
-/** The host of `host:port` where it is an address, else "". */
+/** The host of `host:port` if it is an IP address, and otherwise "". */
 function ipOf(address: string): string {
   const { hostname } = new URL(`http://${address}`);
   const host = hostname.replace(/^\[|\]$/g, "");

@@ -1,6 +1,6 @@
 /**
- * How etcd is called (v3 API, package etcd3): one try with a deadline, whatever comes of it, at a member that answered
- * lately where there is one; and its errors as ours.
+ * Configures the etcd client (v3 API, package etcd3), and converts its errors to OperatingErrors.
+ * Each call is tried once, with a deadline. Members that recently failed to answer are avoided if possible.
  */
 
 import { Etcd3, EtcdLeaseInvalidError, GRPCDeadlineExceededError, GRPCUnavailableError, type IOptions } from "etcd3";
@@ -10,9 +10,9 @@ import { channelFactory } from "./etcd-channel.ts";
 import type { EtcdCredentials } from "./etcd-credentials.ts";
 import { createLogin } from "./etcd-login.ts";
 
-/** Values of a whole metadata listing come in one message. */
+/** The limit is high because one gRPC message can hold the values of a whole metadata listing. */
 const MAX_MESSAGE_BYTES = 64 * 1024 * 1024;
-/** So long a member that did not answer is passed over. */
+/** How long a member is avoided after it failed to answer. */
 const AVOID_MS = 10_000;
 
 type Policy = NonNullable<NonNullable<IOptions["faultHandling"]>["global"]>;
@@ -20,9 +20,9 @@ type Policy = NonNullable<NonNullable<IOptions["faultHandling"]>["global"]>;
 export interface EtcdTarget {
   readonly endpoints: readonly string[];
   readonly credentials: EtcdCredentials;
-  /** A call that is not answered in so long has failed. */
+  /** The deadline of each call. */
   readonly timeoutMs: number;
-  /** Whether the environment's proxy is asked for an endpoint, given as host:port. Absent: for none. */
+  /** Whether connections to an endpoint (host:port) use the proxy from the environment. By default, none does. */
   readonly usesProxy?: ((address: string) => boolean) | undefined;
 }
 
@@ -34,7 +34,8 @@ export function connectEtcd(target: EtcdTarget, clock: Clock): Etcd3 {
   const client: Etcd3 = new Etcd3({
     hosts: [...endpoints],
     grpcOptions: {
-      // The package has one set of credentials and options for all endpoints, and logs in without options: so both are ours.
+      // We create the channels and log in ourselves: etcd3 uses the same credentials and options for all endpoints, and ignores
+      // the options when it logs in.
       channelFactoryOverride: channelFactory(tls, usesProxy),
       interceptors: user ? [createLogin(authenticate, isMemberAway)] : [],
       "grpc.max_receive_message_length": MAX_MESSAGE_BYTES,
@@ -56,8 +57,9 @@ function policyOf(execute: Policy["execute"]): Policy {
 }
 
 /**
- * For each member a policy that runs a call once. etcd3 takes any member for a call, and another one where the policy
- * refuses, before anything is sent. So one that was away lately is asked only while all were, and it the longest ago.
+ * Creates a policy for each member that steers calls away from unreachable members, and never retries.
+ * etcd3 picks any member for a call, and picks another if the policy throws before anything is sent.
+ * A member that failed recently is used only if all members did, and its failure is the oldest.
  */
 function preferPresent(endpoints: readonly string[], clock: Clock): (endpoint: string) => Policy {
   const awayAtMs = new Map<string, number>();
@@ -79,12 +81,12 @@ function preferPresent(endpoints: readonly string[], clock: Clock): (endpoint: s
     });
 }
 
-/** Whether an error of etcd3 is about the member that was asked, and not about what it was asked. */
+/** Whether an etcd3 error means that the member is unreachable or timed out, as opposed to refusing the request. */
 export function isMemberAway(error: unknown): boolean {
   return error instanceof GRPCUnavailableError || error instanceof GRPCDeadlineExceededError;
 }
 
-/** The error of a call, as the metadata store's port has it: `LeaseLost` or `StoreUnavailable`. */
+/** Converts an etcd3 error into one of MetadataStore's errors: `LeaseLost` or `StoreUnavailable`. */
 export function toStoreError(error: unknown, endpoints: readonly string[]): OperatingError {
   if (error instanceof EtcdLeaseInvalidError || /lease not found/i.test(messageOf(error))) {
     return new OperatingError("LeaseLost", "the lease has expired or was revoked", { cause: error });
@@ -103,19 +105,19 @@ export function toStoreError(error: unknown, endpoints: readonly string[]): Oper
 }
 
 /**
- * Whether etcd does not know (any more) that the user was let in: it was restarted, or users were changed. etcd3 logs in
- * again by itself, but not for streams, such as the renewal of a lease.
+ * Whether etcd has rejected the auth token, as it does after a restart or a change of its users.
+ * etcd3 logs in again by itself, but not for streams, such as lease renewals.
  */
 export function isLoginStale(error: unknown): boolean {
   return /invalid auth token|revision of auth store is old/i.test(messageOf(error));
 }
 
-/** Whether a quota is used up: the alarm NOSPACE. */
+/** Whether the error means that etcd's storage quota is used up (the NOSPACE alarm). */
 function isFullError(error: unknown): boolean {
   return /database space exceeded/i.test(messageOf(error));
 }
 
-/** What gRPC says, without the empty notes that it ends with. */
+/** The gRPC error message, without its trailing empty "Resolution note:". */
 function reasonOf(error: unknown): string {
   return messageOf(error).replace(/[.,:;\s]*Resolution note:\s*$/, "");
 }

@@ -1,8 +1,8 @@
 /**
- * How a manager proves itself to etcd, and knows etcd: files with the CA, a client certificate and its key, and a user
- * with a password. Files are read again from time to time: Kubernetes renews mounted Secrets under a running process.
- * Refuses half of a pair, TLS files beside plain `http:` endpoints, and what is not PEM, at the start; files that are wrong later
- * (half renewed) are left alone until they are right.
+ * Reads the manager's credentials for etcd: the CA, a client certificate with its key, and a user with a password.
+ * The files are reread periodically, because Kubernetes updates mounted Secrets while the process runs.
+ * At startup, it refuses an incomplete pair of options, TLS files with plain `http:` endpoints, and files that are not PEM.
+ * Files that become invalid later, as in the middle of a rotation, are ignored until they are valid again.
  */
 
 import { aborted, type Clock } from "../../../node/base/clock.ts";
@@ -12,17 +12,17 @@ import { readRequiredFile } from "../../../node/base/files/read-file.ts";
 import type { Logger } from "../../../node/base/log.ts";
 import { decodeText, hasUtf8Mark } from "../../../node/base/text/encoding.ts";
 
-/** What etcd is shown and known by. Empty: plain HTTP without a user. */
+/** The TLS material and the login for etcd. An empty object means plain HTTP without a login. */
 export interface EtcdCredentials {
   readonly tls?: {
-    /** PEM of the authorities that etcd's certificate may be of; undefined: those that Node trusts. */
+    /** The CA certificates, in PEM, that verify etcd's certificate. Defaults to the root CAs of Node.js. */
     readonly ca?: Buffer;
     readonly client?: { readonly cert: Buffer; readonly key: Buffer };
   };
   readonly user?: { readonly name: string; readonly password: string };
 }
 
-/** The options of `pika manager` about it; "" is not given. */
+/** The etcd options of `pika manager`. An empty string means that the option is not set. */
 export interface EtcdCredentialOptions {
   readonly etcd: readonly string[];
   readonly etcdCaFile: string;
@@ -32,7 +32,7 @@ export interface EtcdCredentialOptions {
   readonly etcdPasswordFile: string;
 }
 
-/** How often the files are looked at. A renewed certificate has days of overlap. */
+/** How often the files are reread. This is ample, because the old certificate stays valid for days after a renewal. */
 const REREAD_MS = 30_000;
 
 /** @throws OperatingError `InvalidOption` for a combination that makes no sense, `CannotRead` for a file. */
@@ -65,7 +65,7 @@ export function readEtcdCredentials(options: EtcdCredentialOptions): EtcdCredent
   };
 }
 
-/** Calls `renewed` whenever the files say something else than before, until the signal aborts. */
+/** Calls `renewed` whenever the contents of the credential files change, until the signal aborts. */
 export async function followEtcdCredentials(
   options: EtcdCredentialOptions,
   deps: {
@@ -92,7 +92,7 @@ export async function followEtcdCredentials(
   await files.stop();
 }
 
-/** Whether it is `http://host:port` or `https://host:port`. */
+/** Whether `text` has the form `http://host:port` or `https://host:port`. */
 export function isEtcdEndpoint(text: string): boolean {
   return /^https?:\/\/([\w.-]+|\[[\da-fA-F:.]+\])(:\d{1,5})?\/?$/.test(text) && URL.canParse(text);
 }

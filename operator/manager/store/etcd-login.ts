@@ -1,6 +1,6 @@
 /**
- * Lets the calls of one client of etcd in as a user: it asks for a token before the first call, and for another one once
- * etcd does not know that any more.
+ * A gRPC interceptor that authenticates an etcd client's calls. It fetches an auth token before the first call, and a new token
+ * after etcd has rejected the old one.
  */
 
 import { InterceptingCall, type Interceptor, type InterceptorOptions, Metadata, status } from "@grpc/grpc-js";
@@ -9,8 +9,8 @@ import { messageOf } from "../../../node/base/errors.ts";
 const LOGIN_PATH = "/etcdserverpb.Auth/Authenticate";
 
 /**
- * @param authenticate asks etcd for a token, by a call that this interceptor may see, too.
- * @param isAway whether it failed since a member did not answer.
+ * @param authenticate fetches a token from etcd. That call may itself pass through this interceptor.
+ * @param isAway whether an error of `authenticate` means that the member did not answer.
  */
 export function createLogin(authenticate: () => Promise<string>, isAway: (error: unknown) => boolean): Interceptor {
   let token: Promise<string> | undefined;

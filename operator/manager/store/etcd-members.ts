@@ -1,5 +1,6 @@
 /**
- * The members of an etcd that is ours. Each is asked for its health by itself, at its own client URLs. It keeps nothing open.
+ * Membership and maintenance calls for a managed etcd. Each member's health is checked at its own client URLs.
+ * No connection is kept open between calls.
  */
 
 import type { Etcd3, IMember } from "etcd3";
@@ -9,7 +10,7 @@ import { connectEtcd, type EtcdTarget, toStoreError } from "./etcd-client.ts";
 import type { EtcdCredentials } from "./etcd-credentials.ts";
 import type { StoreMember, StoreMembers } from "./store-members.ts";
 
-/** Some gigabytes are copied. */
+/** The timeout of compaction and defragmentation, which may copy several gigabytes. */
 const UPKEEP_TIMEOUT_MS = 60_000;
 const COMPACTED = /revision has been compacted/i;
 
@@ -24,7 +25,7 @@ export class EtcdMembers implements StoreMembers {
     this.#clock = clock;
   }
 
-  /** Goes on with these. */
+  /** Uses these credentials for all later calls. */
   useCredentials(credentials: EtcdCredentials): void {
     this.#credentials = credentials;
   }
@@ -58,19 +59,20 @@ export class EtcdMembers implements StoreMembers {
 
   async makeRoom(): Promise<number> {
     const { members, revision } = await this.#call(async (client) => {
-      // A status says only what this member has applied, so the linearizable list first makes it catch up.
+      // `status` returns only the revision that this member has applied. A linearizable read first makes the member catch up.
       const { members } = await client.cluster.memberList({ linearizable: true });
       return { members, revision: (await client.maintenance.status()).header.revision };
     });
     const compact = (client: Etcd3) => client.kv.compact({ revision, physical: true }, this.#slowly());
     await this.#call(compact, COMPACTED);
     const sizes: number[] = [];
-    // One after the other: a member answers nobody meanwhile.
+    // Defragment one member at a time, because a member serves no requests while it defragments.
     for (const { clientUrls } of members.map(toMember)) {
       if (clientUrls.length === 0) continue;
       try {
         const use = this.#ask(clientUrls, async (client) => {
-          // Defragmenting frees only what this member has compacted. Asked again, it answers once it has done so.
+          // Defragmenting frees only the space that this member has compacted.
+          // Repeating the compaction waits until the member has finished it.
           await compact(client).catch((error: unknown) => {
             if (!COMPACTED.test(messageOf(error))) throw error;
           });
@@ -79,7 +81,7 @@ export class EtcdMembers implements StoreMembers {
         });
         sizes.push(Number((await use).dbSizeInUse));
       } catch {
-        // A member that is away makes room when its turn comes again.
+        // Skip an unreachable member. It is defragmented the next time that space is reclaimed.
       }
     }
     for (const memberID of await this.#fullMembers()) {
@@ -97,7 +99,10 @@ export class EtcdMembers implements StoreMembers {
     return { deadline: this.#clock.wallMs() + UPKEEP_TIMEOUT_MS };
   }
 
-  /** Asks one endpoint after the other: all calls are the same twice as once. @param done says that it was done before. */
+  /**
+   * Tries the endpoints in order, which is safe because all calls are idempotent.
+   * @param done matches an error that means the change was already made, and that therefore counts as success.
+   */
   async #call<T>(run: (client: Etcd3) => Promise<T>, done?: RegExp): Promise<T> {
     const { endpoints } = this.#target;
     let failure: unknown;
@@ -112,7 +117,7 @@ export class EtcdMembers implements StoreMembers {
     throw toStoreError(failure, endpoints);
   }
 
-  /** Over a connection of its own, since such calls are rare. */
+  /** Runs a call over a new connection and closes it. These calls are too rare to keep one open. */
   async #ask<T>(endpoints: readonly string[], run: (client: Etcd3) => Promise<T>): Promise<T> {
     const client = connectEtcd({ ...this.#target, endpoints, credentials: this.#credentials }, this.#clock);
     try {

@@ -1,8 +1,8 @@
 /**
- * MetadataStore in etcd (v3 API, package etcd3).
- * Calls have a deadline. What may be done twice is sent again where a member does not answer; a commit is not: one
- * that failed may have happened, and only the caller, who reads again, can tell. Leases are renewed by the caller, so that it
- * knows by its own clock how long they hold.
+ * A MetadataStore in etcd (v3 API, package etcd3).
+ * Calls have a deadline. Idempotent calls are retried if a member does not answer. A commit is never retried: a failed commit may
+ * have been applied, and the caller must read again to find out. The caller also renews leases itself, so that it knows by its
+ * own clock how long they are valid.
  */
 
 import {
@@ -36,18 +36,18 @@ import {
 } from "./metadata-store.ts";
 
 export interface EtcdStoreOptions extends Partial<EtcdTarget> {
-  /** `http://host:2379` or `https://…`, one or more, of one kind. */
+  /** One or more URLs such as `http://host:2379`, either all `http` or all `https`. */
   readonly endpoints: readonly string[];
 }
 
-/** etcd elects a new leader of its own in about a second; two calls of this length fit in a manager's lease. */
+/** Long enough for an etcd leader election (about a second), and short enough that two calls fit in a manager's lease. */
 const DEFAULT_TIMEOUT_MS = 2000;
-/** One list answer holds at most so many keys, so that it stays under gRPC's message limit (4 MiB by default). */
+/** The most keys in one page of a listing, to stay under gRPC's message limit (4 MiB by default). */
 const LIST_PAGE_COUNT = 500;
 
 export class EtcdMetadataStore implements MetadataStore {
   readonly #clock: Clock;
-  /** Each open watch with what notifies its listener that it is lost. */
+  /** Maps each open watch to a function that calls its listener's `onLost`. */
   readonly #watches = new Map<MetadataWatch, () => void>();
   #target: EtcdTarget;
   #client: Etcd3;
@@ -59,7 +59,7 @@ export class EtcdMetadataStore implements MetadataStore {
     this.#client = connectEtcd(this.#target, this.#clock);
   }
 
-  /** Goes on with these. Watches are lost, as when etcd restarts; leases stay, they are etcd's. */
+  /** Reconnects with new credentials. Open watches are lost, as when etcd restarts. Leases survive, because etcd holds them. */
   useCredentials(credentials: EtcdCredentials): void {
     if (this.#isClosed) return;
     const old = this.#client;
@@ -144,7 +144,8 @@ export class EtcdMetadataStore implements MetadataStore {
     });
     watcher.on("error", () => {
       if (!isOpen) return;
-      // etcd and etcd3 have ended it. To cancel it, too, would be answered, and etcd3 throws at an answer for no watch.
+      // The watch has already ended, so do not cancel it. etcd would answer the cancellation, and etcd3 throws on a reply for an
+      // unknown watch.
       forget();
       listener.onLost();
     });
@@ -158,7 +159,7 @@ export class EtcdMetadataStore implements MetadataStore {
     this.#client.close();
   }
 
-  /** One renewal over a stream of its own: etcd has no other way to ask. */
+  /** Renews a lease once. It opens a stream for that, because etcd offers keep-alives only as a stream. */
   async #keepAliveOnce(id: string): Promise<void> {
     const stream = await this.#client.leaseClient.leaseKeepAlive({
       deadline: this.#clock.wallMs() + this.#target.timeoutMs,
@@ -175,7 +176,7 @@ export class EtcdMetadataStore implements MetadataStore {
     }
   }
 
-  /** For what may be done twice: each member has its turn, a single one a second try. */
+  /** Runs an idempotent call, and retries if the member is unreachable: one attempt per endpoint, and at least two. */
   #callAny<T>(run: () => Promise<T>): Promise<T> {
     return this.#call(run, Math.max(2, this.#target.endpoints.length));
   }
@@ -252,7 +253,7 @@ function toOperation(write: MetadataWrite): IRequestOp {
   return { request_put: { key, value: write.value, lease: write.lease.id } };
 }
 
-/** The first key after all that begin with `prefix` (an ASCII text). */
+/** The exclusive end of the range of keys that begin with `prefix`, which must be ASCII. */
 function afterPrefix(prefix: string): Buffer {
   const end = Buffer.from(prefix);
   assert(end.length > 0 && (end.at(-1) as number) < 0xff, "a prefix is not empty and ends in ASCII");

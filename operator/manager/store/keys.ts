@@ -4,7 +4,7 @@
 
 import type { NodeId, TableId } from "../../../node/meta/ids.ts";
 
-/** Digits of a table's id in a key, so that keys sort as numbers. */
+/** Table ids in keys are padded to this many digits, so that the keys sort numerically. */
 const TABLE_ID_DIGITS = 10;
 
 export class MetadataKeys {
@@ -15,7 +15,7 @@ export class MetadataKeys {
     this.#prefix = prefix.replace(/\/+$/, "");
   }
 
-  /** What all keys begin with. */
+  /** The common prefix of all keys. */
   get all(): string {
     return `${this.#prefix}/`;
   }
@@ -28,7 +28,7 @@ export class MetadataKeys {
   get counters(): string {
     return `${this.#prefix}/counters`;
   }
-  /** The gaps in the numbers that were given. Managers of 0.1.0 and older do not know it, and leave it alone. */
+  /** The key that lists the skipped epochs and table ids. Managers up to 0.1.0 ignore this key. */
   get gaps(): string {
     return `${this.#prefix}/gaps`;
   }
@@ -78,7 +78,7 @@ export class MetadataKeys {
   manager(id: string): string {
     return `${this.managers}${id}`;
   }
-  /** What was done last for a member of the store itself that lost its volume. */
+  /** The key that records the last replacement of an etcd member that lost its volume. */
   member(name: string): string {
     return `${this.#prefix}/members/${name}`;
   }

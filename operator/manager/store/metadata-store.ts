@@ -1,9 +1,9 @@
 /**
- * The port to where metadata live: keys with values and revisions, transactions that compare before they write,
- * leases, and a watch. Two implementations, etcd and embedded, pass one suite (test/contract/metadata-store.contract.ts).
+ * The interface of the metadata store: keys with values and revisions, compare-and-write transactions, leases, and watches.
+ * Both implementations, etcd and embedded, pass the same suite (test/contract/metadata-store.contract.ts).
  *
- * Invariants: the revision grows by one with every transaction that wrote; a transaction is all or nothing; a key put
- * under a lease is gone when the lease is. An error of `commit` says nothing about whether it happened: read again.
+ * Invariants: each transaction that writes raises the revision by one. Transactions are atomic. A key under a lease is deleted
+ * when the lease ends. If `commit` throws, the transaction may or may not have been applied, so read again.
  */
 
 export interface MetadataEntry {
@@ -17,11 +17,11 @@ export interface MetadataEntry {
 export interface MetadataList {
   /** The revision that was read. */
   readonly revision: number;
-  /** By key. */
+  /** The entries, sorted by key. */
   readonly entries: readonly MetadataEntry[];
 }
 
-/** What must hold for a transaction to happen. Revision 0: the key must be absent. */
+/** A precondition of a transaction. Revision 0 means that the key must not exist. */
 export type MetadataCompare =
   | { readonly key: string; readonly createdRevision: number }
   | { readonly key: string; readonly modifiedRevision: number };
@@ -41,14 +41,14 @@ export type CommitResult =
   | { readonly isCommitted: false };
 
 export interface MetadataLease {
-  /** Keys put under it vanish when it was not renewed for so long. */
+  /** If the lease is not renewed for this long, it expires and its keys are deleted. */
   readonly ttlMs: number;
   /**
-   * Renews it for another ttlMs from when the store handled it.
-   * @throws OperatingError `LeaseLost` when it has expired or was revoked; another code when the store cannot be asked.
+   * Extends the lease to `ttlMs` after the store handles this call.
+   * @throws OperatingError `LeaseLost` if the lease has expired or was revoked, or another code if the store is unreachable.
    */
   keepAlive(): Promise<void>;
-  /** Ends it at once. Idempotent. */
+  /** Ends the lease immediately. Idempotent. */
   revoke(): Promise<void>;
 }
 
@@ -57,14 +57,14 @@ export type MetadataChange =
   | { readonly kind: "delete"; readonly key: string; readonly modifiedRevision: number };
 
 export interface MetadataWatchListener {
-  /** Changes in order, those of one transaction together. */
+  /** Receives the changes in order. All changes of one transaction arrive in the same call. */
   onChanges(changes: readonly MetadataChange[]): void;
   /** Changes may have been missed (history is gone): list again and watch from there. The watch is closed. */
   onLost(): void;
 }
 
 export interface MetadataWatch {
-  /** No call comes after it. Idempotent. */
+  /** Ends the watch. The listener is not called afterwards. Idempotent. */
   close(): void;
 }
 
@@ -84,12 +84,12 @@ export interface MetadataStore {
   close(): Promise<void>;
 }
 
-/** etcd's default for operations in one transaction; compares and writes count apart. */
+/** etcd's default limit on the operations in one transaction. It applies to compares and to writes separately. */
 export const MAX_TRANSACTION_OPERATIONS = 128;
-/** Bytes of all keys and values of one transaction; etcd's default limit of a request is 1.5 MiB. */
+/** The limit on the size of all keys and values in one transaction. etcd's default request limit is 1.5 MiB. */
 export const MAX_TRANSACTION_BYTES = 1024 * 1024;
 
-/** Bytes that a transaction counts for. */
+/** The size of a transaction, as counted against `MAX_TRANSACTION_BYTES`. */
 export function transactionBytes(transaction: MetadataTransaction): number {
   let total = 0;
   for (const write of transaction.writes) {

@@ -1,6 +1,7 @@
 /**
- * The JSON values of the metadata (docs/formats/metadata.md, "Keys"): `{schema, version, …}` each, and all of them
- * together as a ClusterState. Refuses a schema or version that it does not know, and names key and path of any fault.
+ * Encodes and decodes the metadata's JSON records (docs/formats/metadata.md, "Keys"), and assembles them into a ClusterState.
+ * Each record is `{schema, version, …}`. An unknown schema or version is refused, and each error names the key and the field's
+ * path.
  */
 
 import { z } from "zod";
@@ -99,7 +100,10 @@ const RECORDS = {
 type RecordKind = keyof typeof RECORDS;
 type FieldsOf<K extends RecordKind> = z.infer<(typeof RECORDS)[K]>;
 
-/** The version of the settings is the cluster's feature level, so that no manager leads which does not know that. */
+/**
+ * The settings record uses the cluster's feature level as its version.
+ * A manager that is too old for that level cannot decode the record, and so cannot lead.
+ */
 const settingsVersion = z
   .int()
   .min(1)
@@ -115,7 +119,7 @@ const ENVELOPES = Object.fromEntries(Object.keys(RECORDS).map((kind) => [kind, e
 export interface ManagerAddress {
   readonly id: string;
   readonly url: string;
-  /** The highest feature level that it knows; managers of 0.1.0 do not say it and know 1. */
+  /** The highest feature level that the manager supports. Managers of 0.1.0 omit it, and support level 1. */
   readonly maxFeatureLevel: number;
 }
 
@@ -128,7 +132,7 @@ export function encodeSettings(settings: Settings): Buffer {
   return Buffer.from(JSON.stringify({ schema: "settings", version, ...settings, desired }));
 }
 
-/** Split keys can be large, so a record holds them once, as the table's first keys. */
+/** Encodes a table's record without `spec.splitKeys`, which can be large and can be derived from `table.firstKeys`. */
 export function encodeTable(record: TableRecord): Buffer {
   return encodeRecord("table", { ...record, spec: { ...record.spec, splitKeys: undefined } });
 }
@@ -154,7 +158,7 @@ function decode<T>(schema: z.ZodType<T>, entry: MetadataEntry): T {
 }
 
 /**
- * The state that a listing of all keys holds.
+ * Decodes the cluster state from a listing of all metadata keys.
  * @throws OperatingError `BadRecord` or `BadAssignment` that names the key.
  */
 export function decodeState(keys: MetadataKeys, entries: readonly MetadataEntry[]): StoredState {

@@ -1,8 +1,10 @@
 /**
- * From one state to the next in transactions of bounded size. Pure.
- * Invariants: the state after each transaction is exactly what the store then holds, and a valid one (assignments come
- * last, so what they refer to is there; that nothing is missing any more comes after them); a transaction that changes what nodes see has an epoch of its own; each one puts
- * the epoch, so that its revision reflects every transaction.
+ * Turns the difference between two states into store transactions of bounded size. Pure.
+ * Invariants
+ * 1. Each transaction's `state` is valid, and is exactly what the store holds after that transaction.
+ * 2. Assignments are written after the nodes and tables that they refer to. Gaps are closed last.
+ * 3. A transaction that changes the nodes' topology gets a new epoch.
+ * 4. Every transaction writes the epoch key, so that key's revision changes with each one.
  */
 
 import { isSameData } from "../../../node/base/plain-data.ts";
@@ -13,13 +15,13 @@ import { type MetadataWrite, transactionBytes } from "./metadata-store.ts";
 import { encodeRecord, encodeSettings, encodeTable } from "./records.ts";
 import { deleteChanges, type StoredState, withAppended, writeAssignment } from "./stored-assignment.ts";
 
-/** Writes of one transaction, with room to the 128 of etcd for the epoch and what callers add. */
+/** The most writes in one transaction. It leaves room below etcd's limit of 128 for the epoch key and for writes that callers add. */
 const MAX_WRITES = 120;
 /** Bytes of one transaction, below the store's limit of 1 MiB. */
 const MAX_BYTES = 900 * 1024;
 
 export interface Draft {
-  /** What the store holds after it. */
+  /** The stored state after this transaction. */
   readonly state: StoredState;
   readonly writes: readonly MetadataWrite[];
 }
@@ -42,7 +44,7 @@ export function diffStates(current: StoredState, next: ClusterState, keys: Metad
     if (writes.length === 0) return;
     if (isVisible) state = { ...state, epoch: state.epoch + 1 };
     writes.push(put(keys.epoch, encodeRecord("epoch", { epoch: state.epoch })));
-    // Etcd takes a key once.
+    // etcd refuses duplicate keys in a transaction, so keep only the last write of each key.
     drafts.push({ state, writes: [...new Map(writes.map((write) => [write.key, write])).values()] });
     writes = [];
     sizeBytes = 0;
@@ -70,7 +72,7 @@ function* changesOf(current: StoredState, next: ClusterState, keys: MetadataKeys
   }
   const openGaps = next.gaps === current.gaps ? next.gaps : gapsMeanwhile(current, next);
   if (openGaps !== current.gaps) {
-    // The epoch may go on above a gap: the one that this transaction gets is then the one behind it.
+    // The epoch may jump over a gap. This transaction then gets the first epoch after the gap.
     yield {
       writes: [put(keys.gaps, encodeRecord("gaps", openGaps))],
       isVisible: true,
@@ -109,8 +111,8 @@ function* changesOf(current: StoredState, next: ClusterState, keys: MetadataKeys
 }
 
 /**
- * What is missing until all is stored. Who sent it must not be sent a part of that as the newest topology: it would drop what
- * it has of the rest. So no gap is closed before.
+ * The gaps to store while a topology recovered from a node is being written in several transactions. No gap is closed before the
+ * last one. Otherwise the node could receive a partial copy as the newest topology, and drop its data for the rest.
  */
 function gapsMeanwhile({ gaps, epoch, counters }: ClusterState, next: ClusterState): Gaps {
   const epochs = addGap(gaps.epochs, epoch + 1, next.epoch - 1);
@@ -154,7 +156,7 @@ function* tableChanges(current: StoredState, next: ClusterState, keys: MetadataK
   }
 }
 
-/** Removals come first, so that no state has more requests than the limit. */
+/** Yields deletions first, so that no intermediate state exceeds the limit on backup requests. */
 function* backupChanges(current: StoredState, next: ClusterState, keys: MetadataKeys): Generator<Change> {
   for (const id of current.backups?.keys() ?? []) {
     if (next.backups?.has(id)) continue;

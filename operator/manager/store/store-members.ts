@@ -1,32 +1,33 @@
 /**
- * The port to the members of the metadata store itself, where they are ours to exchange (the etcd that the operator runs).
- * Invariant: an id is never given twice, so that removing one twice, or late, removes nothing else.
+ * The interface for managing the metadata store's own members. It is available only for the etcd that the operator runs.
+ * Invariant: member ids are never reused, so a repeated or delayed removal cannot remove another member.
  */
 
 export interface StoreMember {
-  /** Identifies this life of the member. One that is removed and added again has another id. */
+  /** etcd's id for the member. A member that is removed and added again gets a new id. */
   readonly id: string;
-  /** "" until it has started. */
+  /** Empty until the member has started. */
   readonly name: string;
   readonly peerUrls: readonly string[];
-  /** None until it has started. */
+  /** Empty until the member has started. */
   readonly clientUrls: readonly string[];
 }
 
 export interface StoreMembers {
-  /** As a quorum has them. @throws OperatingError `StoreUnavailable` without one. */
+  /** Lists the members with a quorum read. @throws OperatingError `StoreUnavailable` if there is no quorum. */
   list(): Promise<readonly StoreMember[]>;
-  /** Whether it answers by itself and knows a leader; never throws. */
+  /** Whether the member answers at its own URLs and knows an etcd leader. Never throws. */
   isHealthy(member: StoreMember): Promise<boolean>;
-  /** One that is gone already is no error. */
+  /** Removes a member. Succeeds if the member is already gone. */
   remove(id: string): Promise<void>;
-  /** One that has this URL already is no error: list again. */
+  /** Adds a member. Succeeds if a member with this URL already exists. Call `list` to get its id. */
   add(peerUrl: string): Promise<void>;
-  /** Whether a member refuses writes because its room is used up. @throws OperatingError `StoreUnavailable` */
+  /** Whether a member refuses writes because its storage quota is used up. @throws OperatingError `StoreUnavailable` */
   isFull(): Promise<boolean>;
   /**
-   * Gives up history, gives back what is free, and takes writes again; what is full even so says so with the next write.
-   * Bytes that the largest member has in use. @throws OperatingError `StoreUnavailable`
+   * Compacts the history, defragments the members and disarms the NOSPACE alarm.
+   * If the store is still full, the next write raises the alarm again. Returns the bytes in use on the largest member.
+   * @throws OperatingError `StoreUnavailable`
    */
   makeRoom(): Promise<number>;
 }

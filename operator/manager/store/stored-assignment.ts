@@ -1,7 +1,8 @@
 /**
- * A table's assignment in the store: a whole value and, from feature level 2 on, the changes that were appended to it
+ * Stores a table's slot assignment as a full value and, from feature level 2 on, a list of appended changes
  * (docs/formats/metadata.md, "Appended changes"). Pure.
- * Invariant: changes are numbered from 0 without a gap, and go in the transaction that replaces or deletes their whole.
+ * Invariant: changes are numbered from 0 without a gap. The transaction that replaces or deletes the full value also deletes its
+ * changes.
  */
 
 import type { TableId } from "../../../node/meta/ids.ts";
@@ -18,19 +19,19 @@ import type { MetadataKeys } from "./keys.ts";
 import type { MetadataEntry, MetadataWrite } from "./metadata-store.ts";
 
 const APPENDS_FROM_LEVEL = 2;
-/** One transaction must be able to delete them all. */
+/** The most changes appended to one assignment. A single transaction must be able to delete them all. */
 const MAX_CHANGES = 100;
-/** A smaller table is about a kilobyte, and always written whole. */
+/** The assignment of a table with fewer slots takes about a kilobyte, and is always written in full. */
 const LEAST_SLOTS = 256;
 
-/** How many changes a whole has, and how many slots they have together. */
+/** The number of changes appended to an assignment, and the total number of slots in those changes. */
 export interface Appended {
   readonly changeCount: number;
   readonly slotCount: number;
 }
 
 export interface StoredState extends ClusterState {
-  /** Present for the tables that have changes; absent where none has. */
+  /** An entry for each table whose assignment has appended changes. Absent if no table has any. */
   readonly appended?: ReadonlyMap<TableId, Appended> | undefined;
 }
 
@@ -50,7 +51,10 @@ export function readAssignment(
   }
 }
 
-/** Appends what changed, or writes the whole anew once the changes would be too many or as large as it. */
+/**
+ * Appends the changed slots. Rewrites the full assignment instead if the changes would be too many, or as large as the
+ * assignment.
+ */
 export function writeAssignment(
   current: StoredState,
   { id, slots }: { readonly id: TableId; readonly slots: readonly SlotAssignment[] },

@@ -1,6 +1,7 @@
 /**
- * The quotas that the owners of tables withhold until a person confirms them. In memory only, and only shown to people.
- * An owner repeats its report every few seconds, so a report expires if its PikaTable or its `pika up` is gone.
+ * Tracks the quota changes that a table's owner is holding back until a user confirms them.
+ * They are kept in memory, only for display.
+ * The owner repeats its report every few seconds, so a report expires once its PikaTable or its `pika up` is gone.
  */
 
 import type { Clock } from "../../../node/base/clock.ts";
@@ -17,7 +18,7 @@ export class HeldQuotaBook {
     this.#clock = clock;
   }
 
-  /** Takes each accepted PUT of a table. */
+  /** Records or clears the table's held quota. Called for each accepted PUT of a table. */
   record(table: TableId, held: HeldQuota | undefined): void {
     const nowMs = this.#clock.monotonicMs();
     for (const [id, { untilMs }] of this.#reports) if (untilMs <= nowMs) this.#reports.delete(id);

@@ -1,4 +1,4 @@
-/** The nodes' last reports about ordered indexes, arranged for one question about any number of tables. */
+/** Indexes the nodes' last reports about ordered indexes by table, for the duration of one API request. */
 
 import type { NodeId, TableId } from "../../../node/meta/ids.ts";
 import type { OrderedKeysReport } from "../../../node/meta/reports/ordered-keys-report.ts";

@@ -1,4 +1,4 @@
-/** How tables stand against their quotas, from the last heartbeats of the live nodes: for the API and for the metrics. */
+/** Sums each table's quota usage from the last heartbeats of the live nodes, for the API and the metrics. */
 
 import type { Metrics } from "../../../node/base/metrics.ts";
 import type { TableId } from "../../../node/meta/ids.ts";

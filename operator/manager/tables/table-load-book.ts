@@ -1,6 +1,6 @@
 /**
- * The keys and bytes of each table, as the sum of what its leaders report. In memory only.
- * Between two leaders nobody reports a slot. So the figures do not fall while one of the table's slots is not led.
+ * The keys and bytes of each table, summed over its leaders' reports. In memory only.
+ * No node reports a slot during a leader change, so a table's figures are not lowered while any of its slots lacks a leader.
  */
 
 import type { NodeId, TableId } from "../../../node/meta/ids.ts";
@@ -24,7 +24,7 @@ export class TableLoadBook {
   read(state: ClusterState, view: FailoverView): ReadonlyMap<TableId, TableLoad> {
     const sums = new Map<TableId, TableLoad>();
     for (const node of state.nodes.keys()) {
-      // The last report of a node that is away has the slots that others have taken over since.
+      // Skip a node that is down: its last report includes slots that other nodes have since taken over.
       if (!view.isAlive(node) || view.isAbsent(node)) continue;
       for (const [table, keys, bytes] of this.#heartbeats.of(node)?.load?.tables ?? []) {
         const before = sums.get(table) ?? NO_LOAD;

@@ -1,11 +1,14 @@
-/** Each table's share of the thread on its busiest node, from the last heartbeats of the live nodes. */
+/** Each table's share of the command thread's time on its busiest node, from the last heartbeats of the live nodes. */
 
 import type { TableId } from "../../../node/meta/ids.ts";
 import type { ThreadShare } from "../../../node/meta/reports/thread-report.ts";
 import { type ClusterState, memberIds } from "../core/cluster-state.ts";
 import type { LeaderSession } from "../leader-session.ts";
 
-/** The lookup gives undefined, and not 0 %, for a table that may be busy on a node which reports no shares. */
+/**
+ * Returns a lookup by table. If some node reports no shares, a table without a known share gets undefined instead of 0%, because
+ * it may be busy on that node.
+ */
 export function indexThreadShares(
   { heartbeats, observed }: Pick<LeaderSession, "heartbeats" | "observed">,
   state: ClusterState,

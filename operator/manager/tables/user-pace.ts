@@ -5,14 +5,17 @@
 
 import type { TableId } from "../../../node/meta/ids.ts";
 
-/** What a change costs: a table gets 20 changes a second, or 200 kB of users. */
+/**
+ * Each change costs `CHANGE_MS` of a table's time budget, plus 1 ms per `BYTES_PER_MS` of users.
+ * That allows 20 changes or 200 kB a second.
+ */
 const CHANGE_MS = 50;
 const BYTES_PER_MS = 200;
-/** A table that was quiet may spend so much at once. */
+/** The time budget that an idle table may spend in one burst. */
 const BURST_MS = 15_000;
 
 export class UserPace {
-  /** When each table has paid for its changes, in monotonic ms. */
+  /** For each table, the monotonic time at which its budget is fully refilled. */
   readonly #paidMs = new Map<TableId, number>();
 
   allows(table: TableId, nowMs: number): boolean {

@@ -15,7 +15,7 @@ import {
 } from "../../../node/meta/api/verify-api.ts";
 import type { NodeId } from "../../../node/meta/ids.ts";
 
-/** Above the second in which a node answers, and below the timeout of the managers' client. */
+/** How long to wait for a node's result: longer than the second that a node may take, and shorter than `ManagerClient`'s timeout. */
 const RESULT_WAIT_MS = 3000;
 
 interface RelayedStep {
@@ -39,7 +39,7 @@ export class VerifyRelay {
     this.#clock = clock;
   }
 
-  /** The node's result; undefined where it does not come in time, or the node has too many steps. */
+  /** Sends a step to the node and returns its result. Undefined on timeout, or if the node has too many pending steps. */
   async send(node: NodeId, step: VerifyStep, signal: AbortSignal): Promise<VerifyState | undefined> {
     const { steps, poll } = this.#mailboxOf(node);
     if (steps.size >= MAX_VERIFY_STEPS) return undefined;
@@ -52,14 +52,14 @@ export class VerifyRelay {
     return relayed.result;
   }
 
-  /** The steps that the node has not been sent yet. Waits a while where there are none. */
+  /** Returns the steps that the node has not been sent yet. If there are none, waits up to `VERIFY_POLL_MS` for one. */
   async poll(node: NodeId, signal: AbortSignal): Promise<VerifyPollReply> {
     const mailbox = this.#mailboxOf(node);
     const findUnsent = (): [string, RelayedStep][] => [...mailbox.steps].filter(([, { isSent }]) => !isSent);
     const poll = new AbortController();
     mailbox.poll = poll;
     if (findUnsent().length === 0) await this.#wait(VERIFY_POLL_MS, [signal, poll.signal]);
-    // Nobody reads the reply to a poll that the node has given up.
+    // Send no steps to an aborted or superseded poll, because the node will not read the reply.
     const unsent = signal.aborted || mailbox.poll !== poll ? [] : findUnsent();
     for (const [, relayed] of unsent) relayed.isSent = true;
     return { steps: unsent.map(([id, { step }]) => ({ id, step })) };

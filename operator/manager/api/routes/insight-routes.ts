@@ -1,4 +1,7 @@
-/** The calls for people who watch the cluster, and those by which nodes answer their questions. None changes the cluster. */
+/**
+ * The routes for monitoring the cluster, and those by which nodes answer the manager's monitoring queries.
+ * None changes the cluster.
+ */
 
 import {
   drainPreviewSchema,

@@ -1,4 +1,4 @@
-/** The calls of nodes and etcd members: registration, heartbeats, topology, leases, and what nodes relay for their clients. */
+/** The routes that nodes and etcd members call: registration, heartbeats, topology, leases, and relayed client commands. */
 
 import { z } from "zod";
 import {

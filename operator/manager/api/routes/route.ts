@@ -1,4 +1,4 @@
-/** One row of the API: method, path, schemas, who may call it, and what answers. The row checks its input. */
+/** One route of the API: method, path, schemas, access rule and handler. A route validates its own input. */
 
 import type { z } from "zod";
 import { assert } from "../../../../node/base/assert.ts";
@@ -7,16 +7,16 @@ import { tableNameSchema } from "../../../../node/meta/schemas.ts";
 import type { Question } from "../answers.ts";
 import { type ApiReply, fault } from "../api-reply.ts";
 
-/** One call, checked: the path's parameters and the decoded query and body. */
+/** The context that a route's handler gets, including the path parameters. */
 export interface Call extends Question {
   readonly params: Readonly<Record<string, string>>;
-  /** Aborts when the caller went away or the manager stops. */
+  /** Aborts when the caller disconnects or the manager stops. */
   readonly signal: AbortSignal;
 }
 
 /**
- * What the read-only token may do with a route. A function allows it, and removes from the reply what such a caller must
- * not see: passwords, their hashes, credentials, and the keys and values of tables.
+ * Whether the read-only token may call a route. A function allows the call and redacts the reply: it must remove passwords, their
+ * hashes, credentials, and the keys and values of tables.
  */
 type ReadOnlyAccess<R> = "refused" | "allowed" | ((reply: R) => R);
 
@@ -29,7 +29,7 @@ export interface Route {
   readonly body: z.ZodType | undefined;
   readonly reply: z.ZodType;
   readonly readOnly: ReadOnlyAccess<object>;
-  /** Checks query and body, and answers. */
+  /** Validates the query and the body, then runs the handler. */
   readonly run: (
     call: Call,
     input: { readonly query: unknown; readonly body: unknown },
@@ -48,7 +48,7 @@ export function route<Q = undefined, B = undefined, R = object>(spec: RouteSpec<
   assert(spec.method === "GET" || spec.readOnly === "refused", "the read-only token may only GET");
   return {
     ...spec,
-    // The function is given only what `reply` has parsed.
+    // The cast is safe: a redaction function only gets values that the `reply` schema has parsed.
     readOnly: spec.readOnly as ReadOnlyAccess<object>,
     query: spec.query,
     body: spec.body,

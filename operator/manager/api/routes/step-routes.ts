@@ -1,4 +1,4 @@
-/** The imperative steps: hand-overs, failovers, moves, drains, and the acceptance of a loss. */
+/** The routes for one-off operations: hand-overs, failovers, moves, drains, and accepting data loss. */
 
 import {
   changedReplySchema,

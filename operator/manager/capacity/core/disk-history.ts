@@ -1,23 +1,35 @@
 /**
- * One node's use of its disk over time, and the forecast from it (docs/decisions/0063-automatic-capacity.md). Pure.
- * Invariants: a restart, a copy, a resized volume or a gap in the reports counts neither as growth nor as time.
- * A short observation never predicts the distant future. All times are the manager's monotonic ones.
+ * One node's disk usage over time, and the forecast of when the disk is full (docs/decisions/0063-automatic-capacity.md). Pure.
+ * Invariants: an interval with a restart, a slot copy, a volume resize or missing reports is left out of the trend entirely.
+ * A short observation never predicts the distant future. All times are from the manager's monotonic clock.
  */
 
 import { DAY_SECONDS, type DiskForecast } from "../../../../node/meta/reports/disk-forecast.ts";
 import { MAX_STEP_MS, type Slope, Trend } from "./trend.ts";
 
 const DAY_MS = DAY_SECONDS * 1000;
-/** A period predicts at most this many times its own length, so that a short burst of writes means nothing. */
+/**
+ * A forecast reaches at most this many times as far ahead as the period it is based on, so that a short burst of writes is
+ * ignored.
+ */
 const REACH = 30;
-/** The longest known period predicts up to `MAX_REACH_MS` once it is this long. */
+/** Once the longest observed period is this long, its forecast may reach up to `MAX_REACH_MS` ahead. */
 const SETTLED_MS = 6 * 3_600_000;
 const MAX_REACH_MS = 365 * DAY_MS;
-/** One compaction can outlast a period shorter than this. Such a period counts only as far as the tables have grown. */
+/**
+ * In a period shorter than this, disk growth may come from a single compaction.
+ * It then counts only as far as table growth explains it.
+ */
 const COMPACTION_MS = 3_600_000;
-/** Disk bytes for each byte of a table: its log, its SST files, and the other replicas of `pika up` on the same disk. */
+/**
+ * The most disk bytes that one byte of table data can take: in the log, in SST files, and in the other replicas that `pika up`
+ * keeps on the same disk.
+ */
 const MAX_AMPLIFICATION = 16;
-/** ZFS and others report a size that varies a little with their contents. */
+/**
+ * A volume counts as resized if its size changes by more than this fraction.
+ * File systems such as ZFS report a size that varies a little with their contents.
+ */
 const RESIZE_SHARE = 0.01;
 
 export interface DiskSample {
@@ -43,8 +55,9 @@ export class DiskHistory {
   }
 
   /**
-   * The earliest time that any period predicts. Undefined if the disk is not filling, or too little is known.
-   * @param roomBytes what the node may still write.
+   * Predicts when the disk is full, taking the earliest result of all periods.
+   * Undefined if the disk is not filling, or there are too few samples.
+   * @param roomBytes how many bytes the node may still write.
    * @param tableSlopes the growth of all tables of the cluster.
    */
   forecast(roomBytes: number, tableSlopes: readonly Slope[]): DiskForecast | undefined {

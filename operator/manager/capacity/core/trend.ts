@@ -10,19 +10,22 @@ const INTERVAL_COUNT = 6;
 const MINUTE_MS = 60_000;
 const HOUR_MS = 60 * MINUTE_MS;
 const INTERVALS_MS = [10_000, MINUTE_MS, 10 * MINUTE_MS, HOUR_MS, 4 * HOUR_MS, 24 * HOUR_MS];
-/** No interval stays without a value if values come at least this often. */
+/** The longest allowed time between samples. It ensures that every interval has a sample. */
 export const MAX_STEP_MS = 10_000;
 const SLOWED_SHARE = 1 / 2;
 
 export interface Slope {
   readonly periodMs: number;
-  /** The lasting rise. It is 0 if the quantity has fallen or stopped rising. */
+  /** The sustained growth rate, or 0 if the quantity has fallen or stopped rising. */
   readonly steadyPerMs: number;
-  /** The change over the whole period, jumps included. */
+  /** The mean rate of change over the whole period, jumps included. */
   readonly meanPerMs: number;
-  /** The mean, as far as the quantity has not fallen back since. */
+  /** `meanPerMs`, reduced if the quantity has dropped since the last finished interval. */
   readonly netPerMs: number;
-  /** The share of the mean that is left if a rise that was even for a whole interval has slowed in the last minute. Else 1. */
+  /**
+   * A slowdown factor, normally 1. If the last minute's rate is below half of a rate that was sustained for a whole interval, it
+   * is the last minute's rate as a fraction of `meanPerMs`.
+   */
   readonly pace: number;
 }
 
@@ -31,7 +34,7 @@ interface Period {
   /** The lowest value of each finished interval, the oldest first. */
   readonly lows: number[];
   openLow: number;
-  /** The lowest rate of one minute in each of these intervals. */
+  /** The lowest one-minute growth rate within each finished interval. */
   readonly slowest: number[];
   openSlowest: number;
 }
@@ -73,7 +76,7 @@ export class Trend {
     return Math.max(0, (lows.at(-1) ?? 0) - (lows[0] ?? 0)) / ((INTERVAL_COUNT - 1) * intervalMs);
   }
 
-  /** One for each period that has been observed in full, the shortest first. */
+  /** Returns a slope for each period that has been observed in full, the shortest first. */
   slopes(): Slope[] {
     return this.#periods
       .filter(({ lows }) => lows.length === INTERVAL_COUNT)

@@ -1,46 +1,48 @@
 /**
- * What is done for a member of the metadata store that says that its volume is empty: the old one is removed and the
- * member added again, under another id. Pure: one step at a time, each decided from what is there, so whoever leads next
- * goes on where the last one stopped.
- * Invariants: a member is exchanged once for each volume, whoever asks how often; never one that answers; never without
- * a quorum of healthy members; one is added only while all others are healthy, so members are exchanged one after another.
+ * Plans the replacement of an etcd member whose volume is empty: the old member is removed, and added again under a new id.
+ * Pure. Each step is decided from the observed state, so a new leading manager continues where the last one stopped.
+ * Invariants
+ * 1. A member is replaced once per volume, however often that is requested.
+ * 2. A member that still answers is never replaced.
+ * 3. Nothing is replaced without a quorum of healthy members.
+ * 4. A member is added only while all others are healthy, so replacements happen one at a time.
  */
 
 import type { StoreMember } from "../../store/store-members.ts";
 
-/** What a member says of itself before it starts. */
+/** The identity that an etcd member with an empty volume sends before it starts. */
 export interface JoiningMember {
   readonly name: string;
   readonly peerUrl: string;
-  /** Made with the volume: another volume has another. */
+  /** An id that is generated once for each volume. */
   readonly volumeId: string;
 }
 
-/** What the metadata keep of the last exchange of a member. */
+/** The stored record of an etcd member's last replacement. */
 export interface MemberRecord {
   readonly volumeId: string;
-  /** "": there was none to remove. */
+  /** The id of the old member, or "" if there was none to remove. */
   readonly removedId: string;
-  /** "" until it was added. */
+  /** The id of the new member, or "" until it has been added. */
   readonly addedId: string;
 }
 
 export interface MemberObservation {
   readonly joiner: JoiningMember;
   readonly members: readonly (StoreMember & { readonly isHealthy: boolean })[];
-  /** The record of the joiner's name. */
+  /** The stored replacement record for the joining member's name. */
   readonly record: MemberRecord | undefined;
 }
 
 export type MemberStep =
-  /** Nothing is done, and nothing will be. */
+  /** The replacement is refused, and waiting will not help. */
   | { readonly kind: "refuse"; readonly why: string }
-  /** Nothing is done now. */
+  /** The replacement is not safe yet, and should be retried later. */
   | { readonly kind: "wait"; readonly why: string }
   | { readonly kind: "record"; readonly record: MemberRecord }
   | { readonly kind: "remove"; readonly id: string }
   | { readonly kind: "add"; readonly peerUrl: string }
-  /** It may start, as this member of the store that is there. */
+  /** The member may start, and join the existing etcd cluster under `memberId`. */
   | { readonly kind: "start"; readonly memberId: string };
 
 export function nextMemberStep({ joiner, members, record }: MemberObservation): MemberStep {
@@ -68,7 +70,7 @@ function begin(joiner: JoiningMember, members: Members, own: Member | undefined)
   }
   const lack = lackOfQuorum(joiner, members);
   if (lack) return lack;
-  // One that never started has nothing to lose.
+  // A member that was added but never started has lost no data, so it need not be removed.
   const isFresh = own !== undefined && own.name === "" && own.clientUrls.length === 0;
   const removedId = own === undefined || isFresh ? "" : own.id;
   return { kind: "record", record: { volumeId: joiner.volumeId, removedId, addedId: isFresh ? own.id : "" } };
@@ -81,7 +83,7 @@ function removeWhereSafe(joiner: JoiningMember, members: Members, own: Member): 
   return lackOfQuorum(joiner, members) ?? { kind: "remove", id: own.id };
 }
 
-/** A member more raises the quorum: none of the others may be missing then. */
+/** Adding a member can raise the quorum, so all other members must be healthy first. */
 function addWhereSafe(joiner: JoiningMember, members: Members): MemberStep {
   const missing = members.find(({ isHealthy }) => !isHealthy);
   if (!missing) return { kind: "add", peerUrl: joiner.peerUrl };

@@ -1,18 +1,18 @@
 /**
- * How a member of etcd starts, and the configuration that it is started with. Pure.
- * Invariant: a volume without a member's data is started on only where the cluster has no metadata yet, or as a member
- * that the managers have added for this very volume.
+ * Decides how an etcd member starts, and builds its configuration. Pure.
+ * Invariant: etcd starts on an empty volume only if the cluster has no metadata yet, or if the managers have added a member for
+ * exactly this volume.
  */
 
 export type MemberStart =
-  /** Its data say who it is. */
+  /** The member restarts from its existing data. */
   | "resume"
   /** The first start of all members together. */
   | "bootstrap"
-  /** Its data are lost: the managers have to exchange the member first. */
+  /** The member's data is lost, so it must first ask the managers to replace it. */
   | "ask";
 
-/** @param facts.hasLog whether the volume has a member's write-ahead log, which is what etcd itself goes by. */
+/** @param facts.hasLog whether the volume has an etcd write-ahead log. etcd uses the same test to detect existing data. */
 export function chooseStart(facts: { readonly hasLog: boolean; readonly isBootstrapped: boolean }): MemberStart {
   if (facts.hasLog) return "resume";
   return facts.isBootstrapped ? "ask" : "bootstrap";
@@ -21,7 +21,7 @@ export function chooseStart(facts: { readonly hasLog: boolean; readonly isBootst
 /** etcd's flags by their names. */
 export type EtcdFlags = Readonly<Record<string, string | number | boolean>>;
 
-/** The settings with which etcd joins the cluster that is there. */
+/** Returns the flags with which etcd joins an existing cluster. */
 export function joining(
   flags: EtcdFlags,
   members: readonly { readonly name: string; readonly peerUrls: readonly string[] }[],
@@ -33,7 +33,7 @@ export function joining(
 const CLIENTS = "client-transport-security";
 const PEERS = "peer-transport-security";
 
-/** Flags that the file has under another name, in a section. Those in LISTS are lists there. */
+/** The flags that etcd's configuration file nests in a section, with their key there. The keys in `LISTS` take a list of values. */
 const SECTIONS: Readonly<Record<string, readonly [section: string, key: string]>> = {
   "cert-file": [CLIENTS, "cert-file"],
   "key-file": [CLIENTS, "key-file"],
@@ -56,7 +56,10 @@ const SECTIONS: Readonly<Record<string, readonly [section: string, key: string]>
 };
 const LISTS: ReadonlySet<string> = new Set(["allowed-hostname", "allowed-cn"]);
 
-/** What `etcd --config-file` reads (JSON is YAML): beside the file etcd takes no flags. */
+/**
+ * Converts the flags into a file for `etcd --config-file`, with which etcd ignores all other flags.
+ * The file is JSON, which is valid YAML.
+ */
 export function configFileOf(flags: EtcdFlags): string {
   const file: Record<string, unknown> = {};
   const sections: Record<string, Record<string, unknown>> = {};

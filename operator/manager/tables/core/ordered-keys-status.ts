@@ -1,6 +1,6 @@
 /**
- * How far a table's ordered index is built, from the nodes' last reports. Pure.
- * Invariant: a replica counts as ready only if its node holds it, and has said so since the index was last switched on.
+ * Computes the build progress of a table's ordered index from the nodes' last reports. Pure.
+ * Invariant: a replica counts as ready only if its node holds it, and has reported it ready since the index was last switched on.
  * The index is on disk, so the last report of a node that is down still counts.
  */
 
@@ -14,9 +14,9 @@ export interface OrderedKeysView {
   reportOf(node: NodeId, table: TableId): OrderedKeysReport | undefined;
   /** The epoch of the topology that the node had when it made its reports. */
   knownEpochOf(node: NodeId): number;
-  /** Whether its node has reported a position of the replica. */
+  /** Whether the replica's node has reported a log position for it. */
   isHeld(replica: ReplicaId): boolean;
-  /** Whether its disk is below the watermark, where it builds no index. */
+  /** Whether the node's free disk space is below the watermark. Such a node builds no index. */
   isFull(node: NodeId): boolean;
 }
 

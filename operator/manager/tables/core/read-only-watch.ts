@@ -2,10 +2,11 @@
  * Decides when a table's `readOnly` is in force, and stores that in its record (docs/decisions/0069-read-only-tables.md). Pure.
  *
  * Invariants
- * 1. It is confirmed only when every node with a replica has the setting on its disk, and every replica that is no learner has
- *    all entries that were logged before. A node uses a topology before it stores it.
- * 2. The epoch that nodes must reach is that of a committed state with the setting, so it is never too low.
- * 3. A confirmation stays until the setting is removed. Later replicas get their roles from topologies that have it.
+ * 1. `readOnly` is confirmed only when every node with a replica has the setting on its disk, and every replica except learners
+ *    has all earlier log entries. A node applies a topology before it stores it.
+ * 2. The epoch that nodes must reach comes from a committed state that has the setting, so it is never too low.
+ * 3. A confirmation stays until the setting is removed. Replicas added later get their roles from topologies that have the
+ *    setting.
  */
 
 import { listSome } from "../../../../node/base/text/list-some.ts";
@@ -26,15 +27,18 @@ import { isUnknownEpoch } from "../../recovery/core/adopt-topology.ts";
 const MAX_NAMED_NODES = 10;
 
 export interface ReadOnlyView extends Observations {
-  /** The epochs of the topologies that the node uses and has on its disk, as of the heartbeat with its positions. */
+  /**
+   * The epoch that the node uses (`knownEpoch`) and the epoch on its disk (`keptEpoch`), from the same heartbeat as its
+   * positions.
+   */
   epochsOf(node: NodeId): { readonly knownEpoch: number; readonly keptEpoch: number } | undefined;
 }
 
-/** One version of a table that is read-only, or has just been. */
+/** A table whose `readOnly` is set or was just removed, with the epoch at which this version of the table was first seen. */
 interface Watched {
   readonly table: TopologyTable;
   readonly epoch: number;
-  /** By slot, where the log ended once all nodes refused writes. Expiry may still add entries after that. */
+  /** Each slot's last log index at the time when all nodes refused writes. Key expiry may still add entries after that. */
   ends?: readonly number[];
 }
 
@@ -46,7 +50,7 @@ export class ReadOnlyWatch {
     this.#view = view;
   }
 
-  /** The committed `state` with the confirmations that are due. @param nowMs since 1970. */
+  /** Sets `readOnlyConfirmed` on the tables whose `readOnly` is now in force. `state` must be committed. @param nowMs since 1970. */
   plan(state: ClusterState, nowMs: number): ClusterState {
     for (const id of this.#watched.keys()) if (!state.tables.has(id)) this.#watched.delete(id);
     let { tables } = state;
@@ -60,7 +64,7 @@ export class ReadOnlyWatch {
     return tables === state.tables ? state : { ...state, tables };
   }
 
-  /** Undefined for a table that takes writes. `state` is committed. */
+  /** The table's read-only status, or undefined if it accepts writes. `state` must be committed. */
   statusOf(state: ClusterState, record: TableRecord): ReadOnlyStatus | undefined {
     const watched = this.#watch(state, record);
     if (watched === undefined) return undefined;
@@ -70,7 +74,7 @@ export class ReadOnlyWatch {
     return waitsFor === undefined ? undefined : { state: "Lifting", waitsFor };
   }
 
-  /** Any change of the table begins the watch again, because the setting may have been off in between. */
+  /** Any change to the table restarts its tracking, because `readOnly` may have been off in between. */
   #watch({ epoch }: ClusterState, { table }: TableRecord): Watched | undefined {
     const known = this.#watched.get(table.id);
     if (known?.table === table || (known === undefined && !table.readOnly)) return known;
@@ -90,7 +94,8 @@ export class ReadOnlyWatch {
     }
     if (table.isRestoring) return "the table's restore to end";
     const slots = state.assignments.get(table.id);
-    // A standby may wait for its source for ever. Its first replicas get a topology that has the setting.
+    // Do not wait for a standby to be placed, because its source may never appear.
+    // Its first replicas will start with `readOnly` set.
     if (slots === undefined) return table.standby ? undefined : "the table to be placed";
     const lacksSetting = (node: NodeId): boolean => {
       const keptEpoch = view.epochsOf(node)?.keptEpoch ?? 0;
@@ -119,7 +124,7 @@ export class ReadOnlyWatch {
     return Math.max(...replicas.map((replica) => this.#indexOf(replica)));
   }
 
-  /** A leader reports 0 while its log has only the first entry, which holds no command. */
+  /** The replica's log index, at least 1. A leader reports 0 while its log has only the first entry, which holds no command. */
   #indexOf({ id }: Replica): number {
     return Math.max(1, this.#view.positionOf(id)?.index ?? 0);
   }

@@ -27,11 +27,17 @@ import { changeUsers } from "../../../../node/meta/tables/user-changes.ts";
 import { type ClusterState, comingEpoch, findTable, type TableRecord, withEntry } from "../../core/cluster-state.ts";
 import { describeLevelRefusal } from "../../core/field-levels.ts";
 
-/** The limit for one table's declared users. Its record holds them twice. */
+/** The size limit for one table's declared users. The table's record stores them twice, in `spec` and in `table`. */
 export const MAX_DECLARED_BYTES = 256 * 1024;
-/** The limit for all declared users, and for all dynamic ones. Every node writes them to its disk in each epoch. */
+/**
+ * The cluster-wide size limit for users, applied separately to declared users and to users from ACL SETUSER.
+ * Every node writes all users to its disk in each epoch.
+ */
 export const MAX_CLUSTER_BYTES = 1024 * 1024;
-/** How many relayed changes a table remembers. A node has one in flight for each table, and repeats it for a few seconds. */
+/**
+ * How many relayed changes a table remembers, to detect retries. A node has one change in flight for each table, and retries it
+ * for a few seconds.
+ */
 export const REMEMBERED_CHANGES = 64;
 
 export interface UsersFault {
@@ -71,7 +77,7 @@ export function findDeclaredFault(
   return { code: "NotSupported", message, path: "spec.users" };
 }
 
-/** Why no table can be created under this name; undefined if one can. */
+/** Returns a refusal if a new table's name equals an existing user's login (`<table>_<user>`). */
 export function findLoginClash(state: ClusterState, name: string): UsersFault | undefined {
   const [, table, user] = /^(.+)_([^_]+)$/.exec(name) ?? [];
   if (table === undefined || !findTable(state, table)?.table.users?.some((one) => one.name === user)) return undefined;
@@ -79,7 +85,7 @@ export function findLoginClash(state: ClusterState, name: string): UsersFault | 
   return { code: "NameInUse", message, path: "name" };
 }
 
-/** The users of a table that had `before`, once its spec declares `wanted`. */
+/** Replaces the declared users in `before` with `wanted`, and keeps the dynamic users with other names. */
 export function declareUsers(
   state: ClusterState,
   before: readonly TableUser[] | undefined,
@@ -94,7 +100,7 @@ export function declareUsers(
   return isSameData(users, before) ? before : users;
 }
 
-/** A declared user replaces a dynamic one of its name. */
+/** Merges both lists. A declared user replaces a dynamic user with the same name. */
 export function joinUsers(
   declared: readonly TableUser[],
   dynamic: readonly TableUser[],
@@ -103,7 +109,7 @@ export function joinUsers(
   return sortUsers([...declared, ...dynamic.filter(({ name }) => !names.has(name))]);
 }
 
-/** What shrinks always has room. */
+/** Whether the users of all tables stay within the size limit after growing by `growthBytes`. Shrinking is always allowed. */
 function hasRoom(state: ClusterState, list: typeof listDeclared, growthBytes: number): boolean {
   if (growthBytes <= 0) return true;
   const sizes = state.tables.values().map(({ table }) => measureUsers(list(table.users)));
