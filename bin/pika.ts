@@ -139,7 +139,7 @@ function createDeps(output: Output, signal: AbortSignal, environment: NodeJS.Pro
     onReload: (reload) => {
       process.on("SIGHUP", reload);
       // A cluster's supervisor must keep running after its output pipe or its terminal is closed.
-      process.stdout.off("error", endWithoutOutput).on("error", () => {});
+      process.stdout.off("error", exitOnOutputError).on("error", () => {});
     },
     listBackups: async (query) => (await import("../backup/cli/list-backups.ts")).listBackups(query, verbDeps),
     deleteBackup: async (one) => (await import("../backup/cli/delete-backup.ts")).deleteBackup(one, verbDeps),
@@ -277,7 +277,7 @@ function optionsHere(): OptionTable {
  * Exits when stdout cannot be written. A closed pipe (`pika status | head`) keeps the verb's exit code.
  * Other errors, such as a full disk, give 1.
  */
-function endWithoutOutput(error: Error): void {
+function exitOnOutputError(error: Error): void {
   if (codeOf(error) === "EPIPE") process.exit(process.exitCode ?? 0);
   process.stderr.write(`pika: the output cannot be written: ${messageOf(error)}\n`);
   process.exit(1);
@@ -288,7 +288,7 @@ function endWithoutOutput(error: Error): void {
  * @param signal aborts when the program is asked to stop. Its reason carries the exit code for an interrupted verb.
  */
 export async function runProgram(signal: AbortSignal, environment: NodeJS.ProcessEnv): Promise<void> {
-  process.stdout.on("error", endWithoutOutput);
+  process.stdout.on("error", exitOnOutputError);
   installNameResolver(clock);
   try {
     await main(signal, environment);

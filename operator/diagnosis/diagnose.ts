@@ -25,7 +25,7 @@ import { findEngineBlockers, findOlderEngine } from "./rules/engines.ts";
 import { findHeldQuotas } from "./rules/evictions.ts";
 import { findLowIndexMemory } from "./rules/index-memory.ts";
 import { findCrowding, findOverload, findUnevenRanges } from "./rules/load.ts";
-import { findChosenStates, findOutages } from "./rules/nodes.ts";
+import { findDrainsAndEvictions, findOutages } from "./rules/nodes.ts";
 import { findColocations, findMoveBlockers, findUnevenNodes } from "./rules/placement.ts";
 import { findSlotFaults } from "./rules/slots.ts";
 import { findStandbyFaults } from "./rules/standbys.ts";
@@ -52,7 +52,7 @@ export const SHARED_RULES: readonly Rule[] = [
   findOverload,
   findUnevenRanges,
   findEngineBlockers,
-  findChosenStates,
+  findDrainsAndEvictions,
 ];
 /** Rules that run once for the cluster. A table inherits the resulting findings that concern it. */
 const CLUSTER_RULES: readonly Rule[] = [

@@ -21,8 +21,8 @@ export function readFailure(verb: string, stderr: string): OperatingError {
   // Skip kubectl's own log lines, such as `E1227 09:30:00.123456 …`, which repeat the final message.
   const all = stderr.split("\n").filter((line) => line.trim() !== "");
   const plain = all.filter((line) => !/^[EWI]\d{4} /.test(line));
-  const said = (plain.length > 0 ? plain : all).slice(-MAX_SHOWN_LINES).join(" ");
+  const lastLines = (plain.length > 0 ? plain : all).slice(-MAX_SHOWN_LINES).join(" ");
   const reason = /^Error from server \((NotFound|AlreadyExists)\)/m.exec(stderr)?.[1];
-  const text = said.replace(/^(error|Error from server( \(\w+\))?): /, "") || "it failed without a message";
+  const text = lastLines.replace(/^(error|Error from server( \(\w+\))?): /, "") || "it failed without a message";
   return new OperatingError(reason ?? "KubectlFailed", `kubectl ${verb}: ${text}`);
 }

@@ -35,9 +35,9 @@ async function runInPod(link: ClusterLink, pod: Pod, { args, onLine, stdio }: Po
     throw error;
   }
   const { exitCode, stderr } = await running.ended;
-  const said = stderr.replace(/^command terminated with exit code \d+\n?/m, "");
-  if (exitCode !== 0 && said === stderr) throw readFailure(`exec ${name}`, stderr);
-  return { exitCode, stderr: said };
+  const podStderr = stderr.replace(/^command terminated with exit code \d+\n?/m, "");
+  if (exitCode !== 0 && podStderr === stderr) throw readFailure(`exec ${name}`, stderr);
+  return { exitCode, stderr: podStderr };
 }
 
 function isRunning(pod: Pod): boolean {

@@ -102,11 +102,11 @@ export class PortRelay {
       );
       process.kill();
     });
-    let said = "";
+    let stdoutTail = "";
     // Keep draining stdout, because kubectl prints a line for each connection.
     process.stdout.on("data", (chunk: Buffer) => {
-      said = (said + chunk.toString()).slice(-1024);
-      const port = /Forwarding from [\d.]+:(\d+) /.exec(said)?.[1];
+      stdoutTail = (stdoutTail + chunk.toString()).slice(-1024);
+      const port = /Forwarding from [\d.]+:(\d+) /.exec(stdoutTail)?.[1];
       if (port !== undefined) resolve({ pod, port: Number(port), process, answeredCount: 0 });
     });
     process.ended.then(({ stderr }) => reject(readFailure(`port-forward ${pod}`, stderr)), reject);

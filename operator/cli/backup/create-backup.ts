@@ -33,12 +33,12 @@ interface Progress {
 
 const POLL_MS = 250;
 /** `--wait` ends when the managers or the archiver have been failing for this long. */
-const PATIENCE_MS = 60_000;
+const FAILING_TIMEOUT_MS = 60_000;
 /** Without `--wait`: the timeout for recording the backup's moment. It is long enough for a failover. */
 const RECORD_MS = 30_000;
 /** Without `--wait`: how long a healthy archiver gets to store the backup, or to find that the name is taken. */
 const STORE_MS = 10_000;
-const PASSING: readonly unknown[] = ["ManagerUnavailable", "NoLeader", "StoreUnavailable", "ManagerSettling"];
+const TRANSIENT_CODES: readonly unknown[] = ["ManagerUnavailable", "NoLeader", "StoreUnavailable", "ManagerSettling"];
 
 /** @throws OperatingError the manager's refusal, `BackupFailed`, or `BackupPending` if the wait was given up. */
 export async function runCreateBackup(
@@ -54,7 +54,7 @@ export async function runCreateBackup(
   const request = { id: randomUUID(), name, ...(tables.length > 0 && { tables: [...new Set(tables)] }) };
   const hasPositions = featureLevel >= BACKUP_POSITIONS_LEVEL;
   const isOver = ({ backup, archive, waitedMs, failingMs }: Progress): boolean => {
-    if (waits) return failingMs >= PATIENCE_MS;
+    if (waits) return failingMs >= FAILING_TIMEOUT_MS;
     if (hasPositions && backup.recordedMs === undefined) return waitedMs >= RECORD_MS;
     return archive?.health === "failing" || waitedMs >= STORE_MS;
   };
@@ -102,14 +102,14 @@ async function follow(
   const startMs = clock.monotonicMs();
   let { backup, archive } = start;
   let outage: string | undefined;
-  for (let wellMs = startMs; ; ) {
+  for (let healthyAtMs = startMs; ; ) {
     const nowMs = clock.monotonicMs();
     const isFailing = archive?.health === "failing" && backup.state === "pending";
     const isWaitingForArchive = backup.recordedMs !== undefined || backup.problem === undefined;
     const problem = isFailing && isWaitingForArchive ? archive?.problem : (backup.problem ?? archive?.problem);
-    if (outage === undefined && archive !== undefined && !isFailing) wellMs = nowMs;
+    if (outage === undefined && archive !== undefined && !isFailing) healthyAtMs = nowMs;
     const cause = outage ?? (archive === undefined && !problem ? "spec.backup was removed" : problem?.message);
-    const progress = { backup, archive, cause, waitedMs: nowMs - startMs, failingMs: nowMs - wellMs };
+    const progress = { backup, archive, cause, waitedMs: nowMs - startMs, failingMs: nowMs - healthyAtMs };
     if (backup.state !== "pending" || start.isOver(progress)) return progress;
     output.status(`waiting for backup ${name}${cause === undefined ? "" : `: ${cause}`}`);
     await delay(clock, POLL_MS, signal);
@@ -125,7 +125,7 @@ async function follow(
       backup = found;
       outage = undefined;
     } catch (error) {
-      if (!PASSING.includes(codeOf(error))) throw error;
+      if (!TRANSIENT_CODES.includes(codeOf(error))) throw error;
       outage = messageOf(error);
     }
   }

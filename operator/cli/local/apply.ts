@@ -14,7 +14,7 @@ import { describeBackups } from "../backup/local-backups.ts";
 import { deleteForRestore, type RecreateDeps } from "../backup/recreate-table.ts";
 import { formatCount, type Output } from "../output.ts";
 import { readFiles } from "./manifest-files.ts";
-import { longestApplyMs } from "./patience.ts";
+import { longestApplyMs } from "./apply-deadlines.ts";
 import type { LocalPlan } from "./plan.ts";
 import { type ClusterRecord, StateDirectory } from "./state-directory.ts";
 import { describeReady, describeWaiting, planManifest, refuseOrphans } from "./up.ts";
@@ -82,9 +82,9 @@ export async function runApply(
     const text = `table ${writable.table} is not read-only: spec.readOnly waits for feature level ${writable.level}`;
     throw new OperatingError("NotApplied", text);
   }
-  const unborn = applied.deferred?.find(({ field }) => field === "replicaOf");
-  if (options.waits && unborn) {
-    const text = `standby ${unborn.table} is not created: spec.replicaOf waits for feature level ${unborn.level}`;
+  const deferredStandby = applied.deferred?.find(({ field }) => field === "replicaOf");
+  if (options.waits && deferredStandby) {
+    const text = `standby ${deferredStandby.table} is not created: spec.replicaOf waits for feature level ${deferredStandby.level}`;
     throw new OperatingError("NotApplied", text);
   }
   const { heldQuotas = [] } = applied;

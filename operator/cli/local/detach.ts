@@ -9,9 +9,9 @@ import { isRunning, markOf } from "../../../node/base/process/process-mark.ts";
 import { describeBackups } from "../backup/local-backups.ts";
 import type { Output } from "../output.ts";
 import { readFiles } from "./manifest-files.ts";
-import { longestApplyMs } from "./patience.ts";
+import { longestApplyMs } from "./apply-deadlines.ts";
 import { StateDirectory } from "./state-directory.ts";
-import { describeReady, describeWaiting, planAgain, refuseRunning, type UpOptions } from "./up.ts";
+import { describeReady, describeWaiting, planFiles, refuseRunning, type UpOptions } from "./up.ts";
 
 export interface DetachDeps {
   readonly output: Output;
@@ -29,7 +29,7 @@ const POLL_MS = 50;
 /** @throws OperatingError with the background process's error message if it fails to start. */
 export async function startDetached(options: UpOptions, deps: DetachDeps): Promise<void> {
   const files = readFiles(options.files);
-  const plan = planAgain(files, options, deps.nodeOptions);
+  const plan = planFiles(files, options, deps.nodeOptions);
   const state = new StateDirectory(options.dataDir, plan.cluster);
   refuseRunning(state.readRecord(), state);
   state.prepare();
@@ -76,7 +76,7 @@ export async function startDetached(options: UpOptions, deps: DetachDeps): Promi
     }
     if (record?.supervisor.pid === pid && record.phase === "failed")
       throw new OperatingError("NotReady", record.message);
-    if (!isRunning(background)) throw new OperatingError("NotStarted", lastSaid(logFile));
+    if (!isRunning(background)) throw new OperatingError("NotStarted", readStartError(logFile));
     await delay(deps.clock, POLL_MS, deps.signal);
   }
   throw new OperatingError(
@@ -86,7 +86,7 @@ export async function startDetached(options: UpOptions, deps: DetachDeps): Promi
 }
 
 /** The reason that the background process gave, which is the last line of its log. */
-function lastSaid(logFile: string): string {
+function readStartError(logFile: string): string {
   const last = readFileSync(logFile, "utf8").trimEnd().split("\n").at(-1) ?? "";
   return last.startsWith("pika: ") ? last.slice("pika: ".length) : `did not start; ${logFile} says why: ${last}`;
 }

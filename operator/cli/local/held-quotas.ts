@@ -30,7 +30,7 @@ export function describeHolds(holds: QuotaHolds): string[] {
 }
 
 /** Notes about a valid quota that may not be what its author meant. */
-export function listQuotaDoubts(table: PikaTable): string[] {
+export function listQuotaWarnings(table: PikaTable): string[] {
   const { maxBytes = "" } = table.spec.quota ?? {};
   const confirmation = readConfirmation(table.metadata);
   const notes: string[] = [];

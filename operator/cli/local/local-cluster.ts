@@ -16,14 +16,14 @@ import { hasHeardNodes } from "../../api/v1alpha1/table/eviction-guard.ts";
 import { describeFinding } from "../../diagnosis/finding.ts";
 import { findEngineBlockers } from "../../diagnosis/rules/engines.ts";
 import type { ManagerClient } from "../../manager/api/client.ts";
-import { describeMoves, isAtRest, MOVES_POLL_MS, Standstill } from "../steps/move-wait.ts";
+import { describeMoves, isAtRest, MOVES_POLL_MS, MoveStall } from "../steps/move-wait.ts";
 import { putOrDefer, withoutDeferredTables } from "./deferred-fields.ts";
 import { LocalEngines, needsRestart } from "./engines.ts";
 import type { QuotaHolds } from "./held-quotas.ts";
-import { longestApplyMs, Patience, POLL_MS, type Progress, STALLED_MS, STARTING } from "./patience.ts";
+import { longestApplyMs, ApplyDeadlines, POLL_MS, type Progress, STALLED_MS, STARTING } from "./apply-deadlines.ts";
 import type { LocalNode, LocalPlan } from "./plan.ts";
 import { listBatches } from "./restart-batches.ts";
-import { findMembers, type ScalingDeps, shrink, steerDrains } from "./scaling.ts";
+import { findMembers, type ScalingDeps, shrink, reconcileDrains } from "./scaling.ts";
 import type { ClusterRecord } from "./state-directory.ts";
 import type { ProcessSpec, Supervisor } from "./supervisor.ts";
 import {
@@ -71,7 +71,7 @@ export class LocalCluster {
   /** Whether each node's process was started with client certificates required. */
   readonly #checksClients = new Map<string, boolean>();
   /** The manager's generation before this process applied its first plan. Each plan's generation is added to it. */
-  #former: number | undefined;
+  #baseGeneration: number | undefined;
 
   constructor(deps: LocalClusterDeps) {
     this.#deps = deps;
@@ -93,13 +93,13 @@ export class LocalCluster {
   }): Promise<StatusReply & Waiting> {
     const { plan, onProgress, signal } = options;
     const longestMs = longestApplyMs(plan.tables.length);
-    const patience = new Patience(this.#deps.clock, { signal, onProgress, longestMs });
+    const deadlines = new ApplyDeadlines(this.#deps.clock, { signal, onProgress, longestMs });
     await this.#startProcesses(plan);
     const owner = ownerOf(plan);
-    patience.report(STARTING);
-    const stored = await patience.untilAccepted(() => this.#deps.manager.cluster());
-    this.#former ??= stored.generation;
-    const generation = this.#former + options.generation;
+    deadlines.report(STARTING);
+    const stored = await deadlines.untilAccepted(() => this.#deps.manager.cluster());
+    this.#baseGeneration ??= stored.generation;
+    const generation = this.#baseGeneration + options.generation;
     const wanted: PutClusterRequest["spec"] = {
       nodes: plan.nodes.length,
       adminPasswordHashes: hashPasswords([plan.adminPassword, plan.previousAdminPassword], this.#deps.hashPassword),
@@ -112,39 +112,39 @@ export class LocalCluster {
     // Treat a new cluster as having an empty stored spec. It needs the fields that are not deferred in order to reach its feature
     // level.
     const deferred = await putOrDefer(wanted, stored.spec ?? ({} as typeof wanted), (spec) =>
-      patience.untilAccepted(() => this.#deps.manager.putCluster({ owner, generation, spec })),
+      deadlines.untilAccepted(() => this.#deps.manager.putCluster({ owner, generation, spec })),
     );
-    await patience.untilAccepted(() => steerDrains(plan, this.#deps));
-    await this.#changeZones(patience, plan);
+    await deadlines.untilAccepted(() => reconcileDrains(plan, this.#deps));
+    await this.#changeZones(deadlines, plan);
     // Wait until the manager has heard from the nodes. Restored metadata may lack a table or have an old quota, and putting the
     // table earlier would override the nodes' newer state.
-    if (plan.tables.some(hasEvictionPolicy)) await this.#untilStatus(patience, plan, hasHeardNodes);
-    const first = await this.#tables.put(patience, { tables: plan.tables, owner, generation });
+    if (plan.tables.some(hasEvictionPolicy)) await this.#untilStatus(deadlines, plan, hasHeardNodes);
+    const first = await this.#tables.put(deadlines, { tables: plan.tables, owner, generation });
     deferred.push(...first.deferred);
     const { unpromoted } = first;
     const tableCount = withoutDeferredTables(plan, deferred).tables.length;
-    let status = await this.#untilReady(patience, plan, tableCount);
+    let status = await this.#untilReady(deadlines, plan, tableCount);
     // Check the held quotas again, because a cluster that has just started did not know its tables' sizes before.
     const tables = plan.tables.filter(({ name }) => first.holds.has(name));
-    const { holds } = tables.length > 0 ? await this.#tables.put(patience, { tables, owner, generation }) : first;
-    if (await this.#awaitModeChanges(patience, plan)) status = await this.#untilReady(patience, plan, tableCount);
-    status = (await this.#changeClientChecks(patience, plan)) ?? status;
+    const { holds } = tables.length > 0 ? await this.#tables.put(deadlines, { tables, owner, generation }) : first;
+    if (await this.#awaitModeChanges(deadlines, plan)) status = await this.#untilReady(deadlines, plan, tableCount);
+    status = (await this.#changeClientChecks(deadlines, plan)) ?? status;
     const level = plan.engine && LEVEL_OF_ENGINE[plan.engine];
     if (level !== undefined && status.featureLevel < level) {
       return { ...status, holds, unpromoted, deferred: [...deferred, { field: ENGINE_FIELD, level, rest: "applied" }] };
     }
-    return { ...((await this.#convertNodes(patience, plan)) ?? status), deferred, holds, unpromoted };
+    return { ...((await this.#convertNodes(deadlines, plan)) ?? status), deferred, holds, unpromoted };
   }
 
   /**
    * Re-evaluates the quotas of an applied plan, and resends the held ones so that the manager keeps reporting them.
    * @throws the manager's error, also if a newer plan was applied meanwhile.
    */
-  renewHolds(plan: LocalPlan, planGeneration: number): Promise<QuotaHolds> {
-    return this.#tables.renewHolds({
+  recheckHolds(plan: LocalPlan, planGeneration: number): Promise<QuotaHolds> {
+    return this.#tables.recheckHolds({
       tables: plan.tables,
       owner: ownerOf(plan),
-      generation: (this.#former ?? 0) + planGeneration,
+      generation: (this.#baseGeneration ?? 0) + planGeneration,
     });
   }
 
@@ -174,9 +174,9 @@ export class LocalCluster {
     this.#ensure(plan);
   }
 
-  #listBatches(patience: Patience, plan: LocalPlan, due: readonly LocalNode[]): AsyncIterable<readonly LocalNode[]> {
+  #listBatches(deadlines: ApplyDeadlines, plan: LocalPlan, due: readonly LocalNode[]): AsyncIterable<readonly LocalNode[]> {
     const { manager } = this.#deps;
-    return listBatches(due, plan.maxUnavailable ?? 1, { manager, report: (text) => patience.report(text) });
+    return listBatches(due, plan.maxUnavailable ?? 1, { manager, report: (text) => deadlines.report(text) });
   }
 
   /**
@@ -184,20 +184,20 @@ export class LocalCluster {
    * Each batch waits until the cluster is ready.
    * @returns the status after the last restart; undefined if there was none.
    */
-  async #changeClientChecks(patience: Patience, plan: LocalPlan): Promise<StatusReply | undefined> {
+  async #changeClientChecks(deadlines: ApplyDeadlines, plan: LocalPlan): Promise<StatusReply | undefined> {
     let status: StatusReply | undefined;
     const isDue = (node: LocalNode) => this.#checksClients.get(processOf(node)) !== checksClients(plan);
     const due = [...plan.nodes, ...plan.leaving].filter(isDue);
-    for await (const batch of this.#listBatches(patience, plan, due)) {
-      patience.signal.throwIfAborted();
+    for await (const batch of this.#listBatches(deadlines, plan, due)) {
+      deadlines.signal.throwIfAborted();
       await this.#restart(plan, ...batch);
-      patience.begin();
+      deadlines.begin();
       // Ask the node itself, because the manager briefly still shows the old process as ready.
       for (const node of batch) {
-        while ((await this.#readinessOf(patience, node)) !== undefined)
-          await patience.wait(`${node.name} restarts for spec.tls.clientCertificates`);
+        while ((await this.#readinessOf(deadlines, node)) !== undefined)
+          await deadlines.wait(`${node.name} restarts for spec.tls.clientCertificates`);
       }
-      status = await this.#untilReady(patience, plan);
+      status = await this.#untilReady(deadlines, plan);
     }
     return status;
   }
@@ -206,45 +206,45 @@ export class LocalCluster {
    * Restarts each node that lacks the plan's engine once. Each batch waits until the cluster is ready.
    * @returns the status after the last restart; undefined if there was none.
    */
-  async #convertNodes(patience: Patience, plan: LocalPlan): Promise<StatusReply | undefined> {
+  async #convertNodes(deadlines: ApplyDeadlines, plan: LocalPlan): Promise<StatusReply | undefined> {
     const { engine } = plan;
     if (engine === undefined) return undefined;
-    const members = await patience.untilAccepted(() => findMembers(plan, this.#deps));
+    const members = await deadlines.untilAccepted(() => findMembers(plan, this.#deps));
     const due = plan.nodes.filter(({ name }) => members.some((one) => one.name === name && needsRestart(one, engine)));
     let status: StatusReply | undefined;
     let count = 0;
-    for await (const batch of this.#listBatches(patience, plan, due)) {
-      patience.signal.throwIfAborted();
-      patience.noteConversion();
+    for await (const batch of this.#listBatches(deadlines, plan, due)) {
+      deadlines.signal.throwIfAborted();
+      deadlines.noteConversion();
       for (const node of batch) this.#engines.set(processOf(node), engine);
       await this.#restart(plan, ...batch);
       // Ask the node itself, because the manager briefly still shows the old process as ready.
       for (const node of batch) {
         count++;
-        for (let text = await this.#readinessOf(patience, node); text; text = await this.#readinessOf(patience, node))
-          await patience.wait(`converting to ${engine}, node ${count} of ${due.length} · ${text}`);
+        for (let text = await this.#readinessOf(deadlines, node); text; text = await this.#readinessOf(deadlines, node))
+          await deadlines.wait(`converting to ${engine}, node ${count} of ${due.length} · ${text}`);
       }
-      status = await this.#untilReady(patience, plan);
+      status = await this.#untilReady(deadlines, plan);
     }
     return status;
   }
 
   /** Returns the node's name and why it is not ready, or undefined if it is ready. */
-  async #readinessOf(patience: Patience, node: LocalNode): Promise<string | undefined> {
+  async #readinessOf(deadlines: ApplyDeadlines, node: LocalNode): Promise<string | undefined> {
     const text = await this.#deps.askReadiness(node);
     if (text === undefined) return undefined;
-    if (await this.#deps.askConverting(node)) patience.noteConversion();
+    if (await this.#deps.askConverting(node)) deadlines.noteConversion();
     return `${node.name}: ${text}`;
   }
 
   /** Lists why nodes are not ready. They may be in an engine conversion that began at `pika up` or under an earlier plan. */
-  async #describeStarts(patience: Patience, plan: LocalPlan, { nodes }: StatusReply): Promise<string[]> {
+  async #describeStarts(deadlines: ApplyDeadlines, plan: LocalPlan, { nodes }: StatusReply): Promise<string[]> {
     if (plan.engine === undefined) return [];
     if (nodes.ready >= nodes.desired) {
-      if (patience.isConverting) patience.noteConversion();
+      if (deadlines.isConverting) deadlines.noteConversion();
       return [];
     }
-    const texts = await Promise.all(plan.nodes.map((node) => this.#readinessOf(patience, node)));
+    const texts = await Promise.all(plan.nodes.map((node) => this.#readinessOf(deadlines, node)));
     return texts.filter((text) => text !== undefined);
   }
 
@@ -265,7 +265,7 @@ export class LocalCluster {
     signal: AbortSignal,
   ): Promise<StatusReply> {
     const { manager, clock } = this.#deps;
-    const standstill = new Standstill(clock);
+    const moveStall = new MoveStall(clock);
     let quietMs = 0;
     for (let answeredMs = clock.monotonicMs(); ; await delay(clock, MOVES_POLL_MS, signal)) {
       try {
@@ -283,7 +283,7 @@ export class LocalCluster {
           return { ...status, notes: [...(await this.#listBlockers(plan)), ...status.notes] };
         const rest = isShrunk ? "waiting for links and leaders" : LEAVING;
         const text = moves && !isMoved ? `moves: ${describeMoves(moves)}` : rest;
-        report({ text, obstacle: moves && standstill.explain(moves, matters) });
+        report({ text, obstacle: moves && moveStall.explain(moves, matters) });
       } catch (error) {
         const isStalled = clock.monotonicMs() - answeredMs >= STALLED_MS;
         report({
@@ -309,41 +309,41 @@ export class LocalCluster {
    * Restarts the nodes whose zone has changed, because a local zone is only a startup flag.
    * They restart one at a time, each once the cluster is ready.
    */
-  async #changeZones(patience: Patience, plan: LocalPlan): Promise<void> {
+  async #changeZones(deadlines: ApplyDeadlines, plan: LocalPlan): Promise<void> {
     const findMisplaced = async () => {
-      const members = await patience.untilAccepted(() => findMembers(plan, this.#deps));
+      const members = await deadlines.untilAccepted(() => findMembers(plan, this.#deps));
       return plan.nodes.filter((node) => members.some(({ name, zone }) => name === node.name && zone !== node.zone));
     };
     for (const node of await findMisplaced()) {
-      await this.#untilReady(patience, plan);
-      patience.signal.throwIfAborted();
+      await this.#untilReady(deadlines, plan);
+      deadlines.signal.throwIfAborted();
       if (!(await findMisplaced()).includes(node)) continue;
       await this.#restart(plan, node);
-      patience.begin();
-      while ((await findMisplaced()).includes(node)) await patience.wait(`${node.name} restarts to change its zone`);
+      deadlines.begin();
+      while ((await findMisplaced()).includes(node)) await deadlines.wait(`${node.name} restarts to change its zone`);
     }
   }
 
   /** Waits until the plan's tables have the `consistency` and `readOnly` that they ask for. @returns whether it had to wait. */
-  async #awaitModeChanges(patience: Patience, plan: LocalPlan): Promise<boolean> {
+  async #awaitModeChanges(deadlines: ApplyDeadlines, plan: LocalPlan): Promise<boolean> {
     const { manager } = this.#deps;
     const names = new Set(plan.tables.map(({ name }) => name));
     for (let hasWaited = false; ; hasWaited = true) {
-      const tables = await patience.untilAccepted(() => manager.tables());
+      const tables = await deadlines.untilAccepted(() => manager.tables());
       const [change] = tables.flatMap((table) => (names.has(table.name) ? (describeModeChange(table) ?? []) : []));
       if (change === undefined) return hasWaited;
-      const { moves, notes } = await patience.untilAccepted(() => manager.status());
-      patience.noteCopies(moves?.progressedMs);
-      await patience.wait([change, ...notes].join(" · "));
+      const { moves, notes } = await deadlines.untilAccepted(() => manager.status());
+      deadlines.noteCopies(moves?.progressedMs);
+      await deadlines.wait([change, ...notes].join(" · "));
     }
   }
 
-  #untilReady(patience: Patience, plan: LocalPlan, tableCount = 0): Promise<StatusReply> {
-    return this.#untilStatus(patience, plan, (status) => isStarted(status) && status.tables.total >= tableCount);
+  #untilReady(deadlines: ApplyDeadlines, plan: LocalPlan, tableCount = 0): Promise<StatusReply> {
+    return this.#untilStatus(deadlines, plan, (status) => isStarted(status) && status.tables.total >= tableCount);
   }
 
   async #untilStatus(
-    patience: Patience,
+    deadlines: ApplyDeadlines,
     plan: LocalPlan,
     isMet: (status: StatusReply) => boolean,
   ): Promise<StatusReply> {
@@ -354,17 +354,17 @@ export class LocalCluster {
       try {
         const status = await this.#deps.manager.status();
         if (isMet(status)) return status;
-        missing = [...(await this.#describeStarts(patience, plan, status)), describeProgress(status)].join(" · ");
+        missing = [...(await this.#describeStarts(deadlines, plan, status)), describeProgress(status)].join(" · ");
         pauseMs = Math.min(MAX_POLL_MS, Math.max(POLL_MS, status.slots.total / SLOTS_PER_POLL_MS));
-        patience.noteCopies(status.moves?.progressedMs);
-        patience.count(
+        deadlines.noteCopies(status.moves?.progressedMs);
+        deadlines.count(
           status.nodes.ready + status.slots.withLeader + status.slots.total - status.slots.underReplicated,
         );
       } catch (error) {
         missing = messageOf(error);
         cause = error;
       }
-      await patience.wait(missing, cause, pauseMs);
+      await deadlines.wait(missing, cause, pauseMs);
     }
   }
 }

@@ -89,7 +89,7 @@ export function findSharedBindings({ tables }: Manifest): ManifestProblem[] {
 }
 
 /** Returns notices about passwords that are used verbatim but look like a mistake. */
-export function listPasswordDoubts(manifest: Manifest, cluster: PikaCluster): string[] {
+export function listPasswordWarnings(manifest: Manifest, cluster: PikaCluster): string[] {
   const logins = manifest.tables.flatMap(({ object: { spec } }) => [spec, ...(spec.users ?? [])]);
   const refs = [cluster.spec.auth?.adminSecretRef, ...logins.map(({ passwordSecretRef }) => passwordSecretRef)];
   const lookup = lookupIn(manifest);

@@ -34,13 +34,13 @@ import {
 } from "../backup/backup-plan.ts";
 import { formatCount } from "../output.ts";
 import { type ClientCertificateFiles, planClientCertificates } from "./client-certificates.ts";
-import { listQuotaDoubts } from "./held-quotas.ts";
+import { listQuotaWarnings } from "./held-quotas.ts";
 import { DEFAULT_HOST } from "./host.ts";
 import {
   findSharedBindings,
   type LocalFeatures,
   type LocalPasswords,
-  listPasswordDoubts,
+  listPasswordWarnings,
   planFeatures,
   planPasswords,
 } from "./logins.ts";
@@ -159,8 +159,8 @@ export function planLocalCluster(manifest: Manifest, options: LocalPlanOptions):
   const notices = [
     ...plan.notices,
     ...ignored,
-    ...listPasswordDoubts(manifest, cluster.object),
-    ...manifest.tables.flatMap(({ object }) => listQuotaDoubts(object)),
+    ...listPasswordWarnings(manifest, cluster.object),
+    ...manifest.tables.flatMap(({ object }) => listQuotaWarnings(object)),
     ...(notice ? [notice] : []),
   ];
   const secure = tls && { tls, liveConfig: { ...plan.liveConfig, tlsMode: tls.mode } };

@@ -32,7 +32,7 @@ export async function findMembers(plan: LocalPlan, { manager }: ScalingDeps): Pr
 }
 
 /** Drains the surplus members, and cancels the scale-in drains of members that the plan wants again. Returns the surplus members. */
-export async function steerDrains(plan: LocalPlan, deps: ScalingDeps): Promise<LocalMember[]> {
+export async function reconcileDrains(plan: LocalPlan, deps: ScalingDeps): Promise<LocalMember[]> {
   const { manager } = deps;
   const members = await findMembers(plan, deps);
   for (const { id, index, state, drainedBy } of members) {
@@ -50,7 +50,7 @@ export async function steerDrains(plan: LocalPlan, deps: ScalingDeps): Promise<L
  */
 export async function shrink(plan: LocalPlan, deps: ScalingDeps): Promise<boolean> {
   const { manager, supervisor } = deps;
-  const [last] = (await steerDrains(plan, deps)).toSorted((a, b) => b.index - a.index);
+  const [last] = (await reconcileDrains(plan, deps)).toSorted((a, b) => b.index - a.index);
   if (last === undefined) {
     // Surplus processes that never joined the cluster are only stopped. Their data is kept, because it may still be needed.
     const strays = supervisor.names().filter((name) => Number(/^node-(\d+)$/.exec(name)?.[1]) >= plan.nodes.length);

@@ -13,7 +13,7 @@ import { isDeclared } from "../../api/v1alpha1/table/standby-spec.ts";
 import { declareLocalStandby, waitsForPromotion } from "../standby/standby-declaration.ts";
 import { type DeferredField, putOrDefer } from "./deferred-fields.ts";
 import { applyHold, type QuotaHolds } from "./held-quotas.ts";
-import type { Patience } from "./patience.ts";
+import type { ApplyDeadlines } from "./apply-deadlines.ts";
 import type { LocalTable } from "./plan.ts";
 import type { ScalingDeps } from "./scaling.ts";
 
@@ -68,8 +68,8 @@ export class LocalTables {
     this.#deps = deps;
   }
 
-  async put(patience: Patience, { tables, owner, generation }: TableIntent): Promise<Waiting> {
-    const { known: before, holds } = await patience.untilAccepted(() => this.#readTables(tables));
+  async put(deadlines: ApplyDeadlines, { tables, owner, generation }: TableIntent): Promise<Waiting> {
+    const { known: before, holds } = await deadlines.untilAccepted(() => this.#readTables(tables));
     const changed = tables
       .map((table) => {
         const { name, restoreSource } = table;
@@ -87,24 +87,24 @@ export class LocalTables {
     const deferred: DeferredField[] = [];
     const atOnce = changed.length > FEW_TABLES ? TABLES_AT_ONCE : 1;
     for (let done = 0; done < changed.length; done += atOnce) {
-      patience.signal.throwIfAborted();
-      patience.report(`table ${done + 1} of ${changed.length}: ${changed[done]?.name}`);
+      deadlines.signal.throwIfAborted();
+      deadlines.report(`table ${done + 1} of ${changed.length}: ${changed[done]?.name}`);
       const puts = changed.slice(done, done + atOnce).map(async ({ name, spec: wanted, ...report }) => {
         const fields = await putOrDefer(wanted, before.get(name)?.spec, (spec) =>
-          patience.untilAccepted(() => this.#deps.manager.putTable(name, { owner, generation, spec, ...report })),
+          deadlines.untilAccepted(() => this.#deps.manager.putTable(name, { owner, generation, spec, ...report })),
         );
         return fields.map((field) => ({ ...field, table: name }));
       });
       deferred.push(...(await Promise.all(puts)).flat());
-      patience.count(done + 1);
+      deadlines.count(done + 1);
     }
-    patience.begin();
+    deadlines.begin();
     const unpromoted = tables.filter((one) => waitsForPromotion(one, before.get(one.name))).map(({ name }) => name);
     return { deferred, holds, unpromoted };
   }
 
   /** Re-evaluates the quotas, and resends to the manager those that still wait for confirmation. */
-  async renewHolds({ tables, ...intent }: TableIntent): Promise<QuotaHolds> {
+  async recheckHolds({ tables, ...intent }: TableIntent): Promise<QuotaHolds> {
     const { manager } = this.#deps;
     const { known, holds } = await this.#readTables(tables);
     for (const [name, { held }] of holds) {

@@ -23,7 +23,7 @@ import { describeProgress, LocalCluster, type ManagerPort } from "./local-cluste
 import type { LocalLogin } from "./logins.ts";
 import { readFiles } from "./manifest-files.ts";
 import { countLocalMembers, findLocalClusterId } from "./members.ts";
-import { type Progress, STORE_DEADLINE_MS } from "./patience.ts";
+import { type Progress, STORE_DEADLINE_MS } from "./apply-deadlines.ts";
 import { type LocalPlan, type LocalPlanOptions, planLocalCluster } from "./plan.ts";
 import { refuseBusyPorts } from "./ports.ts";
 import { managerUrls, specifyProcesses } from "./processes.ts";
@@ -74,7 +74,7 @@ export function planManifest(manifest: Manifest, options: LocalPlanOptions): Loc
 }
 
 /** Plans a cluster from manifest files, including the nodes that it has from an earlier run in `dataDir`. */
-export function planAgain(files: readonly ManifestFile[], options: UpOptions, nodeOptions: OptionTable): LocalPlan {
+export function planFiles(files: readonly ManifestFile[], options: UpOptions, nodeOptions: OptionTable): LocalPlan {
   const { portBase, host, etcd, dataDir } = options;
   const countMembers = (cluster: string) => countLocalMembers(new StateDirectory(dataDir, cluster).path);
   return planManifest(readManifest(files), { portBase, host, hasEtcd: etcd.length > 0, nodeOptions, countMembers });
@@ -83,7 +83,7 @@ export function planAgain(files: readonly ManifestFile[], options: UpOptions, no
 /** Runs until the signal aborts, then stops everything in order. */
 export async function runUp(options: UpOptions, deps: UpDeps): Promise<void> {
   const files = readFiles(options.files);
-  const plan = planAgain(files, options, deps.nodeOptions);
+  const plan = planFiles(files, options, deps.nodeOptions);
   const state = new StateDirectory(options.dataDir, plan.cluster);
   refuseRunning(state.readRecord(), state);
   await refuseBusyPorts(plan, options.portBase);
@@ -240,7 +240,7 @@ class UpRun {
   /** Reconciles the replicators. This runs in every phase, because a promotion must not wait for the rest of the manifests. */
   async #followStandbys(): Promise<void> {
     // Errors are ignored here, because the status line reports an unreachable manager.
-    if (this.#standbys.isBusy) await this.#standbys.keep().catch(() => undefined);
+    if (this.#standbys.isBusy) await this.#standbys.reconcile().catch(() => undefined);
     this.#applyPromoted();
   }
 
@@ -301,7 +301,7 @@ class UpRun {
       this.#supervisor.ensure(this.#specify(plan).filter(({ args }) => args[0] === "manager"));
       this.#restoring = await this.#backups.runRestores(plan);
       // Errors are ignored here, because `settle` retries and reports them.
-      await this.#standbys.keep().catch(() => undefined);
+      await this.#standbys.reconcile().catch(() => undefined);
       signal.throwIfAborted();
       this.#unpromoted = status.unpromoted;
       writeBindings(withoutDeferredTables(plan, status.deferred), this.#state);
@@ -354,7 +354,7 @@ class UpRun {
     // Advance the generation even for invalid manifests, because `pika apply` waits for the outcome of the next generation.
     this.#generation++;
     try {
-      this.#plan = planAgain(readFiles([this.#state.manifestFile]), this.#options, this.#deps.nodeOptions);
+      this.#plan = planFiles(readFiles([this.#state.manifestFile]), this.#options, this.#deps.nodeOptions);
     } catch (error) {
       output.line(`error: ${messageOf(error)}`);
       this.#setPhase("failed", messageOf(error));
@@ -389,7 +389,7 @@ class UpRun {
   async #hasReleasedHold(): Promise<boolean> {
     const holds = this.#holds;
     if (holds.size === 0) return false;
-    const current = await this.#cluster.renewHolds(this.#plan, this.#generation);
+    const current = await this.#cluster.recheckHolds(this.#plan, this.#generation);
     // Newer manifests may have come meanwhile.
     return holds === this.#holds && holds.keys().some((name) => !current.has(name));
   }

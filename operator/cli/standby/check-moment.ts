@@ -44,20 +44,20 @@ export async function checkMoment(
   const { clock, output, signal } = deps;
   const startMs = clock.monotonicMs();
   const ask = () => managers.checkPromotion(table, moment);
-  for (let said: string | undefined; ; await delay(clock, POLL_MS, signal)) {
+  for (let lastProblem: string | undefined; ; await delay(clock, POLL_MS, signal)) {
     const check = await untilAnswered(deps, ask, "ManagerUnavailable").catch(explainRefusal);
     if (typeof check === "string") return `${UNCHECKED}: ${check}`;
     const waitedMs = clock.monotonicMs() - startMs;
     if (check.isAnswered && check.problem === undefined) return undefined;
-    if (!check.isAnswered && said === undefined) {
+    if (!check.isAnswered && lastProblem === undefined) {
       if (waitedMs >= ANSWER_MS) return `${UNCHECKED}: the replicator did not answer within ${ANSWER_MS / 1000} s`;
       continue;
     }
-    const { reason = "", message = said } = check.problem ?? {};
+    const { reason = "", message = lastProblem } = check.problem ?? {};
     if (!waits || LASTING_REASONS.includes(reason) || waitedMs >= STUCK_MS)
       throw new OperatingError("NotPromoted", `table ${table} cannot be promoted: ${message}\nNothing was changed.`);
-    if (said === undefined) output.line(`waiting: ${message}`);
-    said = message;
+    if (lastProblem === undefined) output.line(`waiting: ${message}`);
+    lastProblem = message;
   }
 }
 

@@ -35,16 +35,16 @@ const POLL_MS = 250;
 export class LocalStandbys {
   readonly #deps: LocalStandbysDeps;
   readonly #processes: ArchiveProcesses;
-  /** The tables that are or were standbys, by name, as of the last `keep`. */
+  /** The tables that are or were standbys, by name, as of the last `reconcile`. */
   #known: ReadonlyMap<string, KnownStandby> = new Map();
-  readonly #keeps = new SerialQueue();
+  readonly #reconciles = new SerialQueue();
 
   constructor(deps: LocalStandbysDeps) {
     this.#deps = deps;
     this.#processes = new ArchiveProcesses(deps);
   }
 
-  /** False if `keep` would have nothing to do. */
+  /** False if `reconcile` would have nothing to do. */
   get isBusy(): boolean {
     const isOpen = ({ name, standby }: LocalTable): boolean => standby !== undefined && !this.isPromoted(name);
     return this.#processes.names.length > 0 || this.#deps.plan().tables.some(isOpen);
@@ -71,11 +71,11 @@ export class LocalStandbys {
   }
 
   /** Starts, restarts and stops replicators. Calls run one after the other. @throws the manager's error. */
-  keep(): Promise<void> {
-    return this.#keeps.run(() => this.#keep());
+  reconcile(): Promise<void> {
+    return this.#reconciles.run(() => this.#reconcile());
   }
 
-  async #keep(): Promise<void> {
+  async #reconcile(): Promise<void> {
     const { manager, state } = this.#deps;
     const standbys = (await manager.tables()).filter((one): one is KnownStandby => one.standby !== undefined);
     this.#known = new Map(standbys.map((one) => [one.name, one]));
@@ -113,7 +113,7 @@ export class LocalStandbys {
       return { text: waits.map(({ text }) => text).join(" · "), obstacle };
     };
     for (; this.isBusy; await delay(clock, POLL_MS, signal)) {
-      const wait = await this.keep().then(findWait, (error: unknown): Wait => ({ text: messageOf(error) }));
+      const wait = await this.reconcile().then(findWait, (error: unknown): Wait => ({ text: messageOf(error) }));
       if (wait === undefined) return;
       report(wait);
     }

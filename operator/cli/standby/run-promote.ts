@@ -14,7 +14,7 @@ import { DRY_RUN_END, describePlan } from "../../../node/meta/safety/step-plan.t
 import type { ExpiryMode } from "../../../node/meta/tables/expiry-modes.ts";
 import { describeLevelRefusal, EXPIRIES_FIELD } from "../../manager/core/field-levels.ts";
 import type { FoundCluster, Stdio } from "../cluster-finder.ts";
-import { PATIENCE_MS, POLL_MS, type StepDeps, untilAnswered } from "../steps/at-epoch.ts";
+import { STEP_TIMEOUT_MS, POLL_MS, type StepDeps, untilAnswered } from "../steps/at-epoch.ts";
 import { checkMoment, type MomentChecker } from "./check-moment.ts";
 import { describeExpired, describeStandbyProgress, formatPromotion, StandbyStall } from "./standby-progress.ts";
 
@@ -207,7 +207,7 @@ async function awaitPromotion(
 async function awaitNodes(managers: PromotionSource, deps: StepDeps): Promise<void> {
   const { clock, signal, output } = deps;
   const { epoch } = await untilAnswered(deps, () => managers.status(), ...MANAGER_FAULTS);
-  for (const untilMs = clock.monotonicMs() + PATIENCE_MS; ; await delay(clock, POLL_MS, signal)) {
+  for (const untilMs = clock.monotonicMs() + STEP_TIMEOUT_MS; ; await delay(clock, POLL_MS, signal)) {
     const nodes = await untilAnswered(deps, () => managers.nodes(), ...MANAGER_FAULTS);
     const behind = nodes.filter(
       ({ state, isAlive, knownEpoch }) => state !== "retired" && isAlive && knownEpoch < epoch,

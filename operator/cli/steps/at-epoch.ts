@@ -15,9 +15,9 @@ export interface StepDeps {
 
 const MAX_TRIES = 10;
 /** The retry timeout. It covers a manager election plus the new manager's wait for a dead node, or a hand-over that times out. */
-export const PATIENCE_MS = 20_000;
+export const STEP_TIMEOUT_MS = 20_000;
 export const POLL_MS = 100;
-const PASSING = ["EpochChanged", "ManagerSettling", "NoLeader"];
+const TRANSIENT_CODES = ["EpochChanged", "ManagerSettling", "NoLeader"];
 
 /** Runs `step` with the current epoch, and retries if the epoch has changed meanwhile. */
 export async function atEpoch<T>(
@@ -40,13 +40,13 @@ export async function atEpoch<T>(
 export async function untilAnswered<T>(
   { clock, signal }: StepDeps,
   ask: () => Promise<T>,
-  ...alsoPassing: string[]
+  ...alsoTransient: string[]
 ): Promise<T> {
-  for (const untilMs = clock.monotonicMs() + PATIENCE_MS; ; await delay(clock, POLL_MS, signal)) {
+  for (const untilMs = clock.monotonicMs() + STEP_TIMEOUT_MS; ; await delay(clock, POLL_MS, signal)) {
     try {
       return await ask();
     } catch (error) {
-      if (![...PASSING, ...alsoPassing].includes(codeOf(error) ?? "") || clock.monotonicMs() >= untilMs) throw error;
+      if (![...TRANSIENT_CODES, ...alsoTransient].includes(codeOf(error) ?? "") || clock.monotonicMs() >= untilMs) throw error;
     }
   }
 }

@@ -7,7 +7,7 @@ import { delay } from "../../../node/base/clock.ts";
 import { OperatingError } from "../../../node/base/errors.ts";
 import type { ManagerClient } from "../../manager/api/client.ts";
 import { formatCount } from "../output.ts";
-import { PATIENCE_MS, POLL_MS, type StepDeps, untilAnswered } from "./at-epoch.ts";
+import { STEP_TIMEOUT_MS, POLL_MS, type StepDeps, untilAnswered } from "./at-epoch.ts";
 
 export type LeaderStepSource = Pick<ManagerClient, "status" | "node" | "failOver" | "handOver">;
 
@@ -53,11 +53,11 @@ export async function runHandOver(
   const ask = () => untilAnswered(deps, () => source.handOver(node, { isRelieved: !isUndone }));
   let reply = await ask();
   if (isUndone) return output.line(`${node} will lead its share of slots again`);
-  for (let untilMs = clock.monotonicMs() + PATIENCE_MS; reply.pending > 0 && clock.monotonicMs() < untilMs; ) {
+  for (let untilMs = clock.monotonicMs() + STEP_TIMEOUT_MS; reply.pending > 0 && clock.monotonicMs() < untilMs; ) {
     const { pending } = reply;
     await delay(clock, POLL_MS, signal);
     reply = await ask();
-    if (reply.pending < pending) untilMs = clock.monotonicMs() + PATIENCE_MS;
+    if (reply.pending < pending) untilMs = clock.monotonicMs() + STEP_TIMEOUT_MS;
   }
   output.line(`leaders are evicted from ${node} until it restarts, or until \`pika handover ${node} --undo\``);
   const { pending, kept } = reply;

@@ -32,7 +32,7 @@ export async function runRebalance(
     return;
   }
   const isReached = (moves: MoveSummary) => isAtRest(moves) && moves.obstacles.length === 0;
-  await awaitMoves(source, { isReached, isHinderedBy: () => true }, deps);
+  await awaitMoves(source, { isReached, isBlockedBy: () => true }, deps);
   if (plan.count > 0) output.line("all moves are done");
 }
 
@@ -90,7 +90,7 @@ export async function runMove(source: MoveStepSource, options: MoveOptions, deps
   };
   await awaitMoves(
     source,
-    { isReached, isHinderedBy: ({ reason, nodes }) => reason === "NodeAway" && nodes.includes(from.name) },
+    { isReached, isBlockedBy: ({ reason, nodes }) => reason === "NodeAway" && nodes.includes(from.name) },
     deps,
   );
   deps.output.line(`${name} has moved`);

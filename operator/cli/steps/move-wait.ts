@@ -9,7 +9,7 @@ import { type StepDeps, untilAnswered } from "./at-epoch.ts";
 
 export const MOVES_POLL_MS = 250;
 /** How long blocked moves may make no progress. It is long enough for a node to restart. */
-const STANDSTILL_MS = 20_000;
+const STALL_MS = 20_000;
 
 export function isAtRest({ running, pending }: MoveSummary): boolean {
   return running + pending === 0;
@@ -29,7 +29,7 @@ export function describeMoves(moves: MoveSummary): string {
  * Detects that moves are stalled: there are blockers, and either all other moves have finished or nothing has progressed for a
  * while.
  */
-export class Standstill {
+export class MoveStall {
   readonly #clock: Clock;
   #seen = "";
   #sinceMs = 0;
@@ -48,14 +48,14 @@ export class Standstill {
     if (seen !== this.#seen) this.#sinceMs = this.#clock.monotonicMs();
     this.#seen = seen;
     const isFinal = isAtRest(moves) && blockers.some(({ reason }) => reason !== "NodeAway");
-    const isOver = isFinal || this.#clock.monotonicMs() - this.#sinceMs >= STANDSTILL_MS;
+    const isOver = isFinal || this.#clock.monotonicMs() - this.#sinceMs >= STALL_MS;
     return isOver && blockers.length > 0 ? blockers.map(({ text }) => text).join("\n") : undefined;
   }
 }
 
 interface Goal {
   isReached(moves: MoveSummary): boolean | Promise<boolean>;
-  readonly isHinderedBy: (blocker: Blocker) => boolean;
+  readonly isBlockedBy: (blocker: Blocker) => boolean;
 }
 
 /** Shows progress until the goal is reached. @throws OperatingError `MovesBlocked`, or the client's error. */
@@ -64,12 +64,12 @@ export async function awaitMoves(
   goal: Goal,
   deps: StepDeps,
 ): Promise<void> {
-  const standstill = new Standstill(deps.clock);
+  const moveStall = new MoveStall(deps.clock);
   const isDone = async () => {
     const { moves } = await source.status();
     if (moves === undefined) return false;
     if (await goal.isReached(moves)) return true;
-    const why = standstill.explain(moves, goal.isHinderedBy);
+    const why = moveStall.explain(moves, goal.isBlockedBy);
     if (why !== undefined) throw new OperatingError("MovesBlocked", why);
     deps.output.status(`moves: ${describeMoves(moves)}`);
     return false;

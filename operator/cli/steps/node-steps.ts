@@ -56,7 +56,7 @@ function untilEmpty(source: NodeStepSource, { id, name }: NodeReply, deps: StepD
   };
   return awaitMoves(
     source,
-    { isReached, isHinderedBy: ({ reason, nodes }) => reason === "Cancelled" || nodes.includes(name) },
+    { isReached, isBlockedBy: ({ reason, nodes }) => reason === "Cancelled" || nodes.includes(name) },
     deps,
   );
 }

@@ -51,7 +51,7 @@ function describeStarting({ name }: Member): Finding {
   });
 }
 
-export function findChosenStates({ nodes }: RuleInput): Finding[] {
+export function findDrainsAndEvictions({ nodes }: RuleInput): Finding[] {
   return nodes.flatMap((node) => [
     ...(node.state === "draining" ? [describeDraining(node)] : []),
     ...(node.isRelieved && node.word === "ready" ? [describeEvicted(node)] : []),

@@ -68,11 +68,11 @@ test("a replicator gets the store's credentials, and is restarted only for anoth
   ] as const;
   for (const [plan, startCount] of steps) {
     world.plan = plan;
-    await standbys.keep();
+    await standbys.reconcile();
     expect([launched.length, supervisor.names()]).toEqual([startCount, ["replicator-copy"]]);
   }
   Object.assign(world, { plan: steps[2][0], tables: [{ ...knownAs({ state: "Waiting" }), id: tableId(2) }] });
-  await standbys.keep();
+  await standbys.reconcile();
   expect(launched).toHaveLength(3);
   const { args, variables } = present(launched[0], "a process");
   expect(args.join(" ")).toMatch(/^replicate --table copy --source-table orders .*--url s3:..east/);
@@ -92,9 +92,9 @@ test.each([
   ["left out", { plan: planOf(clusterText("")) }, /has no replicator while the manifests lack it/],
 ])("the replicator of a table that is %s ends", async (_, change, text) => {
   const { standbys, supervisor, world, said } = setUp();
-  await standbys.keep();
+  await standbys.reconcile();
   Object.assign(world, change);
-  await standbys.keep();
+  await standbys.reconcile();
   expect(supervisor.names()).toEqual([]);
   expect(said()).toMatch(text);
 });

@@ -27,7 +27,7 @@ const TABLE_MS = 1000;
  * The codes of transient errors: the manager is starting, has no leader, cannot reach or is rebuilding its store, or has changed
  * the epoch.
  */
-const PASSING = new Set(["ManagerUnavailable", "NoLeader", "StoreUnavailable", "ManagerSettling", "EpochChanged"]);
+const TRANSIENT_CODES = new Set(["ManagerUnavailable", "NoLeader", "StoreUnavailable", "ManagerSettling", "EpochChanged"]);
 export const STARTING = "waiting for the manager";
 
 /** The overall deadline of a plan with this many tables. Only copies of replicas and conversions extend it. */
@@ -35,7 +35,7 @@ export function longestApplyMs(tableCount: number): number {
   return STORE_DEADLINE_MS + TABLE_MS * tableCount;
 }
 
-export class Patience {
+export class ApplyDeadlines {
   readonly signal: AbortSignal;
   readonly #clock: Clock;
   readonly #startMs: number;
@@ -65,14 +65,14 @@ export class Patience {
   /** Resets the progress count and the stall deadline for a new step. */
   begin(): void {
     this.#doneCount = 0;
-    this.#goOn();
+    this.#extend();
   }
 
   /** Extends the stall deadline if `doneCount` is the highest so far in this step. */
   count(doneCount: number): void {
     if (doneCount <= this.#doneCount) return;
     this.#doneCount = doneCount;
-    this.#goOn();
+    this.#extend();
   }
 
   /** Extends the deadlines while replica copies make progress, because their duration depends on the amount of data. */
@@ -80,7 +80,7 @@ export class Patience {
     if (progressedMs === undefined || progressedMs === this.#copiedMs) return;
     this.#copiedMs = progressedMs;
     this.#latestEndMs = Math.max(this.#latestEndMs, this.#clock.monotonicMs() + STALLED_MS);
-    this.#goOn();
+    this.#extend();
   }
 
   /** Suspends the deadlines for RESTART_MS, because an engine conversion and the catch-up after it can take any time. */
@@ -92,7 +92,7 @@ export class Patience {
     return this.#clock.monotonicMs() < this.#conversionEndMs;
   }
 
-  #goOn(): void {
+  #extend(): void {
     this.#endMs = Math.min(this.#clock.monotonicMs() + STALLED_MS, this.#latestEndMs);
   }
 
@@ -103,13 +103,13 @@ export class Patience {
   /** Reports what is missing, and pauses. @throws OperatingError `NotReady` after the deadline. */
   async wait(missing: string, cause?: unknown, pauseMs = POLL_MS): Promise<void> {
     const nowMs = this.#clock.monotonicMs();
-    const isStoreAway = codeOf(cause) === "StoreUnavailable" || codeOf(cause) === "ManagerSettling";
-    if (isStoreAway) this.#goOn();
+    const isStoreDown = codeOf(cause) === "StoreUnavailable" || codeOf(cause) === "ManagerSettling";
+    if (isStoreDown) this.#extend();
     const { isConverting } = this;
     const isStarting = codeOf(cause) === "ManagerUnavailable" && nowMs - this.#startMs < MANAGER_START_MS;
     this.#onProgress({
       text: isStarting ? STARTING : missing,
-      ...(isStoreAway ? { fault: missing } : {}),
+      ...(isStoreDown ? { fault: missing } : {}),
       ...(isConverting && { isConverting }),
     });
     if (nowMs >= this.#endMs && !isConverting) {
@@ -125,7 +125,7 @@ export class Patience {
       try {
         return await ask();
       } catch (error) {
-        if (!(error instanceof OperatingError && PASSING.has(error.code))) throw error;
+        if (!(error instanceof OperatingError && TRANSIENT_CODES.has(error.code))) throw error;
         await this.wait(error.message, error);
       }
     }
