@@ -121,18 +121,18 @@ export class Election implements Service {
     this.#isCandidate = false;
     this.#expiry?.cancel();
     this.#stepDown("stopping");
-    await this.#letGo();
+    await this.#revokeLease();
   }
 
   /** Revokes the lease, so that the other managers need not wait for it to expire. Gives up if the store does not answer in time. */
-  async #letGo(): Promise<void> {
+  async #revokeLease(): Promise<void> {
     const { promise, resolve } = Promise.withResolvers<void>();
     const timer = this.#deps.clock.after(STOP_TIMEOUT_MS, resolve);
-    const letGo = async (): Promise<void> => {
+    const revokeLease = async (): Promise<void> => {
       await this.#round;
       await this.#lease?.revoke();
     };
-    await Promise.race([letGo().catch(() => undefined), promise]);
+    await Promise.race([revokeLease().catch(() => undefined), promise]);
     timer.cancel();
   }
 
@@ -176,7 +176,7 @@ export class Election implements Service {
     });
     try {
       if (this.#isCandidate) await (this.#lease === undefined ? this.#takeLease() : this.#keepAlive());
-      await this.#look();
+      await this.#refreshLeader();
       this.#storeFault = undefined;
       if (clock.monotonicMs() > (this.#starvedUntilMs ?? Number.POSITIVE_INFINITY)) {
         this.#starvedUntilMs = undefined;
@@ -186,9 +186,9 @@ export class Election implements Service {
       if (error instanceof OperatingError && error.code === "LeaseLost") {
         this.#noteLoss();
       } else {
-        const isNews = this.#storeFault === undefined || clock.monotonicMs() - this.#warnedMs >= WARN_EVERY_MS;
+        const shouldWarn = this.#storeFault === undefined || clock.monotonicMs() - this.#warnedMs >= WARN_EVERY_MS;
         this.#storeFault = messageOf(error);
-        if (!isNews) return;
+        if (!shouldWarn) return;
         this.#warnedMs = clock.monotonicMs();
         logger.warn({ error: this.#storeFault }, "could not reach the metadata store");
       }
@@ -250,7 +250,7 @@ export class Election implements Service {
   }
 
   /** Reads the current leader and the list of managers, and campaigns if there is no leader. */
-  async #look(): Promise<void> {
+  async #refreshLeader(): Promise<void> {
     const { store, keys } = this.#deps;
     const { entries, revision } = await store.list(keys.managers);
     this.#managers = entries

@@ -155,7 +155,7 @@ export class LeaderSession {
   readonly #reports: NodeReports;
   #tick: Timer | undefined;
   /** The minimum pause before the next periodic planning pass. */
-  #restMs = 0;
+  #planPauseMs = 0;
   #isClosed = false;
 
   constructor(options: SessionOptions, deps: SessionDeps) {
@@ -233,7 +233,7 @@ export class LeaderSession {
       ...deps,
       loaded: () => this.#loaded,
       requestPlan: () => this.#pacer.request(),
-      isPlanningCheap: () => this.#restMs < TICK_MS,
+      isPlanningCheap: () => this.#planPauseMs < TICK_MS,
     });
   }
 
@@ -426,7 +426,7 @@ export class LeaderSession {
         this.disks.watch(state, { nowMs: view.nowMs, loads: this.#tableLoads.read(state, view) });
         this.insight.watch(state, view);
         this.pressure.watch(state, view.nowMs);
-        this.#restMs = TICK_SHARE * (clock.monotonicMs() - startMs);
+        this.#planPauseMs = TICK_SHARE * (clock.monotonicMs() - startMs);
         return next;
       });
       this.moments.advance();
@@ -484,7 +484,7 @@ export class LeaderSession {
   }
 
   #tickLater(): void {
-    this.#tick = this.#deps.clock.after(Math.max(TICK_MS, this.#restMs), () => {
+    this.#tick = this.#deps.clock.after(Math.max(TICK_MS, this.#planPauseMs), () => {
       this.plan().then(() => {
         if (!this.#isClosed) this.#tickLater();
       });

@@ -20,7 +20,7 @@ import type { TlsSource } from "../../node/base/tls/credentials.ts";
 import { type ClusterId, parseClusterId } from "../../node/meta/ids.ts";
 import { MAX_FEATURE_LEVEL } from "../../node/meta/protocol-version.ts";
 import { countAllNodes, countAllSlots, countBrokenLinks } from "./api/answers.ts";
-import { ApiServer, PASSED_ON_HEADER, type PassedCall } from "./api/server.ts";
+import { ApiServer, FORWARDED_HEADER, type ForwardedCall } from "./api/server.ts";
 import { observeBackup } from "./backup/backup-metrics.ts";
 import { observeDiskForecasts } from "./capacity/disk-forecaster.ts";
 import { metadataLostText, wrongClusterText } from "./core/store-refusal.ts";
@@ -28,7 +28,7 @@ import { Election } from "./election.ts";
 import { observeFailovers } from "./failover/failover-metrics.ts";
 import { findStall, takePulse } from "./failover/node-pulse.ts";
 import { LeaderSession } from "./leader-session.ts";
-import { SpaceKeeper } from "./member/space-keeper.ts";
+import { SpaceReclaimer } from "./member/space-reclaimer.ts";
 import { observeStandbys } from "./standby/standby-metrics.ts";
 import { MetadataKeys } from "./store/keys.ts";
 import type { MetadataStore } from "./store/metadata-store.ts";
@@ -93,7 +93,7 @@ const DEFAULT_GRANT_MS = 2000;
 /** The delay between attempts to reach an unavailable store. Each attempt may also wait for its own timeout. */
 const CHECK_AGAIN_MS = 500;
 /** The timeout of a request forwarded to the leader, which may be a long poll of 30 s. */
-const PASSED_CALL_TIMEOUT_MS = 40_000;
+const FORWARD_TIMEOUT_MS = 40_000;
 
 export class Manager implements Service {
   readonly #options: ManagerOptions;
@@ -103,18 +103,18 @@ export class Manager implements Service {
   readonly #server: ApiServer;
   readonly #caller: ProvenCaller;
   /** The client for liveness probes. It uses plain HTTP, because the nodes' HTTP ports have no TLS. */
-  readonly #pulses: HttpClient;
+  readonly #probeClient: HttpClient;
   #url = "";
   #pauseSeconds: ReturnType<Metrics["histogram"]> | undefined;
   #election: Election | undefined;
   #session: LeaderSession | undefined;
-  readonly #space: SpaceKeeper | undefined;
+  readonly #space: SpaceReclaimer | undefined;
   /** The last error of the startup check of the store's cluster id. It is reported until that check succeeds. */
   #checkFault: string | undefined;
   #checkTimer: Timer | undefined;
   #isStopped = false;
   /** The last known leader, kept to detect changes: another manager's id, this manager's session, or undefined. */
-  #answerer: string | LeaderSession | undefined;
+  #knownLeader: string | LeaderSession | undefined;
   #leaderChange = new AbortController();
 
   constructor(options: ManagerOptions, deps: ManagerDeps) {
@@ -140,19 +140,19 @@ export class Manager implements Service {
     }
     const caller = { secret: options, caller: `manager-${this.#id}` };
     this.#caller = new ProvenCaller(caller, deps.clock, deps.tls);
-    this.#pulses = new HttpClient(deps.clock);
+    this.#probeClient = new HttpClient(deps.clock);
     this.#server = new ApiServer(options, {
       clock: deps.clock,
       logger: deps.logger,
       metrics: deps.metrics,
       session: () => (this.#election?.isLeading ? this.#session : undefined),
-      passOn: (call) => this.#passOn(call),
+      forwardToLeader: (call) => this.#forwardToLeader(call),
       leaderChange: () => this.#leaderChange.signal,
       unreadyReason: () => this.#unreadyReason(),
       storeFault: () => this.#storeFault,
       tls: deps.tls,
     });
-    this.#space = deps.members && new SpaceKeeper({ ...deps, members: deps.members });
+    this.#space = deps.members && new SpaceReclaimer({ ...deps, members: deps.members });
     this.#observe();
   }
 
@@ -189,7 +189,7 @@ export class Manager implements Service {
     try {
       await this.#checkCluster();
     } catch (error) {
-      if (!isStoreAway(error)) {
+      if (!isStoreUnavailable(error)) {
         await this.#server.stop();
         throw error;
       }
@@ -211,7 +211,7 @@ export class Manager implements Service {
     await this.#election?.stop();
     this.#endSession();
     this.#caller.close();
-    this.#pulses.close();
+    this.#probeClient.close();
   }
 
   get #storeFault(): string | undefined {
@@ -302,8 +302,8 @@ export class Manager implements Service {
         clock,
         logger,
         randomHex,
-        takePulse: (node) => takePulse(this.#pulses, node),
-        findStall: (node) => findStall(this.#pulses, node),
+        takePulse: (node) => takePulse(this.#probeClient, node),
+        findStall: (node) => findStall(this.#probeClient, node),
         isLeading: () => this.#election?.isLeading === true && this.#session === session,
         managerUrls: () => (this.#election?.managers ?? []).map(({ url }) => url),
         managerLevels: () => (this.#election?.managers ?? []).map(({ maxFeatureLevel }) => maxFeatureLevel),
@@ -335,7 +335,7 @@ export class Manager implements Service {
         this.#noteLeader();
         return;
       } catch (error) {
-        if (!isStoreAway(error) || this.#session !== session || clock.monotonicMs() > untilMs) throw error;
+        if (!isStoreUnavailable(error) || this.#session !== session || clock.monotonicMs() > untilMs) throw error;
       }
       await delay(clock, CHECK_AGAIN_MS);
     }
@@ -348,15 +348,15 @@ export class Manager implements Service {
   }
 
   #noteLeader(): void {
-    const answerer = this.isLeading ? this.#session : this.#election?.leader?.id;
-    if (answerer === this.#answerer) return;
-    this.#answerer = answerer;
+    const knownLeader = this.isLeading ? this.#session : this.#election?.leader?.id;
+    if (knownLeader === this.#knownLeader) return;
+    this.#knownLeader = knownLeader;
     const change = this.#leaderChange;
     this.#leaderChange = new AbortController();
     change.abort();
   }
 
-  async #passOn(call: PassedCall): Promise<{ status: number; body: Buffer } | undefined> {
+  async #forwardToLeader(call: ForwardedCall): Promise<{ status: number; body: Buffer } | undefined> {
     const leader = this.#election?.leader;
     if (leader === undefined || leader.id === this.#id) return undefined;
     return await this.#caller.call({
@@ -364,8 +364,8 @@ export class Manager implements Service {
       baseUrl: leader.url,
       signal: AbortSignal.any([call.signal, this.#leaderChange.signal]),
       body: call.body === "" ? undefined : call.body,
-      headers: { [PASSED_ON_HEADER]: "1" },
-      timeoutMs: PASSED_CALL_TIMEOUT_MS,
+      headers: { [FORWARDED_HEADER]: "1" },
+      timeoutMs: FORWARD_TIMEOUT_MS,
     });
   }
 
@@ -435,7 +435,7 @@ export class Manager implements Service {
   }
 }
 
-function isStoreAway(error: unknown): boolean {
+function isStoreUnavailable(error: unknown): boolean {
   return error instanceof OperatingError && error.code === "StoreUnavailable";
 }
 

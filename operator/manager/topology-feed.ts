@@ -60,7 +60,7 @@ export class TopologyFeed {
     if (newest === undefined) return undefined;
     if (epoch === newest.epoch && epoch > 0) return { kind: "same", epoch };
     const known = epoch === 0 ? undefined : this.#history.find((topology) => topology.epoch === epoch);
-    const base = known === undefined || mayBeDoubled(known) ? undefined : known;
+    const base = known === undefined || hasAmbiguousEpoch(known) ? undefined : known;
     const reply: TopologyReply =
       this.#replies.get(base?.epoch ?? 0) ??
       (base
@@ -85,6 +85,6 @@ export class TopologyFeed {
  * Whether a different topology may have the same epoch, in which case a delta could corrupt a node's copy.
  * Managers of 0.1.0 reused epochs after a metadata restore. Their topologies are the only ones without epoch gaps.
  */
-function mayBeDoubled({ history }: Topology): boolean {
+function hasAmbiguousEpoch({ history }: Topology): boolean {
   return history?.epochs.length === 0;
 }

@@ -34,7 +34,7 @@ const MAX_TABLES_OF_NODE = 100;
  * How long restarts wait for peers to reach a node that has just come back: twice the usual 30 s of DNS caching in Kubernetes.
  * The wait is limited so that a permanently broken link cannot block an update forever.
  */
-const FOUND_WITHIN_MS = 60_000;
+const DIALABLE_WITHIN_MS = 60_000;
 
 /** The session, cluster state and time from which a reply is built. */
 export interface Question {
@@ -223,8 +223,8 @@ export function answerRestartSafety(question: Question, idOrName: string): ApiRe
   // The restart may only look unsafe because some nodes have not reported to this new leader yet.
   // Do not report false interruptions to a caller that would accept them and go ahead.
   if (!verdict.isSafe && settlingReason !== undefined) return fault("ManagerSettling", settlingReason);
-  const unfound = findUnfound(question).find(({ id }) => id !== record.node.id);
-  if (unfound !== undefined) return fault("ManagerSettling", `not all peers have a link to ${unfound.name} yet`);
+  const undialable = findUndialable(question).find(({ id }) => id !== record.node.id);
+  if (undialable !== undefined) return fault("ManagerSettling", `not all peers have a link to ${undialable.name} yet`);
   return answer(verdict);
 }
 
@@ -232,11 +232,11 @@ export function answerRestartSafety(question: Question, idOrName: string): ApiRe
  * Nodes that have just restarted, but that some peer cannot dial yet because DNS still returns their old address.
  * They replicate over their outgoing links and look healthy, but no slot can be handed over to them.
  */
-function findUnfound(question: Question): NodeReply[] {
+function findUndialable(question: Question): NodeReply[] {
   const alive = allNodes(question).filter((node) => node.isAlive && node.state !== "retired");
   const unreached = new Set(alive.flatMap((node) => node.unreachablePeers));
   const readyForMs = (id: NodeId) => question.nowMs - (question.session.heartbeats.of(id)?.readySinceMs ?? 0);
-  return alive.filter(({ id, isReady }) => isReady && unreached.has(id) && readyForMs(id) < FOUND_WITHIN_MS);
+  return alive.filter(({ id, isReady }) => isReady && unreached.has(id) && readyForMs(id) < DIALABLE_WITHIN_MS);
 }
 
 export function answerCluster({ state }: Question): ApiReply {

@@ -359,62 +359,62 @@ export class ManagerClient {
 
   /** Traffic by node and by table, and which nodes are down. Ask every second or two. */
   live(): Promise<LiveReply> {
-    return this.#watch("/v1/live", liveReplySchema, { what: "live figures" });
+    return this.#getVersioned("/v1/live", liveReplySchema, { what: "live figures" });
   }
 
   tableSlots(name: string): Promise<SlotsReply> {
-    return this.#watch(`${tablePath(name)}/slots`, slotsReplySchema, { what: "a table's slots" });
+    return this.#getVersioned(`${tablePath(name)}/slots`, slotsReplySchema, { what: "a table's slots" });
   }
 
   /** The last log position of each slot of a table. The positions cover every write acknowledged before the call. */
   logEnds(name: string): Promise<LogEndsReply> {
-    return this.#watch(`${tablePath(name)}/log-ends`, logEndsReplySchema, { what: "log positions", since: "0.6.0" });
+    return this.#getVersioned(`${tablePath(name)}/log-ends`, logEndsReplySchema, { what: "log positions", since: "0.6.0" });
   }
 
   /** The hottest and the largest keys. Each call draws new samples, at most one every two seconds. */
   tableKeys(name: string): Promise<KeysReply> {
-    return this.#watch(`${tablePath(name)}/keys`, keysReplySchema, { what: "hot and large keys" });
+    return this.#getVersioned(`${tablePath(name)}/keys`, keysReplySchema, { what: "hot and large keys" });
   }
 
   /** The names and ACL rules of a table's users, including users created by ACL SETUSER. */
   tableUsers(name: string): Promise<UsersReply> {
-    return this.#watch(`${tablePath(name)}/users`, usersReplySchema, { what: "the rules of users", since: "0.4.0" });
+    return this.#getVersioned(`${tablePath(name)}/users`, usersReplySchema, { what: "the rules of users", since: "0.4.0" });
   }
 
   tableRanges(name: string): Promise<RangesReply> {
-    return this.#watch(`${tablePath(name)}/ranges`, rangesReplySchema, { what: "ranges or propose split keys" });
+    return this.#getVersioned(`${tablePath(name)}/ranges`, rangesReplySchema, { what: "ranges or propose split keys" });
   }
 
   /** Proposes split keys, and changes nothing. Each call makes the nodes sample their keys, unless they have just done so. */
   proposeSplitKeys(name: string, { count, by }: ProposalQuery): Promise<ProposalReply> {
     const query = new URLSearchParams({ by, ...(count && { count: String(count) }) });
-    return this.#watch(`${tablePath(name)}/split-keys?${query}`, proposalReplySchema, {
+    return this.#getVersioned(`${tablePath(name)}/split-keys?${query}`, proposalReplySchema, {
       what: "ranges or propose split keys",
     });
   }
 
   slowCommands(name: string): Promise<SlowCommandsReply> {
-    return this.#watch(`${tablePath(name)}/slow-commands`, slowCommandsReplySchema, { what: "slow commands" });
+    return this.#getVersioned(`${tablePath(name)}/slow-commands`, slowCommandsReplySchema, { what: "slow commands" });
   }
 
   events({ table, limit }: { readonly table?: string; readonly limit?: number } = {}): Promise<EventsReply> {
     const query = new URLSearchParams({ ...(table && { table }), ...(limit && { limit: String(limit) }) });
-    return this.#watch(query.size === 0 ? "/v1/events" : `/v1/events?${query}`, eventsReplySchema, { what: "events" });
+    return this.#getVersioned(query.size === 0 ? "/v1/events" : `/v1/events?${query}`, eventsReplySchema, { what: "events" });
   }
 
   /** Shows what `handOver` would do, and changes nothing. @param node id or name. */
   previewHandOver(node: string): Promise<HandOverPreview> {
-    return this.#watch(`${nodePath(node)}/hand-over/preview`, handOverPreviewSchema, { what: "previews" });
+    return this.#getVersioned(`${nodePath(node)}/hand-over/preview`, handOverPreviewSchema, { what: "previews" });
   }
 
   /** Shows what `drain` would do, and changes nothing. @param node id or name. */
   previewDrain(node: string): Promise<DrainPreview> {
-    return this.#watch(`${nodePath(node)}/drain/preview`, drainPreviewSchema, { what: "previews" });
+    return this.#getVersioned(`${nodePath(node)}/drain/preview`, drainPreviewSchema, { what: "previews" });
   }
 
   /** What `cancelMoves` would answer. Changes nothing. */
   previewCancel(): Promise<CancelReply> {
-    return this.#watch("/v1/moves/cancel/preview", cancelReplySchema, { what: "previews" });
+    return this.#getVersioned("/v1/moves/cancel/preview", cancelReplySchema, { what: "previews" });
   }
 
   close(): void {
@@ -422,7 +422,7 @@ export class ManagerClient {
   }
 
   /** Sends a GET to a route that was added in version `since`. @throws OperatingError `ManagerTooOld` if the manager is older. */
-  async #watch<T>(
+  async #getVersioned<T>(
     path: string,
     schema: z.ZodType<T>,
     { what, since = "0.3.0" }: { what: string; since?: string },

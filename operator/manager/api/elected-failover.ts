@@ -23,7 +23,7 @@ import type { LeaderSession } from "../leader-session.ts";
 
 export type FailoverOutcome = Pick<FailoverReply, "moved" | "left" | "reason" | "majorities">;
 
-const LOOK_MS = 25;
+const POLL_MS = 25;
 
 export class ElectedFailover {
   /**
@@ -58,7 +58,7 @@ export class ElectedFailover {
     const asked = this.#ask(state);
     if (!acceptsLoss) return asked;
     const view = this.#session.leadership.viewOf(state);
-    return replaceMajorities(asked, { slots: this.#listLeft(asked), to }, withHearsay(state, view));
+    return replaceMajorities(asked, { slots: this.#listLeft(asked), to }, withPeerLiveness(state, view));
   }
 
   /** Waits until each slot has a new leadership, at most until `untilMs` on the monotonic clock. */
@@ -92,7 +92,7 @@ export class ElectedFailover {
       }
       // Retry naming successors: right after another leader change, followers have not reported their new streams yet.
       if (this.#ask(state) !== state) await session.step((current) => ({ ok: true, state: this.#ask(current) }));
-      await delay(session.clock, LOOK_MS);
+      await delay(session.clock, POLL_MS);
     }
   }
 
@@ -133,7 +133,7 @@ export class ElectedFailover {
       const cause = explainStuck(state, stuck, view);
       return cause ? describeFinding(cause) : "no replica with their data is left: see `pika status`";
     }
-    if (stuck.some((slot) => !cannotElect(slot, withHearsay(state, view))))
+    if (stuck.some((slot) => !cannotElect(slot, withPeerLiveness(state, view))))
       return "other nodes still reach the voters that the manager does not hear: stop those, and try again";
     if (stuck.length > 0) return `no surviving replica${to ? " on that node" : ""} could lead: see \`pika status\``;
     if (slots.every((slot) => slot.successor !== undefined))
@@ -149,7 +149,7 @@ export class ElectedFailover {
  * Extends `view` so that a node also counts as alive if its peers reach it.
  * A voter that only the manager cannot reach may still be part of a majority.
  */
-function withHearsay(state: ClusterState, view: FailoverView): Observations {
+function withPeerLiveness(state: ClusterState, view: FailoverView): Observations {
   const peers = [...state.nodes.keys()].filter(view.isAlive).flatMap((node) => view.reportOf(node)?.peers ?? []);
   const reached = new Set<NodeId>(peers.filter((peer) => !isTroubled(peer)).map(({ node }) => node));
   return { ...view, isAlive: (node) => view.isAlive(node) || reached.has(node) };

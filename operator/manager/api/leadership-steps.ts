@@ -30,7 +30,7 @@ import { ElectedFailover, type FailoverOutcome } from "./elected-failover.ts";
 
 /** How long a failover request waits for the outcome. It is below the API client's timeout. */
 const FAILOVER_WAIT_MS = 3000;
-const LOOK_MS = 25;
+const POLL_MS = 25;
 /** After a manual failover, leader balancing leaves the slot alone for this long. */
 const CHOSEN_MS = 10 * 60 * 1000;
 
@@ -109,25 +109,25 @@ async function failOver(
   if (refusal !== undefined) return refusal;
   const replacement: Replacement = { ...target, to: request.to, acceptsLoss: request.acceptsDataLoss };
   const view = leadership.viewOf(state);
-  const isThere = view.isAlive(replacement.node) && !view.isAbsent(replacement.node);
-  if (isThere && replacement.to === replacement.node && !replacement.acceptsLoss) {
+  const isReachable = view.isAlive(replacement.node) && !view.isAbsent(replacement.node);
+  if (isReachable && replacement.to === replacement.node && !replacement.acceptsLoss) {
     return answer({ clusterId: state.clusterId, epoch: state.epoch, moved: 0, left: 0 } satisfies FailoverReply);
   }
   const elected = new ElectedFailover(session, state, replacement);
-  const asyncReplacement = isThere && elected.isRecovery ? { ...replacement, to: replacement.node } : replacement;
+  const asyncReplacement = isReachable && elected.isRecovery ? { ...replacement, to: replacement.node } : replacement;
   const stale = await session.step(
     (current) =>
       epochFault(current, request.expectedEpoch) ?? {
         ok: true,
-        state: elected.begin(isThere ? askLeader(current, asyncReplacement, view) : current),
+        state: elected.begin(isReachable ? askLeader(current, asyncReplacement, view) : current),
       },
   );
   if (stale !== undefined) return fault(stale.code, stale.message);
   const untilMs = session.clock.monotonicMs() + FAILOVER_WAIT_MS;
-  const isChosen = isThere && (!elected.isRecovery || replacement.to !== undefined);
+  const isChosen = isReachable && (!elected.isRecovery || replacement.to !== undefined);
   const chosen = isChosen ? elected.slots.flatMap(({ slot }) => slot.replicas) : [];
   for (const { id } of chosen) leadership.leaveAlone(id, CHOSEN_MS);
-  const outcomes = [await replaceLeader(session, asyncReplacement, { state, view, isThere })];
+  const outcomes = [await replaceLeader(session, asyncReplacement, { state, view, isReachable })];
   if (elected.slots.length > 0) outcomes.push(await elected.finish(untilMs));
   const { clusterId, epoch } = session.state ?? state;
   const sum = (field: "moved" | "left") => outcomes.reduce((total, outcome) => total + outcome[field], 0);
@@ -142,14 +142,14 @@ async function failOver(
 async function replaceLeader(
   session: LeaderSession,
   replacement: Replacement,
-  { state, view, isThere }: { readonly state: ClusterState; readonly view: FailoverView; readonly isThere: boolean },
+  { state, view, isReachable }: { readonly state: ClusterState; readonly view: FailoverView; readonly isReachable: boolean },
 ): Promise<FailoverOutcome> {
   const { leadership } = session;
   const slots = slotsToReplace(state, replacement);
   // These slots keep their leader, which stops waiting for other replicas.
-  const resumed = slots.filter(({ slot }) => isThere && replacement.acceptsLoss && !isLed(slot, view));
-  if (isThere && replacement.to === replacement.node) return { moved: resumed.length, left: 0 };
-  if (isThere) for (const { id } of slots.flatMap(({ slot }) => slot.replicas)) leadership.leaveAlone(id, CHOSEN_MS);
+  const resumed = slots.filter(({ slot }) => isReachable && replacement.acceptsLoss && !isLed(slot, view));
+  if (isReachable && replacement.to === replacement.node) return { moved: resumed.length, left: 0 };
+  if (isReachable) for (const { id } of slots.flatMap(({ slot }) => slot.replicas)) leadership.leaveAlone(id, CHOSEN_MS);
   else leadership.requested.add(replacement);
   const now = await waitForChange(session, replacement).finally(() => leadership.requested.delete(replacement));
   const resumedKeys = new Set(resumed.map(({ table, index }) => `${table}/${index}`));
@@ -163,9 +163,9 @@ async function replaceLeader(
   const ofLeader = isUnderWay
     ? "their followers are catching up, and will then take over"
     : `no follower${replacement.to ? " on that node" : ""} is in sync and ready to lead${hasUnfitFollower ? "; a node with a full disk or a wrong clock is given no slot" : ""}`;
-  const blocker = isThere ? undefined : explainBlocker(now, replacement, leadership.viewOf(now));
+  const blocker = isReachable ? undefined : explainBlocker(now, replacement, leadership.viewOf(now));
   const ofAbsent = blocker ? describeFinding(blocker) : "the other nodes did not answer in time: try again";
-  const reason = isThere ? ofLeader : ofAbsent;
+  const reason = isReachable ? ofLeader : ofAbsent;
   const moved = Math.max(0, slots.length - left.length);
   return { moved, left: left.length, ...(left.length > 0 && { reason }) };
 }
@@ -200,6 +200,6 @@ async function waitForChange(session: LeaderSession, replacement: Replacement): 
       );
     if (isAsked && name(state) !== state) await session.step((current) => ({ ok: true, state: name(current) }));
     leadership.lookSoon();
-    await delay(clock, LOOK_MS);
+    await delay(clock, POLL_MS);
   }
 }

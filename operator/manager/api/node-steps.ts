@@ -38,8 +38,8 @@ export async function answerRetire(question: Question, idOrName: string, request
 
 /** A damaged node retries its request by itself, so the text for a transient refusal must not ask the user to act. */
 function explainRefusal({ error }: ErrorReply): string {
-  const isPassing = error.code === "NodeAlive" || error.code === "EpochChanged";
-  return isPassing ? "the manager decides within a few seconds" : error.message;
+  const isTransient = error.code === "NodeAlive" || error.code === "EpochChanged";
+  return isTransient ? "the manager decides within a few seconds" : error.message;
 }
 
 async function step(

@@ -46,7 +46,7 @@ export interface ApiServerOptions {
 }
 
 /** A request that is forwarded to the leading manager. */
-export interface PassedCall {
+export interface ForwardedCall {
   readonly method: string;
   readonly path: string;
   readonly body: string;
@@ -61,7 +61,7 @@ export interface ApiServerDeps {
   /** The session while this manager leads. */
   readonly session: () => LeaderSession | undefined;
   /** Forwards a request to the leader. Returns undefined if no leader is known. */
-  readonly passOn: (call: PassedCall) => Promise<{ status: number; body: Buffer } | undefined>;
+  readonly forwardToLeader: (call: ForwardedCall) => Promise<{ status: number; body: Buffer } | undefined>;
   /** Returns a signal that aborts when the leading manager next changes. */
   readonly leaderChange: () => AbortSignal;
   /** Why this manager is not ready; undefined when it is. */
@@ -73,7 +73,7 @@ export interface ApiServerDeps {
 }
 
 /** This header marks a forwarded request, which is never forwarded again. That prevents loops. */
-export const PASSED_ON_HEADER = "pika-passed-on";
+export const FORWARDED_HEADER = "pika-passed-on";
 
 const REQUEST_TIMEOUT_MS = 60_000;
 /** How long a request waits for a leader if there is none. This covers a hand-over between managers. */
@@ -197,8 +197,8 @@ export class ApiServer implements Service {
       return;
     }
     const path = (incoming.url ?? "").split("?", 1)[0] ?? "";
-    const isQuestion = incoming.method === "GET" || incoming.method === "HEAD";
-    if (isQuestion && (await this.#serveOpen(path, outgoing))) return;
+    const isGetOrHead = incoming.method === "GET" || incoming.method === "HEAD";
+    if (isGetOrHead && (await this.#serveOpen(path, outgoing))) return;
     if (incoming.headers[PROOF_HEADERS.proof] === undefined) {
       // Refuse an unauthenticated request without buffering its body.
       send(outgoing, fault("ProofMissing", FAULT_TEXTS.ProofMissing));
@@ -321,7 +321,7 @@ export class ApiServer implements Service {
     }
     const session = this.#deps.session();
     const state = session?.state;
-    if (session === undefined || state === undefined) return await this.#passOn(request);
+    if (session === undefined || state === undefined) return await this.#forwardToLeader(request);
     const query = Object.fromEntries(new URLSearchParams((incoming.url ?? "").slice(path.length)));
     const cluster = identity.cluster === UNKNOWN || identity.cluster === state.clusterId ? undefined : identity.cluster;
     const refusal = session.rebuilder.refuseCall(`${match.route.method} ${match.route.path}`, {
@@ -343,11 +343,11 @@ export class ApiServer implements Service {
     }
   }
 
-  async #passOn(request: ProvenRequest): Promise<ApiReply> {
+  async #forwardToLeader(request: ProvenRequest): Promise<ApiReply> {
     const noLeader = this.#noLeader("no manager leads at the moment");
-    if (request.incoming.headers[PASSED_ON_HEADER] !== undefined) return noLeader;
+    if (request.incoming.headers[FORWARDED_HEADER] !== undefined) return noLeader;
     try {
-      const reply = await this.#deps.passOn({
+      const reply = await this.#deps.forwardToLeader({
         method: request.incoming.method ?? "",
         path: request.incoming.url ?? "",
         body: request.body.toString("utf8"),

@@ -46,10 +46,10 @@ export async function prepareMember(options: PrepareMemberOptions, deps: Prepare
   const dataDirectory = textOf(flags, "data-dir");
   const start = chooseStart({ hasLog: hasLog(dataDirectory), isBootstrapped });
   deps.logger.info({ start, dataDirectory }, "chose how to start this etcd member");
-  if (start !== "ask") return writeWhole(configFile, configFileOf(flags));
+  if (start !== "ask") return writeAtomically(configFile, configFileOf(flags));
   const volumeId = readVolumeId(join(dirname(configFile), "etcd-volume.json"), deps.makeVolumeId);
   const members = await askUntilReplaced(options, deps, volumeId);
-  writeWhole(configFile, configFileOf(joining(flags, members)));
+  writeAtomically(configFile, configFileOf(joining(flags, members)));
 }
 
 async function askUntilReplaced(options: PrepareMemberOptions, deps: PrepareMemberDeps, volumeId: string) {
@@ -81,7 +81,7 @@ function report(error: unknown, options: PrepareMemberOptions, volumeId: string)
   const message = `the volume is empty though the cluster has metadata: ${messageOf(error)}`;
   // Write in place: Kubernetes mounts this single file, so it cannot be replaced by a rename.
   if (reportFile !== "") writeFileSync(reportFile, encodeReport({ code, message, volumeId }));
-  writeWhole(noteFile, code);
+  writeAtomically(noteFile, code);
   throw new OperatingError(code, message, { cause: error });
 }
 
@@ -111,12 +111,12 @@ function readVolumeId(file: string, makeId: () => string): string {
   const kept = existsSync(file) ? decodeJson(volumeSchema, readFileSync(file, "utf8")) : undefined;
   if (kept?.ok) return kept.value.id;
   const id = makeId();
-  writeWhole(file, JSON.stringify({ id }));
+  writeAtomically(file, JSON.stringify({ id }));
   return id;
 }
 
 /** Writes a file atomically: after a crash, it has either the old or the new contents. */
-function writeWhole(file: string, text: string): void {
+function writeAtomically(file: string, text: string): void {
   mkdirSync(dirname(file), { recursive: true });
   replaceFile(file, text);
 }

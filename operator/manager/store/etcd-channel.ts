@@ -33,9 +33,9 @@ export function channelFactory(tls: EtcdCredentials["tls"], usesProxy: (address:
 }
 
 function toCredentials({ ca, client }: NonNullable<EtcdCredentials["tls"]>, ip: string): ChannelCredentials {
-  const authorities = ca ?? Buffer.from(rootCertificates.join("\n"));
+  const caCertificates = ca ?? Buffer.from(rootCertificates.join("\n"));
   const verify = ip === "" ? {} : { checkServerIdentity: checkAddress(ip) };
-  return credentials.createSsl(authorities, client?.key ?? null, client?.cert ?? null, verify);
+  return credentials.createSsl(caCertificates, client?.key ?? null, client?.cert ?? null, verify);
 }
 
 function checkAddress(ip: string): typeof checkServerIdentity {

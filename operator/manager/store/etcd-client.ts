@@ -37,13 +37,13 @@ export function connectEtcd(target: EtcdTarget, clock: Clock): Etcd3 {
       // We create the channels and log in ourselves: etcd3 uses the same credentials and options for all endpoints, and ignores
       // the options when it logs in.
       channelFactoryOverride: channelFactory(tls, usesProxy),
-      interceptors: user ? [createLogin(authenticate, isMemberAway)] : [],
+      interceptors: user ? [createLogin(authenticate, isMemberUnreachable)] : [],
       "grpc.max_receive_message_length": MAX_MESSAGE_BYTES,
       "grpc.initial_reconnect_backoff_ms": 100,
       "grpc.min_reconnect_backoff_ms": 100,
       "grpc.max_reconnect_backoff_ms": 1000,
     },
-    faultHandling: { global: policyOf(async (run) => await run(NEVER_ABORTED)), host: preferPresent(endpoints, clock) },
+    faultHandling: { global: policyOf(async (run) => await run(NEVER_ABORTED)), host: preferReachable(endpoints, clock) },
     defaultCallOptions: (context) => (context.isStream ? {} : { deadline: clock.wallMs() + timeoutMs }),
   });
   return client;
@@ -61,28 +61,28 @@ function policyOf(execute: Policy["execute"]): Policy {
  * etcd3 picks any member for a call, and picks another if the policy throws before anything is sent.
  * A member that failed recently is used only if all members did, and its failure is the oldest.
  */
-function preferPresent(endpoints: readonly string[], clock: Clock): (endpoint: string) => Policy {
-  const awayAtMs = new Map<string, number>();
-  const lastAwayMs = (endpoint: string): number => {
-    const atMs = awayAtMs.get(endpoint) ?? Number.NEGATIVE_INFINITY;
+function preferReachable(endpoints: readonly string[], clock: Clock): (endpoint: string) => Policy {
+  const failedAtMs = new Map<string, number>();
+  const lastFailureMs = (endpoint: string): number => {
+    const atMs = failedAtMs.get(endpoint) ?? Number.NEGATIVE_INFINITY;
     return clock.monotonicMs() - atMs < AVOID_MS ? atMs : Number.NEGATIVE_INFINITY;
   };
   return (endpoint) =>
     policyOf(async (run) => {
-      if (endpoints.some((other) => lastAwayMs(other) < lastAwayMs(endpoint))) {
+      if (endpoints.some((other) => lastFailureMs(other) < lastFailureMs(endpoint))) {
         throw new Error(`${endpoint} was unreachable a moment ago`);
       }
       try {
         return await run(NEVER_ABORTED);
       } catch (error) {
-        if (isMemberAway(error)) awayAtMs.set(endpoint, clock.monotonicMs());
+        if (isMemberUnreachable(error)) failedAtMs.set(endpoint, clock.monotonicMs());
         throw error;
       }
     });
 }
 
 /** Whether an etcd3 error means that the member is unreachable or timed out, as opposed to refusing the request. */
-export function isMemberAway(error: unknown): boolean {
+export function isMemberUnreachable(error: unknown): boolean {
   return error instanceof GRPCUnavailableError || error instanceof GRPCDeadlineExceededError;
 }
 

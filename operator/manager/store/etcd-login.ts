@@ -10,9 +10,9 @@ const LOGIN_PATH = "/etcdserverpb.Auth/Authenticate";
 
 /**
  * @param authenticate fetches a token from etcd. That call may itself pass through this interceptor.
- * @param isAway whether an error of `authenticate` means that the member did not answer.
+ * @param isUnreachable whether an error of `authenticate` means that the member did not answer.
  */
-export function createLogin(authenticate: () => Promise<string>, isAway: (error: unknown) => boolean): Interceptor {
+export function createLogin(authenticate: () => Promise<string>, isUnreachable: (error: unknown) => boolean): Interceptor {
   let token: Promise<string> | undefined;
   const currentToken = (): Promise<string> => {
     if (token !== undefined) return token;
@@ -39,7 +39,7 @@ export function createLogin(authenticate: () => Promise<string>, isAway: (error:
             });
           },
           (error: unknown) => {
-            const code = isAway(error) ? status.UNAVAILABLE : status.UNKNOWN;
+            const code = isUnreachable(error) ? status.UNAVAILABLE : status.UNKNOWN;
             listener.onReceiveStatus({ code, details: messageOf(error), metadata: new Metadata() });
           },
         );

@@ -16,7 +16,7 @@ import {
 import { assert } from "../../../node/base/assert.ts";
 import type { Clock } from "../../../node/base/clock.ts";
 import { OperatingError } from "../../../node/base/errors.ts";
-import { connectEtcd, type EtcdTarget, isLoginStale, isMemberAway, toStoreError } from "./etcd-client.ts";
+import { connectEtcd, type EtcdTarget, isLoginStale, isMemberUnreachable, toStoreError } from "./etcd-client.ts";
 import type { EtcdCredentials } from "./etcd-credentials.ts";
 import {
   type CommitResult,
@@ -186,7 +186,7 @@ export class EtcdMetadataStore implements MetadataStore {
     try {
       return await run();
     } catch (error) {
-      if (tries > 1 && isMemberAway(error)) return await this.#call(run, tries - 1);
+      if (tries > 1 && isMemberUnreachable(error)) return await this.#call(run, tries - 1);
       if (isLoginStale(error)) this.useCredentials(this.#target.credentials);
       throw toStoreError(error, this.#target.endpoints);
     }

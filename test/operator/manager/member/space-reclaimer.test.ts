@@ -1,13 +1,13 @@
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { silentLogger } from "../../../../node/base/log.ts";
-import { SpaceKeeper } from "../../../../operator/manager/member/space-keeper.ts";
+import { SpaceReclaimer } from "../../../../operator/manager/member/space-reclaimer.ts";
 import type { StoreMembers } from "../../../../operator/manager/store/store-members.ts";
 import { VirtualClock } from "../../../support/clocks/virtual-clock.ts";
 
 const MINUTE_MS = 60_000;
 
 let clock: VirtualClock;
-let keeper: SpaceKeeper;
+let reclaimer: SpaceReclaimer;
 let isFull: boolean;
 let canBeAsked: boolean;
 let madeRoom: number[];
@@ -28,10 +28,10 @@ beforeEach(async () => {
       return 3 * 2 ** 20;
     },
   } as unknown as StoreMembers;
-  keeper = new SpaceKeeper({ members, clock, logger: silentLogger });
-  await keeper.start();
+  reclaimer = new SpaceReclaimer({ members, clock, logger: silentLogger });
+  await reclaimer.start();
 });
-afterEach(() => keeper.stop());
+afterEach(() => reclaimer.stop());
 
 test("a store that is full of history is given room, and nobody need know", async () => {
   await clock.advanceAsync(MINUTE_MS);
@@ -39,26 +39,26 @@ test("a store that is full of history is given room, and nobody need know", asyn
   isFull = true;
   await clock.advanceAsync(MINUTE_MS);
   expect(madeRoom).toHaveLength(1);
-  expect(keeper.fault).toBeUndefined();
+  expect(reclaimer.fault).toBeUndefined();
 });
 
 test("one that is full of what it keeps says so until it has had room for a minute; it is tried once a minute", async () => {
   [isFull, isHistory] = [true, false];
   await clock.advanceAsync(5 * MINUTE_MS);
-  expect(keeper.fault).toMatch(/used up by live data \(3 MiB\): raise spec.etcd.managed.storage.size/);
+  expect(reclaimer.fault).toMatch(/used up by live data \(3 MiB\): raise spec.etcd.managed.storage.size/);
   expect(madeRoom.length).toBeGreaterThanOrEqual(4);
   expect(madeRoom.length).toBeLessThanOrEqual(5);
   isFull = false;
   await clock.advanceAsync(MINUTE_MS / 2);
-  expect(keeper.fault).toBeDefined();
+  expect(reclaimer.fault).toBeDefined();
   await clock.advanceAsync(MINUTE_MS);
-  expect(keeper.fault).toBeUndefined();
+  expect(reclaimer.fault).toBeUndefined();
 });
 
 test("one that cannot be asked is asked again", async () => {
   [isFull, canBeAsked] = [true, false];
   await clock.advanceAsync(MINUTE_MS);
-  expect([madeRoom.length, keeper.fault]).toEqual([0, undefined]);
+  expect([madeRoom.length, reclaimer.fault]).toEqual([0, undefined]);
   canBeAsked = true;
   await clock.advanceAsync(MINUTE_MS);
   expect(madeRoom).toHaveLength(1);

@@ -11,28 +11,28 @@ import type { Logger } from "../../../node/base/log.ts";
 import { formatBytes } from "../../../node/base/text/format-bytes.ts";
 import type { StoreMembers } from "../store/store-members.ts";
 
-export interface SpaceKeeperDeps {
+export interface SpaceReclaimerDeps {
   readonly members: StoreMembers;
   readonly clock: Clock;
   readonly logger: Logger;
 }
 
-const LOOK_EVERY_MS = 5_000;
+const POLL_EVERY_MS = 5_000;
 /**
  * The minimum time between reclaims, because defragmenting blocks each member for a while.
  * If etcd is full again within this time, the cause is live data and not history.
  */
 const MAKE_ROOM_EVERY_MS = 60_000;
 
-export class SpaceKeeper implements Service {
-  readonly #deps: SpaceKeeperDeps;
+export class SpaceReclaimer implements Service {
+  readonly #deps: SpaceReclaimerDeps;
   #timer: Timer | undefined;
   #madeRoomMs = Number.NEGATIVE_INFINITY;
   #wasFullMs = Number.NEGATIVE_INFINITY;
   #bytesInUse = 0;
   #hasFault = false;
 
-  constructor(deps: SpaceKeeperDeps) {
+  constructor(deps: SpaceReclaimerDeps) {
     this.#deps = deps;
   }
 
@@ -44,14 +44,14 @@ export class SpaceKeeper implements Service {
   }
 
   async start(): Promise<void> {
-    this.#timer = every(this.#deps.clock, LOOK_EVERY_MS, () => this.#look());
+    this.#timer = every(this.#deps.clock, POLL_EVERY_MS, () => this.#reclaimIfFull());
   }
 
   async stop(): Promise<void> {
     this.#timer?.cancel();
   }
 
-  async #look(): Promise<void> {
+  async #reclaimIfFull(): Promise<void> {
     const { members, clock, logger } = this.#deps;
     try {
       const isFull = await members.isFull();
