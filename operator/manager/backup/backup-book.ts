@@ -1,6 +1,8 @@
 /**
- * What archivers and restores reported last, in memory. A new leader starts empty, and has their next reports within seconds.
- * It also knows whether the held backups were declared to this leader: stored ones may come from restored metadata.
+ * Keeps the latest reports of archivers and restores in memory. A newly elected manager starts empty, and gets new reports within
+ * seconds.
+ * It also tracks whether the operator has declared the held backups to this manager, because the stored list may come from
+ * restored metadata.
  */
 
 import type { Clock } from "../../../node/base/clock.ts";
@@ -24,31 +26,31 @@ import { describeBackup, levelOfArchivers, RESUME_MS, SILENT_MS } from "./core/b
 import { isDesiredCurrent, markTables, restoreStateOf } from "./core/marks.ts";
 import { findBlocker, listBackups, settleBackups } from "./core/named-backups.ts";
 
-/** An archiver counts as running until it has missed this much of another one's reports. */
+/** An archiver counts as stopped once its last report is this much older than the latest report of another archiver. */
 const LIVE_MS = 5000;
 const MAX_ARCHIVERS = 8;
 
 interface Archiver {
   readonly report: BackupReport;
   readonly backups: ReadonlyMap<string, NamedBackupState>;
-  /** Monotonic. */
+  /** When the archiver's first report arrived, on the monotonic clock. */
   readonly firstMs: number;
   readonly lastMs: number;
 }
 
 export class BackupBook {
-  /** By all archivers, since this manager was elected. */
+  /** The bytes that all archivers have uploaded since this manager was elected. */
   uploadedBytes = 0;
   /** Why a named backup has no moment yet, by its id. */
   readonly momentWaits = new Map<string, BackupProblem>();
   readonly #clock: Clock;
-  /** The one that reported last comes first. */
+  /** The known archivers, ordered by their last report, newest first. */
   #archivers: Archiver[] = [];
-  /** Since when a backup is in effect, and whether it was so in the first state that this leader saw. */
+  /** Since when this manager has expected archiver reports. `isInherited`: backup was already enabled when it was elected. */
   #expected: { readonly sinceMs: number; readonly isInherited: boolean } | undefined;
-  /** Where each table's windows ended in the last report that had them. The next archiver compares its archive with that. */
+  /** The last reported end of each table's restorable windows. A newly started archiver checks the archive against these times. */
   #reported = { url: "", untilMs: new Map<TableId, number>() };
-  /** Since when each archived table has been reported without a silence. Monotonic. */
+  /** Since when archivers have reported on each table without interruption, on the monotonic clock. */
   readonly #reportedSinceMs = new Map<TableId, number>();
   #hasState = false;
   #isHeldDeclared = false;
@@ -74,7 +76,7 @@ export class BackupBook {
     for (const id of this.#restores.keys()) if (!state.tables.get(id)?.table.isRestoring) this.#restores.delete(id);
   }
 
-  /** The state with the tables' marks, and with the named backups that have finished. */
+  /** Updates the tables' `isArchived` and `isRestoring` flags, and records the named backups that have finished. */
   plan(state: ClusterState): ClusterState {
     const running = this.#running;
     return settleBackups(markTables(state), (id) => findReported(running, id), Math.round(this.#clock.wallMs()));
@@ -97,7 +99,7 @@ export class BackupBook {
         const { id, name, tables, isHeld, timeMs, moment } = one;
         return { id, name, tables, isHeld, timeMs, moment, ...(lacksMoment(state, one) && { lacksMoment: true }) };
       });
-    // An archiver that outlives the backup's removal from the spec must not prune what was held.
+    // An archiver may still run after `spec.backup` was removed. It must not prune the backups that were held.
     const mayPrune = this.#expected !== undefined && this.isHeldKnown(state);
     return { epoch: state.epoch, ...(mayPrune ? { wanted } : { wantedSoFar: wanted }), ...this.#noteWindows(report) };
   }
@@ -114,7 +116,10 @@ export class BackupBook {
     return { reported: [...known].map(([id, untilMs]) => ({ id, untilMs })) };
   }
 
-  /** The highest feature level that the archivers know. A silent one counts until another has taken its place. */
+  /**
+   * The highest feature level that all archivers support. An archiver that has stopped reporting counts until another replaces
+   * it.
+   */
   get archiverLevel(): number {
     return levelOfArchivers([...this.#running, ...this.#archivers.slice(0, 1)].map(({ report }) => report));
   }
@@ -131,7 +136,7 @@ export class BackupBook {
     const nowMs = this.#clock.monotonicMs();
     const running = this.#running;
     return describeBackup(state, {
-      // In the order of their starts, so that the status does not alternate between two archivers.
+      // Sort by start time, so that the status does not alternate between two archivers.
       live: running.toSorted((a, b) => b.firstMs - a.firstMs).map(({ report }) => report),
       former: this.#archivers.filter((one) => !running.includes(one)).map(({ report }) => report),
       silentMs: nowMs - (this.#archivers[0]?.lastMs ?? this.#expected?.sinceMs ?? nowMs),
@@ -146,7 +151,10 @@ export class BackupBook {
     });
   }
 
-  /** The stored requests, with what a pending one waits for. A ready one that the archive has lost is shown as failed. */
+  /**
+   * Lists the named backups, with the blocker of each pending backup.
+   * A ready backup that the archive has lost is shown as failed.
+   */
   listBackups(state: ClusterState): NamedBackup[] {
     const running = this.#running;
     const status = this.status(state);
@@ -174,7 +182,10 @@ export class BackupBook {
     return { state, ...(progress && { progress, reportedMs }), ...(finishedMs !== undefined && { finishedMs }) };
   }
 
-  /** One that was last heard before the newest began is its predecessor, and no second archiver. */
+  /**
+   * The archivers that are running. An archiver whose reports ended before the latest archiver's began was replaced, and is left
+   * out.
+   */
   get #running(): Archiver[] {
     const [latest] = this.#archivers;
     if (latest === undefined || this.#clock.monotonicMs() - latest.lastMs >= SILENT_MS) return [];
@@ -184,7 +195,10 @@ export class BackupBook {
   }
 }
 
-/** A backup is ready if one archiver says so, and has failed only if none still works on it. */
+/**
+ * Merges the archivers' reports on a named backup. It is ready if any archiver says so, and failed only if no archiver still
+ * works on it.
+ */
 function findReported(archivers: readonly Archiver[], id: string): NamedBackupState | undefined {
   const states = archivers.flatMap(({ backups }) => backups.get(id) ?? []);
   return states.find(({ state }) => state === "ready") ?? states.find(({ state }) => state === "pending") ?? states[0];

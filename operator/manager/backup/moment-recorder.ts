@@ -1,7 +1,7 @@
 /**
- * Asks the leaders where their logs end, and stores that as the moment of each named backup that lacks one.
- * It needs neither the archiver nor the object store.
- * Invariant: a backup gets only positions that were asked for after its request was stored.
+ * Asks the slot leaders where their logs end, and stores those positions as the moment of each named backup that has no moment
+ * yet. This needs neither the archiver nor the object store.
+ * Invariant: a backup's positions are always queried after its request was stored.
  */
 
 import { type Clock, delay } from "../../../node/base/clock.ts";
@@ -23,7 +23,7 @@ import {
 } from "./core/backup-moments.ts";
 import { findBlocker, listBackups } from "./core/named-backups.ts";
 
-/** How long a request waits for its moment. It is below the timeout of the managers' client. */
+/** How long an API request waits for its backup's moment to be recorded. This is shorter than the timeout of the manager client. */
 const ANSWER_MS = 3000;
 const RECHECK_MS = 20;
 
@@ -44,7 +44,7 @@ export class MomentRecorder {
     this.#deps = deps;
   }
 
-  /** Begins a round of questions if a backup needs one. Each plan calls it. */
+  /** Starts querying the leaders for their log positions if a backup needs a moment. Called on every planning pass. */
   advance(): void {
     const { book, state: current } = this.#deps;
     const state = current();
@@ -61,7 +61,7 @@ export class MomentRecorder {
       });
   }
 
-  /** Resolves when the backup has its moment, when the reason for the lack is known, or after ANSWER_MS. */
+  /** Resolves when the backup's moment is recorded, when a blocker is known, or after ANSWER_MS. */
   async settle(id: string): Promise<void> {
     const { clock, book, state: current } = this.#deps;
     const untilMs = clock.monotonicMs() + ANSWER_MS;
@@ -79,7 +79,8 @@ export class MomentRecorder {
     for (const id of book.momentWaits.keys()) if (!open.some((one) => one.id === id)) book.momentWaits.delete(id);
     const status = open.length > 0 ? book.status(state) : undefined;
     return open.filter((backup) => {
-      // Restored metadata may lack the moment of a held backup, which its holder then declares again.
+      // Restored metadata may have lost the moment of a held backup. Wait for the operator to declare it again instead of
+      // recording a new moment.
       if (findBlocker(state, backup) !== undefined || (backup.isHeld && !book.isHeldKnown(state))) return false;
       const copy = findFirstCopy(listTablesOf(state, backup), status);
       if (copy !== undefined) book.momentWaits.set(backup.id, copy);

@@ -1,4 +1,7 @@
-/** Answers a replicator's report, and questions to it. Most reports write nothing, so they are answered while the metadata store is down. */
+/**
+ * Handles a replicator's reports, and requests to check a promotion moment.
+ * Most reports write nothing, so they succeed even while the metadata store is down.
+ */
 
 import { escapeControls } from "../../../node/base/text/escape-controls.ts";
 import { MAX_PROBLEM_LENGTH } from "../../../node/meta/api/backup-api.ts";
@@ -49,7 +52,7 @@ async function takeReport(
   if (isAwaitingSource(record)) await session.plan();
 }
 
-/** It is made from the latest state, so a promotion that was requested meanwhile is in it. */
+/** Builds the reply to a replicator. Pass the latest state, so that the reply includes a promotion that was requested meanwhile. */
 function replyFrom(state: ClusterState, name: string, standbys: StandbyBook): ApiReply {
   const record = findTable(state, name);
   if (record === undefined) return fault("NotFound", `there is no table ${name}`);
@@ -75,7 +78,7 @@ function replyFrom(state: ClusterState, name: string, standbys: StandbyBook): Ap
   return answer(reply);
 }
 
-/** Times and messages can come from the archive, which another cluster writes. */
+/** Sanitizes the report's times and messages. They can come from the archive, which another cluster writes. */
 function toPrintable(report: StandbyReport): StandbyReport {
   const { reachedMs, problem, promoted, checked } = report;
   return {

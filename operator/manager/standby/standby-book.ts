@@ -1,6 +1,6 @@
 /**
- * What the replicators have reported to this manager, and the status of each standby. It is in memory only.
- * The last moment that was reported stays, so the lag of a standby whose replicator is silent keeps growing.
+ * Keeps the replicators' latest reports, and derives the status of each standby. In memory only.
+ * The last reported moment is kept, so a standby's lag keeps growing while its replicator is silent.
  */
 
 import type { Clock } from "../../../node/base/clock.ts";
@@ -17,16 +17,22 @@ import { LAGGING } from "../../diagnosis/rules/standbys.ts";
 import { formatSeconds } from "../../diagnosis/wording.ts";
 import { type ClusterState, isAwaitingSource, type TableRecord } from "../core/cluster-state.ts";
 
-/** A higher claim outranks lower ones for this long after its last report. A restarted replicator begins with claim 0. */
+/**
+ * For this long after a replicator's report, reports with a lower claim number are ignored.
+ * The limit is needed because a restarted replicator begins with claim 0.
+ */
 const CLAIM_MS = 5000;
-/** A question about a moment is passed on for this long after it was last asked. */
+/** A request to check a promotion moment is forwarded to the replicator for this long after it was last made. */
 const QUESTION_MS = 5000;
 const SILENT_MS = 30_000;
-/** The lag above the delay that is a problem. An idle source's archive ends up to 30 s ago. */
+/**
+ * A standby counts as lagging if its lag exceeds `delaySeconds` by more than this.
+ * Even an idle source's archive can be 30 s behind.
+ */
 const MAX_LAG_SECONDS = 120;
 
 interface Entry {
-  /** Monotonic: the last report, or when this manager first saw the table. */
+  /** The monotonic time of the last report or, before any report, of when this manager first saw the table. */
   readonly heardMs: number;
   readonly reportedMs?: number;
   readonly claim?: number;
@@ -38,7 +44,7 @@ interface Entry {
 
 interface Question {
   readonly moment: PromotionMoment;
-  /** Monotonic. */
+  /** When the check was last requested, on the monotonic clock. */
   readonly askedMs: number;
   check: MomentCheck;
 }
@@ -60,7 +66,10 @@ export class StandbyBook {
       if (table.standby && !this.#entries.has(id)) this.#entries.set(id, { heardMs: this.#clock.monotonicMs() });
   }
 
-  /** False for a report about a deleted table of the same name, or from a replicator that another one has replaced. */
+  /**
+   * Whether to accept the report. False if it is about a deleted table of the same name, or comes from a replicator that has been
+   * replaced.
+   */
   accepts(id: TableId, { tableId = id, claim }: StandbyReport): boolean {
     return this.#entries.has(id) && tableId === id && claim >= this.activeClaimOf(id);
   }
@@ -71,7 +80,10 @@ export class StandbyBook {
     return this.#clock.monotonicMs() - heardMs < CLAIM_MS ? claim : 0;
   }
 
-  /** Asks the replicator about a moment, in place of any other, and returns its latest answer. */
+  /**
+   * Asks the replicator to check a promotion moment, and returns its latest answer.
+   * This replaces a pending check of any other moment.
+   */
   ask(id: TableId, moment: PromotionMoment): MomentCheck {
     const open = isSameData(this.questionOf(id), moment) ? this.#questions.get(id) : undefined;
     const check = open?.check ?? { isAnswered: false };
@@ -139,13 +151,16 @@ export class StandbyBook {
 
 function stateOf(record: TableRecord, { copy }: Entry): StandbyStatus["state"] {
   if (isAwaitingSource(record)) return "Waiting";
-  // It refuses reads, which matters more than a requested promotion.
+  // `Filling` takes precedence over `Promoting`, because a filling standby refuses reads.
   if (record.table.standby === "filling") return "Filling";
   if (record.spec.replicaOf?.promote) return "Promoting";
   return copy === undefined ? "Following" : "Repairing";
 }
 
-/** The message has no figure that changes, because a condition repeats it. */
+/**
+ * Returns a problem if the standby lags too far. The message omits the current lag, so that the condition that quotes it does not
+ * keep changing.
+ */
 function findLag({ spec }: TableRecord, lagSeconds = 0): StandbyProblem | undefined {
   const delaySeconds = spec.replicaOf?.delaySeconds ?? 0;
   if (lagSeconds - delaySeconds <= MAX_LAG_SECONDS) return undefined;

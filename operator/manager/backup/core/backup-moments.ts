@@ -1,6 +1,7 @@
 /**
- * Makes the moment of a named backup from the leaders' answers. Pure.
- * Invariants: a moment has every slot of its tables, from one round of questions. It is recorded once, and never changes.
+ * Builds the moment of a named backup: the log position of each slot, as the slot leaders report it. Pure.
+ * Invariants: a moment covers every slot of its tables, and comes from a single round of queries.
+ * It is recorded once, and never changes.
  */
 
 import type { BackupProblem, BackupStatus, StoredBackup } from "../../../../node/meta/api/backup-api.ts";
@@ -17,17 +18,20 @@ import type { TableId } from "../../../../node/meta/ids.ts";
 import type { TopologyTable } from "../../../../node/meta/topology/topology.ts";
 import { type ClusterState, withEntry } from "../../core/cluster-state.ts";
 
-/** One moment must fit into a transaction of the store. A slot takes 3 to 10 bytes. */
+/**
+ * The size limit of a backup's log positions, which must fit into one transaction of the metadata store.
+ * A slot takes 3 to 10 bytes.
+ */
 const MAX_MOMENT_BYTES = 768 * 1024;
-/** The moments of all pending backups together. */
+/** The size limit for the moments of all pending backups together. */
 const MAX_MOMENTS_BYTES = 2 * 1024 * 1024;
-/** A table's id, hash seed and name as JSON. */
+/** The estimated size of a table's id, hash seed and name as JSON. */
 const TABLE_BYTES = 160;
 
-/** By table and slot. */
+/** Where each slot's log ends, by table and slot number. */
 export type LogEnds = ReadonlyMap<TableId, ReadonlyMap<number, SlotPosition & { readonly nowMs: number }>>;
 
-/** Whether the backup has no moment, and the archiver must not choose one. */
+/** Whether the manager has yet to record the backup's moment. The archiver must then wait instead of choosing a time itself. */
 export function lacksMoment({ settings }: ClusterState, { moment, timeMs }: StoredBackup): boolean {
   return settings.featureLevel >= BACKUP_POSITIONS_LEVEL && moment === undefined && timeMs === undefined;
 }
@@ -37,7 +41,10 @@ export function listTablesOf({ tables }: ClusterState, backup: StoredBackup): To
   return all.filter(({ name, isArchived }) => isArchived && (backup.tables?.includes(name) ?? true));
 }
 
-/** A base copy that is made after the moment cannot restore it. */
+/**
+ * Returns a problem while one of the tables waits for its first base copy.
+ * A backup whose moment precedes that copy could not be restored.
+ */
 export function findFirstCopy(
   tables: readonly TopologyTable[],
   status: BackupStatus | undefined,
@@ -47,7 +54,10 @@ export function findFirstCopy(
   return uncopied && { reason: "BaseCopyRunning", message: `table ${uncopied.name} has no base copy yet` };
 }
 
-/** If a slot changed its leader during the round, the later position counts. */
+/**
+ * Merges the log positions that the nodes reported. If two nodes report a slot because its leader changed, the later position
+ * wins.
+ */
 export function joinLogEnds(answers: Iterable<AnswerOf<"positions">>): LogEnds {
   const ends = new Map<TableId, Map<number, SlotPosition & { readonly nowMs: number }>>();
   for (const { slots } of answers) {
@@ -82,7 +92,7 @@ function sizeOf(moment: BackupMoment | undefined): number {
   return moment?.tables.reduce((sum, { positions }) => sum + TABLE_BYTES + positions.length, 0) ?? 0;
 }
 
-/** Why the metadata cannot take this moment. */
+/** Returns a problem if storing this moment would exceed a size limit of the metadata. */
 export function findLackOfRoom({ backups }: ClusterState, moment: BackupMoment): BackupProblem | undefined {
   const sizeBytes = sizeOf(moment);
   if (sizeBytes > MAX_MOMENT_BYTES)
@@ -93,7 +103,7 @@ export function findLackOfRoom({ backups }: ClusterState, moment: BackupMoment):
   return { reason: "TooManyPending", message };
 }
 
-/** @param nowMs by the manager's clock. */
+/** @param nowMs the manager's wall-clock time. */
 export function recordMoment(
   state: ClusterState,
   { backup, moment, nowMs }: { readonly backup: StoredBackup; readonly moment: BackupMoment; readonly nowMs: number },

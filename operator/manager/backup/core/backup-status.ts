@@ -1,6 +1,6 @@
 /**
- * The status of the backup, from the desired state and the archivers' reports. Pure.
- * Two archivers write the same archive, so each table is shown as the one that is further along reports it.
+ * Computes the backup status from the desired state and the archivers' reports. Pure.
+ * If two archivers write the same archive, each table's status comes from the archiver that is further ahead.
  */
 
 import { formatTime } from "../../../../node/base/text/format-time.ts";
@@ -21,20 +21,24 @@ import { MAX_ARCHIVE_LEAD_MS } from "../../../../node/meta/reports/clock-report.
 import type { ClusterState, TableRecord } from "../../core/cluster-state.ts";
 import { findLevelProblem } from "./named-backups.ts";
 
-/** An archiver is silent after so long without a report. That covers its restart. */
+/** An archiver counts as silent after this long without a report. The time is long enough for an archiver to restart. */
 export const SILENT_MS = 30_000;
 /** How long the first archiver may take to start, which can include the pull of an image. */
 export const FIRST_REPORT_MS = 5 * 60 * 1000;
 /** A table is behind when its newest restorable moment is this old. */
 export const BEHIND_MS = IDLE_SEAL_MS + 90_000;
 /**
- * After a pause, the archiver has this long to report to a new manager, and then again to reach the nodes and catch up.
- * When a suspended cluster resumes, its pods start in any order.
+ * The grace period after a pause. The archiver gets this long to report to a new manager, and as long again to reach the nodes
+ * and catch up.
+ * It is needed because the pods of a suspended cluster resume in any order.
  */
 export const RESUME_MS = 120_000;
-/** What a pause leaves behind without any fault. Archivers before 0.4.0 report FallingBehind after each one. */
+/** The problem reasons that are normal right after a pause. Archivers before 0.4.0 report FallingBehind after every pause. */
 const RESUME_REASONS: ReadonlySet<string> = new Set(["ArchiveBehind", "FallingBehind", "LeaderUnreachable"]);
-/** A table whose window begins so soon after it was opened has been archived all its life. */
+/**
+ * If a table's restorable window begins within this time of the table's opening for writes, the table counts as archived from the
+ * start.
+ */
 const YOUNG_MS = 10 * 60 * 1000;
 /** Archivers up to 0.5.0 report no feature level. */
 const UNREPORTED_LEVEL = 5;
@@ -46,7 +50,7 @@ export interface BackupView {
   readonly live: readonly BackupReport[];
   /** The reports of archivers that have stopped. They supply the windows while a successor starts. */
   readonly former: readonly BackupReport[];
-  /** Since the last report; without one, since this manager began to expect reports. */
+  /** The time since the last archiver report or, if there was none, since this manager began to expect reports. */
   readonly silentMs: number;
   /** Whether the backup was in effect before this manager's election. */
   readonly isInherited: boolean;
@@ -74,7 +78,7 @@ export function describeBackup(state: ClusterState, view: BackupView): BackupSta
   const [worst] = findings;
   const copies = tables.flatMap((table) => table.lastBaseCopyMs ?? []);
   const damageTimes = tables.flatMap((table) => table.damage?.foundMs ?? []);
-  // An archiver has none until it has read its record, so the one before it fills in.
+  // A new archiver reports no check result until it has read the stored result. Until then, use the previous archiver's.
   const check = reports.find((report) => report.url === reports[0]?.url && report.check)?.check;
   return {
     health: worst?.health ?? "healthy",
@@ -108,7 +112,7 @@ function untilOf(table: TableBackup | undefined): number {
   return table?.windows.at(-1)?.untilMs ?? 0;
 }
 
-/** For each table, the report with the newest window; of equal ones, one without a problem. */
+/** Picks, for each table, the report with the newest window. A tie goes to a report without a problem. */
 function pickNewest(reports: readonly BackupReport[]): Map<TableId, TableBackup> {
   const picked = new Map<TableId, TableBackup>();
   for (const table of reports.flatMap((report) => report.tables)) {
@@ -128,7 +132,7 @@ function mergeTables(state: ClusterState, { live, former, nowMs }: BackupView): 
   return archived
     .toSorted((a, b) => a.id - b.id)
     .map(({ id, name }) => {
-      // An archiver that has found the archive damaged knows better than the one before it.
+      // If the current archiver has found the archive damaged, do not fall back to the windows of the previous archiver.
       const isKnown = current.get(id)?.windows.length || current.get(id)?.problem?.reason === ARCHIVE_DAMAGED;
       const { windows = [], lastBaseCopyMs } = (isKnown ? current : earlier).get(id) ?? {};
       const damage = current.get(id)?.damage ?? earlier.get(id)?.damage;
@@ -159,7 +163,10 @@ function findLag(windows: readonly RestorableWindow[], nowMs: number): BackupPro
   return { reason: "ArchiveBehind", message };
 }
 
-/** The most urgent comes first. Texts change only with their cause, so that a condition is not rewritten every second. */
+/**
+ * Lists the backup's problems, most urgent first. A message changes only when its cause does, so that a condition is not
+ * rewritten every second.
+ */
 function listFindings(state: ClusterState, tables: readonly TableBackup[], view: BackupView): Finding[] {
   const tooLow = findLevelProblem(state);
   if (tooLow !== undefined) return [{ health: "starting", ...tooLow }];
@@ -212,7 +219,7 @@ function listNames(names: readonly string[]): string {
   return `${names.length === 1 ? "table" : "tables"} ${listSome(names, { max: MAX_LISTED_NAMES })}`;
 }
 
-/** What people should know although the backup works. */
+/** Lists notes for the user that do not affect the backup's health. */
 function listRemarks(state: ClusterState, tables: readonly TableBackup[], { live, isHeldKnown }: BackupView): string[] {
   const remarks: string[] = [];
   if (live.length > 1) {

@@ -1,7 +1,8 @@
 /**
- * The marks `isArchived` and `isRestoring` of tables, and the steps of a restore. Pure.
- * Invariants: no mark is set below BACKUP_LEVEL. A table with `spec.restore` is marked before it is placed, and stays marked until
- * a restore ends. The spec never sets the mark a second time. A table is not archived while it is being restored, or is a standby.
+ * Sets the `isArchived` and `isRestoring` flags (marks) of tables, and applies the steps of a restore. Pure.
+ * Invariants: neither flag is set below BACKUP_LEVEL. A table with `spec.restore` gets `isRestoring` before it is placed, and
+ * keeps it until a restore ends. The spec never sets that flag a second time.
+ * A table is not archived while it is being restored, or is a standby.
  */
 
 import { BACKUP_LEVEL, type RestoreProgress, type RestoreStepReply } from "../../../../node/meta/api/backup-api.ts";
@@ -14,7 +15,7 @@ export function isDesiredCurrent({ settings: { desired, moves } }: ClusterState)
   return desired !== undefined && desired.owner !== "" && !moves?.stale?.includes("cluster");
 }
 
-/** Gives every table the marks that the desired state asks for. */
+/** Sets `isArchived` and `isRestoring` on every table as the desired state requires. */
 export function markTables(state: ClusterState): ClusterState {
   if (state.settings.featureLevel < BACKUP_LEVEL) return state;
   const backup = state.settings.desired?.spec.backup;
@@ -25,7 +26,7 @@ export function markTables(state: ClusterState): ClusterState {
     const { table } = record;
     const isRestoring = table.isRestoring === true || awaitsRestore(record);
     const isWanted = backup !== undefined && (names?.has(table.name) ?? true);
-    // Followers would drop their log, so a desired state that may be outdated ends no archiving.
+    // Keep archiving while the desired state may be outdated, because followers drop their log once archiving stops.
     const isArchived = !isRestoring && !table.standby && (isWanted || (!isCurrent && table.isArchived === true));
     const marked = withMarks(record, { isArchived, isRestoring });
     if (marked === record) continue;
@@ -40,17 +41,21 @@ export function awaitsRestore({ spec, restore }: TableRecord): boolean {
   return spec.restore === true && !restore?.isFinished;
 }
 
-/** The record with the marks that nodes have, which are newer than restored metadata. A mark that they lack was cleared. */
+/**
+ * Copies `isArchived` and `isRestoring` from the nodes' topology, which is newer than restored metadata.
+ * A flag that is absent there has been cleared.
+ */
 export function withFoundMarks(record: TableRecord, found: TopologyTable): TableRecord {
-  // A node can report its topology late, after the restore has ended in this history.
+  // A node may report its topology after the metadata has recorded the end of the restore. That must not close the table again.
   const isRestoring = found.isRestoring === true && restoreStateOf(record) !== "restored";
   const marked = withMarks(record, { isArchived: found.isArchived === true, isRestoring });
   return !isRestoring && awaitsRestore(record) ? { ...marked, restore: { isFinished: true } } : marked;
 }
 
 /**
- * The record of an existing table whose spec becomes `spec`; undefined if that asks for a restore too late.
- * A table that was found at nodes has no spec, and was restored before the metadata was lost.
+ * Returns the record to keep when an existing table gets `spec`, or undefined if the spec adds `restore` after the table was
+ * placed.
+ * The exception is a table that was recovered from the nodes without a spec: its restore finished before the metadata was lost.
  */
 export function acceptRestoreSpec(state: ClusterState, record: TableRecord, spec: TableSpec): TableRecord | undefined {
   const isAdded = spec.restore === true && record.spec.restore === undefined;
@@ -63,7 +68,10 @@ export function restoreStateOf(record: TableRecord): RestoreStepReply["state"] {
   return record.restore?.isFinished ? "restored" : "none";
 }
 
-/** Closes the table. The caller has checked that it has no keys. A read-only table stays as it is, because a restore may write. */
+/**
+ * Closes the table to clients for a restore. The caller has checked that it has no keys.
+ * A read-only table is left unchanged, because a restore could write to it.
+ */
 export function beginRestore(record: TableRecord): TableRecord {
   if (record.table.isRestoring || record.table.readOnly) return record;
   return { ...withMarks(record, { isArchived: false, isRestoring: true }), restore: withoutReport(record) };
@@ -89,7 +97,7 @@ export function abortRestore(record: TableRecord): TableRecord {
   return { ...withMarks(record, { isArchived: false, isRestoring: false }), restore: withoutReport(record) };
 }
 
-/** The state after a step on one table, with that table archived or not as it then should be. */
+/** Applies a restore step to one table, and then updates its `isArchived` flag. */
 export function withRestoreStep(
   state: ClusterState,
   id: TopologyTable["id"],

@@ -16,9 +16,9 @@ import {
 import type { ClusterState } from "../../core/cluster-state.ts";
 import { isDesiredCurrent } from "./marks.ts";
 
-/** A request that is not held is kept for so long after it has finished, for whoever waits for it. */
+/** How long a finished request that is not held stays in the metadata, so that a waiting client can read the result. */
 export const KEEP_FINISHED_MS = 3600 * 1000;
-/** A request that is not held fails after so long. */
+/** A backup request that is not held fails once it has been pending this long. */
 export const MAX_PENDING_MS = 24 * 3600 * 1000;
 
 const NOT_CONFIGURED: BackupProblem = {
@@ -43,7 +43,7 @@ export function findLevelProblem({ settings: { featureLevel } }: ClusterState): 
   return { reason: "FeatureLevelTooLow", message };
 }
 
-/** Why the desired state does not allow such a backup now. */
+/** Why the desired state does not allow the requested backup now, or undefined if it does. */
 export function findBlocker(state: ClusterState, { tables }: BackupRequest): BackupProblem | undefined {
   if (state.settings.desired?.spec.backup === undefined) return NOT_CONFIGURED;
   const tooLow = findLevelProblem(state);
@@ -65,7 +65,7 @@ export function findBlocker(state: ClusterState, { tables }: BackupRequest): Bac
   return { reason: "TableNotArchived", message };
 }
 
-/** Why a request that is not held cannot be added. A known id is no fault. */
+/** Why a request for a backup that is not held must be refused. Repeating a stored request with the same id is not an error. */
 export function findRefusal(state: ClusterState, request: BackupRequest): BackupRefusal | undefined {
   const { id, name } = request;
   const known = state.backups?.get(id);
@@ -87,7 +87,7 @@ export function findRefusal(state: ClusterState, request: BackupRequest): Backup
   return { code: "NotSupported", message };
 }
 
-/** Adds a request that `findRefusal` has accepted. It replaces a failed one of its name. */
+/** Adds a request that `findRefusal` has accepted. It replaces a failed backup of the same name. */
 export function addBackup(state: ClusterState, request: BackupRequest, nowMs: number): ClusterState {
   if (state.backups?.has(request.id)) return state;
   const others = listBackups(state).filter(({ name }) => name !== request.name);
@@ -107,13 +107,13 @@ export function holdBackups(state: ClusterState, held: readonly HeldBackup[], no
   return withBackups(state, [...records.values()]);
 }
 
-/** Why the request of this name cannot be removed. */
+/** Returns a refusal if the backup of this name cannot be removed because a PikaBackup holds it. */
 export function findHold(state: ClusterState, name: string): BackupRefusal | undefined {
   if (!listBackups(state).some((one) => one.name === name && one.isHeld)) return undefined;
   return { code: "NameInUse", message: `backup ${name} is held by a PikaBackup: remove that first`, path: "name" };
 }
 
-/** Frees the name. The archiver stops working on a pending request. */
+/** Removes the backup request, which frees its name. If the request was pending, the archiver stops working on it. */
 export function removeBackup(state: ClusterState, name: string): ClusterState {
   return withBackups(
     state,
@@ -121,7 +121,7 @@ export function removeBackup(state: ClusterState, name: string): ClusterState {
   );
 }
 
-/** Records what the archivers have finished, and fails or forgets old requests. */
+/** Records the backups that the archivers have finished, fails requests that have timed out, and drops old finished requests. */
 export function settleBackups(
   state: ClusterState,
   reportedOf: (id: string) => NamedBackupState | undefined,
@@ -137,7 +137,8 @@ export function settleBackups(
     const { problem: _problem, moment: _moment, ...request } = one;
     if (reported?.state === "ready" && one.state !== "ready") {
       const { timeMs, sizeBytes } = reported;
-      // The archive had the backup already, or an archiver of 0.3.0 has chosen a time.
+      // The reported time differs from the recorded time if the archive already had the backup, or if a 0.3.0 archiver chose the
+      // time. The recorded details then do not apply.
       const { recordedMs: _recordedMs, omittedTables: _omittedTables, ...unrecorded } = request;
       return {
         ...(timeMs === one.timeMs ? request : unrecorded),
@@ -176,7 +177,10 @@ function isDisposable({ isHeld, state }: StoredBackup): boolean {
   return !isHeld && state !== "pending";
 }
 
-/** Over the limit, finished requests are dropped first, then pending ones. The same state if nothing differs. */
+/**
+ * Stores the records. Above MAX_NAMED_BACKUPS, it drops finished requests first, then pending ones.
+ * Returns the same state if nothing changes.
+ */
 function withBackups(state: ClusterState, records: readonly StoredBackup[]): ClusterState {
   const rank = (one: StoredBackup) => (one.isHeld ? 2 : isDisposable(one) ? 0 : 1);
   const kept = records.toSorted((a, b) => rank(a) - rank(b) || a.requestedMs - b.requestedMs).slice(-MAX_NAMED_BACKUPS);

@@ -1,7 +1,7 @@
 /**
- * Gives a table that waits for its `spec.restore` the hash seed of its source. Pure.
- * Invariant: an id never gets another seed, because both together are a table's identity. So the table gets a new id, and
- * nodes drop its empty replicas. Its spec, users and restore stay.
+ * Assigns the source table's hash seed to a table that is waiting for its `spec.restore`. Pure.
+ * Invariant: the seed of a table id never changes, because id and seed together identify a table.
+ * The table therefore gets a new id, and nodes drop its empty replicas. It keeps its spec, users and restore state.
  */
 
 import type { SeedSource } from "../../../../node/meta/api/backup-api.ts";
@@ -10,17 +10,23 @@ import { findCopyBlocker, RESTORE_COPY_LEVEL } from "../../../../node/meta/table
 import { type ClusterState, type TableRecord, withEntry, withoutTable } from "../../core/cluster-state.ts";
 import { awaitsRestore } from "./marks.ts";
 
-/** Why the table cannot be filled with copies of that source, even with its seed. The text completes "the table". */
+/**
+ * Why the table cannot be filled with copies of the source's slots, even with the source's hash seed.
+ * The result continues a sentence that begins with "the table".
+ */
 export function findSeedBlocker(state: ClusterState, record: TableRecord, source: SeedSource): string | undefined {
   if (state.settings.featureLevel < RESTORE_COPY_LEVEL) return `needs feature level ${RESTORE_COPY_LEVEL} for copies`;
   if (!awaitsRestore(record)) return "does not wait for a restore of spec.restore";
-  // Restored metadata can give the source's id again, and both tables would then share a folder of the archive.
+  // Restored metadata could assign the source's id a second time, and both tables would then share a folder of the archive.
   if (source.clusterId === state.clusterId && source.id >= state.counters.nextTableId)
     return "is older than its source";
   return findCopyBlocker({ ...record.table, hashSeed: source.hashSeed }, source);
 }
 
-/** The same state if the table is gone, has the seed, or cannot take it. */
+/**
+ * Gives the table the source's hash seed and a new id. Changes nothing if the table is gone, already has the seed, or has a
+ * blocker.
+ */
 export function takeSeed(state: ClusterState, id: TableId, source: SeedSource): ClusterState {
   const record = state.tables.get(id);
   const { hashSeed } = source;

@@ -6,7 +6,7 @@ import type { StandbyStatus } from "../../../../node/meta/api/standby-api.ts";
 import { isAwaitingSource, type TableRecord } from "../../core/cluster-state.ts";
 import type { EventStep } from "../../insight/core/event-log.ts";
 
-/** A problem or a repair that comes back within this time is one event. */
+/** A problem or repair that recurs within this time is merged into the earlier event. */
 const REPEAT_MS = 10 * 60_000;
 
 const REPAIRS = { Gap: "the archive has a gap", LostWrites: "the source has lost writes that it had applied" } as const;

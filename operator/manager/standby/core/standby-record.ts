@@ -1,6 +1,6 @@
 /**
- * The changes of a standby's record that both reports and the nodes' topologies cause. Pure.
- * Invariant: a promotion that either the metadata or the nodes know stays, and nothing else opens a standby.
+ * Updates of a standby's record, used both for replicator reports and for metadata recovery from the nodes. Pure.
+ * Invariant: a promotion is kept if either the metadata or the nodes record it, and nothing else opens a standby for writes.
  */
 
 import { splitKeysOf } from "../../../../node/meta/tables/split-keys.ts";
@@ -10,7 +10,7 @@ import { isAwaitingSource, type TableRecord } from "../../core/cluster-state.ts"
 
 type Layout = Pick<TopologyTable, "slots" | "hashSeed" | "firstKeys" | "leaders" | "orderedKeys">;
 
-/** The record of a table that is not placed yet, with this layout. It no longer waits for a source. */
+/** Applies a layout to a table that is not placed yet. The table then no longer waits for its source. */
 export function withLayout(record: TableRecord, layout: Layout): TableRecord {
   const { slots, hashSeed, firstKeys, leaders, orderedKeys } = layout;
   const { standby, ...rest } = record;
@@ -35,12 +35,12 @@ export function asPromoted(record: TableRecord): TableRecord {
   return { ...record, table: { ...table, isPromoted: true } };
 }
 
-/** The record with what the nodes know about the same table, after the metadata were restored. */
+/** Merges the table's standby state from the nodes' topology into a record of restored metadata. */
 export function withFoundStandby(record: TableRecord, found: TopologyTable): TableRecord {
   const { table, spec } = record;
   if (table.isPromoted) return record;
   if (found.isPromoted) {
-    // A standby's spec cannot have these, so the nodes' values are the later ones.
+    // A standby's spec restricts `consistency` and `quota` until its promotion, so the nodes' values are newer.
     const later = table.standby && { consistency: found.consistency, quota: found.quota };
     return asPromoted({ ...record, spec: { ...spec, ...later }, table: { ...table, ...later } });
   }
@@ -49,8 +49,8 @@ export function withFoundStandby(record: TableRecord, found: TopologyTable): Tab
 }
 
 /**
- * For a table that was declared before the nodes were heard, and a found one of its name: the declared record with the found
- * layout if both are one standby, present or former. Undefined if they are not.
+ * Matches a table that was declared before the nodes reported against the table of the same name in their topology.
+ * If both are the same standby, promoted or not, returns the declared record with the found layout. Otherwise returns undefined.
  */
 export function matchFoundStandby(declared: TableRecord, found: TopologyTable): TableRecord | undefined {
   const { standby, hashSeed, slots, firstKeys } = declared.table;

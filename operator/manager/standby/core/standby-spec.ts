@@ -1,6 +1,7 @@
 /**
- * What the spec of a standby may say, and how it may change (docs/formats/metadata.md, "Standby tables"). Pure.
- * Invariant: no spec opens a standby, and none closes an open table. Only a replicator's report promotes a table.
+ * Validates a standby's spec and changes to it (docs/formats/metadata.md, "Standby tables"). Pure.
+ * Invariant: no spec change opens a standby for writes, or turns a writable table into a standby.
+ * Only a replicator's report promotes a table.
  */
 
 import { isSameData } from "../../../../node/base/plain-data.ts";
@@ -16,10 +17,13 @@ export interface StandbyFault {
 
 type Layout = Pick<TableSpec, "slots" | "splitKeys">;
 
-/** The slot count of a record whose source is not known yet. No node sees it. */
+/** The placeholder slot count of a standby whose source is not known yet. It is never sent to a node. */
 const UNKNOWN_SLOTS = 1;
 
-/** The spec with the shape that the table has. It is `requested` itself without `replicaOf`. */
+/**
+ * Fills a standby's requested spec with the table's actual shape: slots, split keys and leaders.
+ * A spec without `replicaOf` is returned unchanged.
+ */
 export function withStandbyShape(requested: RequestedSpec, stored: TableSpec | undefined): RequestedSpec {
   if (requested.replicaOf === undefined) return requested;
   const { splitKeys: _splitKeys, distribution: _distribution, leaders: _leaders, ...rest } = requested;
@@ -32,7 +36,7 @@ export function withStandbyShape(requested: RequestedSpec, stored: TableSpec | u
   };
 }
 
-/** The field of `replicaOf.shape` that contradicts `actual`. The text completes "the table has". */
+/** The field of `replicaOf.shape` that contradicts `actual`. `has` continues a sentence that begins with "the table has". */
 export function findShapeMismatch(
   stated: StandbySpec["shape"],
   actual: Layout,
@@ -54,7 +58,7 @@ export function findShapeMismatch(
   return { field: "splitKeys", has: `${JSON.stringify(actual.splitKeys[index])} at splitKeys[${index}]` };
 }
 
-/** Why `spec` cannot be put. `current` is undefined for a new table. */
+/** Why `spec` must be refused under the rules for standbys. `current` is undefined for a new table. */
 export function findStandbyFault(spec: TableSpec, current: TableRecord | undefined): StandbyFault | undefined {
   const change = current && findChangeFault(spec.replicaOf, current);
   if (change) return { code: "Immutable", ...change };
@@ -62,7 +66,7 @@ export function findStandbyFault(spec: TableSpec, current: TableRecord | undefin
   return isStandby ? findConflict(spec) : undefined;
 }
 
-/** These would make the table log entries of its own, or fill it from elsewhere. */
+/** Refuses the settings that would make a standby write its own log entries, or fill it from somewhere other than its source. */
 function findConflict({ restore, consistency, quota }: TableSpec): StandbyFault | undefined {
   const refuse = (field: string, why: string): StandbyFault => ({
     code: "NotSupported",
@@ -98,7 +102,7 @@ function findChangeFault(
       "is a standby, and replicaOf can be removed only after its promotion: set replicaOf.promote, or delete the table",
     );
   }
-  // A table that was rebuilt from the nodes has lost its replicaOf, and takes it again.
+  // A standby that was rebuilt from the nodes has lost its `replicaOf`, so the field may be set again.
   if (stored === undefined && standby === undefined && !(isPromoted && wanted.promote))
     return refuse(
       "replicaOf",
@@ -119,7 +123,8 @@ function findChangeFault(
       "replicaOf.promote",
       "has replicaOf.promote, which cannot be removed, because a promotion cannot be undone",
     );
-  // Restored metadata may have an earlier request than the one that was carried out.
+  // Allow the change unless the promotion's outcome is recorded. Restored metadata may hold an older request than the one that
+  // was executed.
   if (current.standby?.promoted === undefined) return undefined;
   return refuse(
     "replicaOf.promote",

@@ -1,9 +1,9 @@
 /**
- * What a replicator's report changes in the metadata (docs/formats/metadata.md, "Standby tables"). Pure.
+ * Applies a replicator's report to the metadata (docs/formats/metadata.md, "Standby tables"). Pure.
  *
  * Invariants
- * 1. The first source that fits the spec gives the table its shape, for good.
- * 2. A table opens only if its spec asks for that, and in one epoch. It never becomes a standby again.
+ * 1. The first reported source that fits the spec fixes the table's shape permanently.
+ * 2. A table is promoted only if its spec requests it, and within one epoch. It never becomes a standby again.
  */
 
 import { dropAbsent } from "../../../../node/base/plain-data.ts";
@@ -36,7 +36,7 @@ const REQUEST_CHANGED: StandbyProblem = {
 
 export interface ReportOutcome {
   readonly state: ClusterState;
-  /** Why the reported source is not taken. */
+  /** Why the reported source was rejected. */
   readonly problem?: StandbyProblem;
 }
 
@@ -46,7 +46,7 @@ interface Heard {
   readonly nowMs: number;
 }
 
-/** It returns the same state if the report changes nothing. */
+/** Applies a replicator's report. Returns the same state if the report changes nothing. */
 export function applyReport(state: ClusterState, id: TableId, { report, nowMs }: Heard): ReportOutcome {
   const record = state.tables.get(id);
   if (record?.table.standby === undefined) return { state };
@@ -116,7 +116,7 @@ function findOtherSource({ table, standby }: TableRecord, source: StandbySource)
   return { reason: "SourceChanged", message };
 }
 
-/** A promoted table is archived from the epoch that opens it. */
+/** Stores the record and updates `isArchived`, so that archiving starts in the same epoch as the promotion. */
 function withRecord(state: ClusterState, record: TableRecord): ClusterState {
   return markTables({ ...state, tables: withEntry(state.tables, record.table.id, record) });
 }
