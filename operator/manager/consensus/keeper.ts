@@ -1,6 +1,7 @@
 /**
- * Consistent tables, as a leading manager keeps them: gives the pure plans of elections, voters and modes what they need of time
- * and memory, and guards every commit. What it remembers only delays a step, so a new manager can do without it.
+ * Reconciles consistent tables on the leading manager. It supplies the time and in-memory state to the pure planners of
+ * elections, voters and modes, and checks every commit.
+ * Losing the in-memory state only delays a step, so a new manager can start without it.
  */
 
 import type { Clock } from "../../../node/base/clock.ts";
@@ -31,11 +32,11 @@ export interface ConsensusKeeperDeps {
   readonly onHandedOver: () => void;
 }
 
-/** A new table has this term, and elects its first leaders above it. */
+/** The term of a new table. Its first leaders are elected in a higher term. */
 const FIRST_TERM = 1;
 
 export class ConsensusKeeper {
-  /** Slots that have elected a leader in place of another, apart from hand-overs. */
+  /** How many times a slot has replaced its leader by an election, excluding hand-overs. */
   electionCount = 0;
   readonly #deps: ConsensusKeeperDeps;
   readonly #failures: LeaderFailures;
@@ -47,7 +48,7 @@ export class ConsensusKeeper {
     this.#failures = new LeaderFailures(deps.viewOf);
   }
 
-  /** Takes each state as it is committed or read. */
+  /** Called with each state that is committed or read. */
   follow(state: ClusterState): void {
     this.#failures.follow(state);
     for (const [table, { slots: before }] of this.#ages) {
@@ -57,7 +58,7 @@ export class ConsensusKeeper {
     this.#ages = trackAges(this.#ages, state, this.#deps.clock.monotonicMs());
   }
 
-  /** Whether a heartbeat that was not taken yet reports an election, or voters that are established now. */
+  /** Whether the heartbeat reports a new election or newly established voters. Call this before the heartbeat is recorded. */
   hasNews({ positions }: HeartbeatRequest): boolean {
     return positions.some(([replica, term, , , elected]) => {
       if (elected === undefined) return false;
@@ -70,7 +71,7 @@ export class ConsensusKeeper {
     return new VoterGate(committed, this.#ages, this.#deps.viewOf(committed));
   }
 
-  /** What may be committed of `next`. */
+  /** Returns `next` without any unsafe change of voters, so that it can be committed. */
   guard(committed: ClusterState, next: ClusterState): ClusterState {
     if (this.#ages.size === 0 || next.assignments === committed.assignments) return next;
     const { state, refused } = this.gateOf(committed).enforce(next);
@@ -79,7 +80,10 @@ export class ConsensusKeeper {
     return state;
   }
 
-  /** @param planned what other plans have made of `committed`. @param isSettled all nodes that live have been heard. */
+  /**
+   * @param planned `committed` with the changes of earlier planners.
+   * @param isSettled whether all live nodes have reported.
+   */
   plan(committed: ClusterState, planned: ClusterState, isSettled: boolean): ClusterState {
     const isNeeded = this.#ages.size > 0 || planned.tables.values().some((record) => isChangingMode(planned, record));
     if (!isNeeded || this.#deps.isOutdated(planned)) return planned;
@@ -92,7 +96,7 @@ export class ConsensusKeeper {
     return planModes(recorded, { view, gate, ages: this.#ages, isFenced });
   }
 
-  /** The last step of a plan, so that no later one names a successor in an epoch that changes the slot's voters. */
+  /** Must run last in a planning pass, so that no later step starts a hand-over in an epoch that changes the slot's voters. */
   planVoters(committed: ClusterState, planned: ClusterState, isSettled: boolean): ClusterState {
     if (this.#ages.size === 0 || !isSettled) return planned;
     return planVoters(planned, this.gateOf(committed), this.#deps.viewOf(planned));
@@ -134,7 +138,7 @@ export class ConsensusKeeper {
     if (elections.length > 0) this.#reportElections(state, table, elections);
   }
 
-  /** @param elections the slots as they were before. */
+  /** @param elections the slots as they were before the election. */
   #reportElections(state: ClusterState, table: string, elections: readonly PlacedSlot[]): void {
     const { logger, incidents } = this.#deps;
     this.electionCount += elections.length;

@@ -1,6 +1,8 @@
 /**
- * Distinguishes an election that a failed leader has caused from any other, such as one after a restart of all nodes or a contested one.
- * A leader has failed only if its successor ran beside it and then lost it. Only reports to people depend on this.
+ * Distinguishes elections caused by a leader's failure from other elections, such as contested ones or those after a restart of
+ * all nodes.
+ * A leader counts as failed only if its successor was running at the same time and then lost contact with it.
+ * This affects only reports to users.
  */
 
 import type { NodeId } from "../../../node/meta/ids.ts";
@@ -9,7 +11,7 @@ import { leaderNodeOf, type PlacedSlot } from "../core/slot-changes.ts";
 import type { NodeReports } from "../failover/core/leases.ts";
 import { isTroubled } from "../failover/core/witnesses.ts";
 
-/** What was known of a node's former process when the next one registered. */
+/** The last heartbeat time of a node's previous process, and the assignments when its new process registered. */
 interface Restart {
   readonly lastHeardMs: number;
   readonly assignments: ClusterState["assignments"];
@@ -24,7 +26,7 @@ export class LeaderFailures {
     this.#reportsOf = reportsOf;
   }
 
-  /** Takes each state as it is committed, which is before a new process replaces the report of the former one. */
+  /** Called with each committed state. At that point, a restarted node's report is still the report of its previous process. */
   follow(state: ClusterState): void {
     if (state.nodes === this.#nodes) return;
     for (const [node, { startId }] of this.#nodes) {
@@ -38,7 +40,7 @@ export class LeaderFailures {
     this.#nodes = state.nodes;
   }
 
-  /** Gives a function that says whether the leader of a slot, as it was before an election, had failed. */
+  /** Returns a function that says whether the node that led a slot before an election had failed. */
   judge(state: ClusterState): (before: PlacedSlot, winner: NodeId) => boolean {
     const reports = this.#reportsOf(state);
     return ({ table, index, slot }, winner) => {

@@ -1,4 +1,7 @@
-/** The metrics of failovers, elections, hand-overs and moves. Only the manager that leads counts, from its election on. */
+/**
+ * The metrics of failovers, elections, hand-overs and moves. Only the leading manager reports them, and its counters start at its
+ * election.
+ */
 
 import type { Metrics } from "../../../node/base/metrics.ts";
 import { countAllSlots } from "../api/answers.ts";

@@ -1,6 +1,7 @@
 /**
- * Says which nodes have failed, from the word of their peers (core/witnesses.ts) and their own pulse. Broken links and a
- * process that is gone are a failure at once. Silence is one after the time of detection, unless the node is only busy.
+ * Decides which nodes have failed, from their peers' reports (core/witnesses.ts) and a liveness probe.
+ * A node has failed at once if its links are broken and its process is gone.
+ * A silent node has failed after the detection time, unless it is only busy.
  */
 
 import { present } from "../../../node/base/assert.ts";
@@ -15,18 +16,21 @@ import type { Pulse, TakePulse } from "./node-pulse.ts";
 export interface FailureDetectorDeps {
   readonly clock: Clock;
   readonly takePulse: TakePulse;
-  /** A pulse has changed. */
+  /** Called when the result of a node's liveness probe changes. */
   readonly onNews: () => void;
 }
 
-/** A pulse is taken again after this time. */
+/** The minimum interval between two liveness probes of a node. */
 const PULSE_AGE_MS = 200;
-/** After a long turn or a start, a node has so long to be linked again and for its peers to say so. */
+/**
+ * The grace period after a node has started or blocked its event loop.
+ * It lets the node reconnect, and its peers report the new links.
+ */
 const EXCUSE_MS = 3000;
 
 interface Watched {
   pulse: Pulse | undefined;
-  /** Infinity while a pulse is being taken. */
+  /** When the last liveness probe finished. Infinity while a probe is in flight. */
   takenMs: number;
   goneSinceMs?: number | undefined;
 }
@@ -40,7 +44,7 @@ export class FailureDetector {
     this.#deps = deps;
   }
 
-  /** The node's silence does not count for a while. */
+  /** Starts a grace period in which the node's silence does not count as a failure. */
   excuse(node: NodeId): void {
     this.#excusedUntilMs.set(node, this.#deps.clock.monotonicMs() + EXCUSE_MS);
   }
@@ -50,7 +54,7 @@ export class FailureDetector {
     return this.#watched.get(node)?.goneSinceMs;
   }
 
-  /** The absent leaders that have failed. */
+  /** The nodes in `absences` that lead slots and count as failed. */
   findFailed(state: ClusterState, absences: ReadonlyMap<NodeId, Absence>): NodeId[] {
     const nowMs = this.#deps.clock.monotonicMs();
     const leaders = [...absences.keys()].filter((node) => slotsAssignedTo(state, node).length > 0);
@@ -63,7 +67,7 @@ export class FailureDetector {
     });
   }
 
-  /** The last pulse since the node's absence began. */
+  /** The latest probe result since the node became absent. Starts the next probe if it is due. */
   #pulseOf(node: TopologyNode, nowMs: number): Pulse | undefined {
     const watched = this.#watched.get(node.id) ?? { pulse: undefined, takenMs: Number.NEGATIVE_INFINITY };
     this.#watched.set(node.id, watched);

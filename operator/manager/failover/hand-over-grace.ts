@@ -1,7 +1,8 @@
 /**
- * Keeps hand-overs out of what the status says. A hand-over pauses a slot for milliseconds, but its replicas report the new term
- * and their new streams only with a later heartbeat. So a replica that was in sync when a hand-over began or ended counts as in
- * sync for a few seconds more. Who leads is never decided by this view. In memory only.
+ * Keeps hand-overs from appearing as faults in the status. A hand-over pauses a slot for milliseconds, but its replicas report
+ * the new term and their new streams only with a later heartbeat.
+ * So a replica that was in sync when a hand-over began or ended counts as in sync for a few more seconds.
+ * This view is in memory only, and is never used to choose a leader.
  */
 
 import type { Clock } from "../../../node/base/clock.ts";
@@ -16,13 +17,13 @@ const GRACE_MS = 5000;
 interface Excuse {
   readonly node: NodeId;
   readonly term: number;
-  /** It is the recorded leader of a consistent table's slot. */
+  /** Whether the replica is the recorded leader of a consistent table's slot. */
   readonly isElected: boolean;
   readonly untilMs: number;
 }
 
 export class HandOverGrace implements Observations {
-  /** Slots that have gone to their successors. */
+  /** The number of slots that have been handed over. */
   handedCount = 0;
   readonly #observed: Observations;
   readonly #clock: Clock;
@@ -58,7 +59,7 @@ export class HandOverGrace implements Observations {
     return position;
   }
 
-  /** Takes each state as it is committed. */
+  /** Called with each committed state. */
   follow({ assignments }: ClusterState): void {
     for (const [table, slots] of assignments) {
       const before = this.#assignments.get(table);
@@ -68,7 +69,7 @@ export class HandOverGrace implements Observations {
     this.#assignments = assignments;
   }
 
-  /** A node that has started again must show that it is in sync. */
+  /** Ends the grace period of a restarted node's replicas, which must report again that they are in sync. */
   forget(node: NodeId): void {
     for (const [replica, excuse] of this.#excused) if (excuse.node === node) this.#excused.delete(replica);
   }

@@ -1,7 +1,8 @@
 /**
- * Failovers, elections, lost majorities, lost writes and gaps in the backup of the last hour, for people. An incident's text never changes, so that readers can recognize new ones.
- * In memory only: the next manager knows no earlier failover, and hears of lost writes from the nodes again.
- * Each is also a step of the time line, which is stored.
+ * The incidents of the last hour, for users: failovers, elections, lost majorities, lost writes and gaps in the backup.
+ * An incident's text never changes, so that readers can recognize new incidents.
+ * The list is in memory only. A new manager knows no earlier failovers, but the nodes report their lost writes again.
+ * Each incident is also added to the time line, which is stored.
  */
 
 import type { Clock } from "../../../node/base/clock.ts";
@@ -12,14 +13,14 @@ import type { EventStep, Tally } from "../insight/core/event-log.ts";
 import type { Failover } from "./leadership.ts";
 
 const REPORTED_FOR_MS = 3600 * 1000;
-/** So many fit into the message of a condition. */
+/** The number of incidents that fit into the message of a condition. */
 const MAX_INCIDENTS = 10;
 const ELECTION = "Election";
 const BACKUP_GAP = "BackupGap";
-/** Each of these kinds has a limit of its own, so that it displaces no failover. */
+/** Each of these kinds has a separate limit, so that it cannot push a failover out of the list. */
 const MINOR_KINDS: ReadonlySet<string> = new Set([ELECTION, BACKUP_GAP]);
 const MAX_OF_MINOR_KIND = 3;
-/** The slots and tables of one failure are replaced within so long of each other. */
+/** Incidents within this time of each other count as one failure, and are merged into one event of the time line. */
 const BURST_MS = 10_000;
 
 export class Incidents {
@@ -34,7 +35,7 @@ export class Incidents {
     this.#onStep = onStep;
   }
 
-  /** The oldest comes first. */
+  /** The incidents of the last hour, oldest first. */
   get recent(): Incident[] {
     return this.#incidents.filter(({ atMs }) => this.#clock.wallMs() - atMs < REPORTED_FOR_MS);
   }
@@ -55,7 +56,7 @@ export class Incidents {
     });
   }
 
-  /** An election that is not known to follow a failure. */
+  /** Records an election that is not known to be caused by a failure. */
   noteElection(table: string, slots: number): void {
     this.#addNow(ELECTION, `${slots} slots of table ${table} held an election`);
     this.#onStep({ kind: ELECTION, ...burstOf(table, slots), text: (tally) => `${slotsOf(tally)} held an election` });
@@ -77,7 +78,7 @@ export class Incidents {
     this.#onStep({
       kind: "Failover",
       severity: "warning",
-      // The caller has words in place of a name for a node that it does not know.
+      // For an unknown node, the caller passes "a former node", which is not a valid node name.
       node: nodeNameSchema.safeParse(node).data,
       ...burstOf(table, slots),
       text: (tally) => `${slotsOf(tally)} elected new leaders in place of ${node}; no write was lost`,
@@ -107,7 +108,7 @@ export class Incidents {
       this.#onStep({ kind: "LostWrites", severity: "error", node: name, atMs, text });
   }
 
-  /** @param endMs when the table became restorable again. Every report repeats it. */
+  /** @param endMs when the table became restorable again. Every archiver report repeats the same gap. */
   noteBackupGap(endMs: number, what: string, table?: string): void {
     if (Math.abs(this.#clock.wallMs() - endMs) >= REPORTED_FOR_MS || !this.#add(BACKUP_GAP, endMs, what)) return;
     this.#onStep({
@@ -123,7 +124,7 @@ export class Incidents {
     this.#add(kind, Math.round(this.#clock.wallMs()), what);
   }
 
-  /** False where it is known already, or too old for a place. */
+  /** Adds an incident. Returns false if it is a duplicate, or if the list is full of newer incidents. */
   #add(kind: Incident["kind"], atMs: number, what: string): boolean {
     const text = `${new Date(atMs).toISOString()} ${what}`;
     if (this.#incidents.some((known) => known.text === text)) return false;

@@ -1,7 +1,7 @@
 /**
- * How long the slots that a node led were not served around its restart: from the last heartbeat in which it was ready to
- * the first in which it serves all of them again. As exact as heartbeats come, never too short by more than one.
- * In memory only: a pause in which another manager took over is not known. Times are monotonic milliseconds.
+ * Measures how long a node's slots were not served during its restart. The pause runs from the last heartbeat in which the node
+ * was ready to the first in which it serves all its slots again. The result is at most one heartbeat interval too short.
+ * In memory only, so a pause during which another manager took over is not measured. Times are monotonic milliseconds.
  */
 
 import type { LeadPause } from "../../../node/meta/api/manager-api.ts";
@@ -17,20 +17,23 @@ export class LeadPauses {
   readonly #open = new Map<NodeId, { readonly slots: number; readonly sinceMs: number }>();
   readonly #last = new Map<NodeId, LeadPause>();
 
-  /** A process of the node registered. @param slots what it leads. */
+  /**
+   * Called when a process of the node registers.
+   * @param start.slots how many slots the node leads.
+   */
   registered(node: NodeId, start: { readonly startId: string; readonly slots: number }): void {
     const ready = this.#ready.get(node);
-    // One that was not ready yet when it died again: its pause goes on.
+    // If the node died again before it became ready, the pause that is already open continues.
     if (ready === undefined || ready.startId === start.startId || this.#open.has(node)) return;
     if (start.slots > 0) this.#open.set(node, { slots: start.slots, sinceMs: ready.readyMs });
   }
 
-  /** Whether the next heartbeat may end a pause: only then it must be known what is served. */
+  /** Whether the node has an open pause. Only then does the caller need to check which slots the node serves. */
   isPaused(node: NodeId): boolean {
     return this.#open.has(node);
   }
 
-  /** The node was ready; where it was paused it serves all that it leads. The pause that ended, if one did. */
+  /** Called when the node is ready and, if it was paused, serves all its slots again. Returns the pause that this ends, if any. */
   served(
     node: NodeId,
     now: { readonly startId: string; readonly nowMs: number; readonly wallMs: number },

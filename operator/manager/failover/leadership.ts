@@ -1,6 +1,7 @@
 /**
- * Who leads the slots, as a leading manager decides it: gives the pure plans of leases, failover and hand-overs what they
- * need of time and memory, and runs them when there is news. All that must outlive this manager is in the metadata.
+ * Decides which nodes lead the slots. It supplies the time and in-memory state to the pure planners of leases, failovers and
+ * hand-overs, and runs them when the nodes' status changes.
+ * Everything that must outlive this leading manager is in the metadata.
  */
 
 import { present } from "../../../node/base/assert.ts";
@@ -45,7 +46,7 @@ export interface LeadershipDeps {
   readonly heartbeats: HeartbeatBook;
   readonly takePulse: TakePulse;
   readonly observed: Observations;
-  /** Whether this manager leads by its own clock. */
+  /** Whether this manager is still the leader, according to its own clock. */
   readonly isLeading: () => boolean;
   /** Whether a node knows a later topology than the metadata, and is about to send it. */
   readonly isOutdated: (state: ClusterState) => boolean;
@@ -56,25 +57,31 @@ export interface LeadershipDeps {
 export interface Failover {
   readonly node: TopologyNode;
   readonly slots: number;
-  /** The names of their tables. */
+  /** The names of the tables that the slots belong to. */
   readonly tables: readonly string[];
-  /** Entries that the node had reported and its successors lack. What it wrote after its last report is not known. */
+  /**
+   * How many log entries the node had reported that its successors lack.
+   * Writes after its last report are unknown, and not counted.
+   */
   readonly missingEntries: number;
 }
 
-/** How often a barred node is looked at. Looking never takes more than a fifth of the time. */
+/** The interval of failover checks while a node's lease is revoked. The checks never take more than a fifth of the manager's time. */
 const LOOK_MS = 20;
 const LOOK_SHARE = 5;
-/** A hand-over is given up when none at all was finished for so long. Its successor is then handed no share for a while. */
+/**
+ * A hand-over is cancelled when no hand-over in the cluster has finished for this long.
+ * Leader balancing then skips its successor for AFTER_FAILED_MS.
+ */
 const HAND_OVER_LIMIT_MS = 10_000;
 const AFTER_FAILED_MS = 60_000;
-/** For so long after its registration a node is replaced wherever a follower has all that it has. */
+/** For this long after a restarted node registers, its slots fail over to followers that have all of its entries. */
 const RESTART_MS = 1500;
 /** A failover that has waited longer than this for its lease voters is reported as blocked. */
 const USUAL_WAIT_MS = 1000;
 
 export class Leadership {
-  /** Failovers that people wait for. */
+  /** The manual failovers that are in progress. */
   readonly requested = new Set<Replacement>();
   readonly #deps: LeadershipDeps;
   readonly #detector: FailureDetector;
@@ -82,7 +89,7 @@ export class Leadership {
   readonly #electedMs: number;
   readonly #restartedMs = new Map<NodeId, number>();
   readonly #leftAloneUntilMs = new Map<ReplicaId, number>();
-  /** Successors whose hand-overs were given up. */
+  /** The successors of hand-overs that timed out, and until when they are skipped. */
   readonly #failedUntilMs = new Map<ReplicaId, number>();
   readonly #markedMs = new WeakMap<SlotAssignment, number>();
   #finishedMs = Number.NEGATIVE_INFINITY;
@@ -124,7 +131,7 @@ export class Leadership {
     };
   }
 
-  /** Says of a retired node whether it can hold no lease any more. */
+  /** Returns a function that says whether a retired node can no longer hold a lease. */
   fencesOf(state: ClusterState): (node: NodeId) => boolean {
     const known = new Map<NodeId, boolean>();
     return (node) => {
@@ -133,7 +140,7 @@ export class Leadership {
     };
   }
 
-  /** For how long the node gets a lease, ms. */
+  /** Answers a node's request for a lease vote. Returns the vote's duration in ms, or 0 if it is refused. */
   grant(state: ClusterState, { nodeId, startId, epoch }: GrantRequest): number {
     const { heartbeats, clock, isLeading } = this.#deps;
     const isMember = state.nodes.get(nodeId)?.startId === startId && !isRetired(state, nodeId);
@@ -149,11 +156,14 @@ export class Leadership {
     if (replicas.some(([, , , state]) => state === REPLICA_IN_SYNC)) return;
     this.#restartedMs.set(nodeId, this.#deps.clock.monotonicMs());
     await this.#look();
-    // A node that is not barred now begins to serve.
+    // If its lease has not been revoked by now, the node starts to serve, and needs no failover.
     if (!isBarred(this.#deps.executor.state?.settings.leases, nodeId)) this.#restartedMs.delete(nodeId);
   }
 
-  /** The steps that can wait for the session's next plan. @param isSettled all nodes that live have been heard. */
+  /**
+   * Plans the changes of leases and the hand-overs, which can wait for the session's regular planning pass.
+   * @param isSettled whether all live nodes have reported.
+   */
   plan(before: ClusterState, isSettled: boolean): ClusterState {
     if (before.settings.featureLevel < FAILOVER_LEVEL || this.#deps.isOutdated(before)) return before;
     this.#isSettled = isSettled;
@@ -176,12 +186,12 @@ export class Leadership {
     return spreadLeaders(loaded, { isLeftAlone, guard: this.#loadSpread.guardOf(loaded) }, view);
   }
 
-  /** For so long, the spreads by number and by load neither take the replica's slot nor give it one. */
+  /** Excludes the replica from leader balancing, both by slot count and by load, for `durationMs`. */
   leaveAlone(replica: ReplicaId, durationMs: number): void {
     this.#leftAloneUntilMs.set(replica, this.#deps.clock.monotonicMs() + durationMs);
   }
 
-  /** Hand-overs are getting on, so those that wait for their turn are not overdue. */
+  /** Records a finished hand-over. This restarts the timeout of the hand-overs that are still queued. */
   noteHandedOver(): void {
     this.#finishedMs = this.#deps.clock.monotonicMs();
   }
@@ -191,7 +201,7 @@ export class Leadership {
     return this.#deps.executor.mutateUrgently((state) => finishHandOvers(state, request, this.viewOf(state)));
   }
 
-  /** The slots that wait for a node that is down, and what to do. */
+  /** The findings for slots that wait for a node that is down. */
   findings(state: ClusterState): Finding[] {
     const view = this.viewOf(state);
     return [...this.#explainFailed(state, view), ...(this.#isSettled ? explainWaitingLeaders(state, view) : [])];
@@ -217,13 +227,13 @@ export class Leadership {
     });
   }
 
-  /** There is news of nodes that are absent or barred. */
+  /** Schedules a failover check. Called when there is an update about a node that is unreachable or whose lease is revoked. */
   lookSoon(afterMs = 0): void {
     if (this.#isClosed) return;
     const { clock } = this.#deps;
     this.#timer ??= clock.after(Math.max(afterMs, this.#nextLookMs - clock.monotonicMs()), () => {
       this.#timer = undefined;
-      // The session's own plan meets the same faults of the store, and deals with them.
+      // Only log the error. The session's regular planning pass hits the same store errors, and handles them.
       this.#look().catch((error) => this.#deps.logger.debug({ error: messageOf(error) }, "a failover has to wait"));
     });
   }

@@ -1,4 +1,7 @@
-/** Asks a node's HTTP port whether its process runs. The answer can hasten or put off a failover, but never allows one. */
+/**
+ * The liveness probe, which asks a node's HTTP port whether its process is running.
+ * The result can speed up or delay a failover, but never justifies one by itself.
+ */
 
 import type { z } from "zod";
 import { decodeJson } from "../../../node/base/decode.ts";
@@ -7,14 +10,17 @@ import type { HttpClient } from "../../../node/base/network/http-client.ts";
 import { pulseSchema } from "../../../node/meta/api/leadership-api.ts";
 import type { TopologyNode } from "../../../node/meta/topology/topology.ts";
 
-/** `gone`: nothing listens there, or not this node. `silent`: no answer in time. `busy`: it is in a long turn. */
+/**
+ * The result of a liveness probe. `gone`: this node does not listen on the port. `silent`: the probe timed out.
+ * `busy`: the node's event loop is blocked.
+ */
 export type Pulse = "gone" | "silent" | "busy" | "running";
 export type TakePulse = (node: TopologyNode) => Promise<Pulse>;
 export type Stall = Omit<z.infer<typeof pulseSchema>, "node">;
 export type FindStall = (node: TopologyNode) => Promise<Stall | undefined>;
 
 const TIMEOUT_MS = 400;
-/** A turn of this length explains missed heartbeats. One above the limit counts as a node that hangs. */
+/** An event loop that is blocked this long explains missed heartbeats. Beyond BUSY_LIMIT_MS, the node counts as hung. */
 const BUSY_FROM_MS = 300;
 const BUSY_LIMIT_MS = 30_000;
 
@@ -24,7 +30,10 @@ export async function takePulse(http: HttpClient, node: TopologyNode): Promise<P
   return reply.busyMs >= BUSY_FROM_MS && reply.busyMs < BUSY_LIMIT_MS ? "busy" : "running";
 }
 
-/** Undefined unless the node answers that it is blocked, for however long. It never rejects. */
+/**
+ * Returns the node's report that its event loop is blocked, even beyond BUSY_LIMIT_MS. Undefined for any other result.
+ * Never rejects.
+ */
 export async function findStall(http: HttpClient, node: TopologyNode): Promise<Stall | undefined> {
   const reply = await probe(http, node);
   return typeof reply === "string" || reply.busyMs < BUSY_FROM_MS ? undefined : reply;

@@ -6,7 +6,7 @@ import { LOSS_WINDOW_MS, type ReplicaHistory } from "./core/loss-window.ts";
 
 class History implements ReplicaHistory {
   syncedTerm = 0;
-  /** Each change of the index within the window and the last one before it, oldest first. */
+  /** The changes of the log index within LOSS_WINDOW_MS, plus the last change before that, oldest first. */
   readonly #changes: { readonly atMs: number; readonly index: number }[] = [];
 
   record([, term, index, state]: ReplicaPosition, nowMs: number): void {
@@ -23,12 +23,12 @@ class History implements ReplicaHistory {
 export class ReplicaHistories {
   readonly #byNode = new Map<NodeId, Map<ReplicaId, History>>();
 
-  /** The node has restarted, so its logs may have changed. */
+  /** Drops the histories of a node that has restarted, because its logs may have changed. */
   forget(node: NodeId): void {
     this.#byNode.delete(node);
   }
 
-  /** @param report.isFull the node holds no other replicas. */
+  /** @param report.isFull whether the report lists all of the node's replicas. */
   record(node: NodeId, report: { positions: readonly ReplicaPosition[]; isFull: boolean }, nowMs: number): void {
     const known = this.#byNode.get(node);
     const histories = report.isFull || known === undefined ? new Map<ReplicaId, History>() : known;

@@ -1,7 +1,7 @@
 /**
- * Nodes that returned with less data than they had: a volume restored from a snapshot, writes that were not synced, or a
- * disk with errors. Only slots without another replica lose anything. They are reported for an hour.
- * This is kept in memory, so a manager that was elected after the node's last heartbeat does not know it.
+ * Tracks nodes that came back with less data than they had, because of a volume restored from a snapshot, unsynced writes, or
+ * disk errors. Only slots without another replica lose data. Such nodes are reported for an hour.
+ * In memory only, so a manager that was elected after the node's last heartbeat cannot detect the loss.
  */
 
 import type { Finding } from "../../../node/meta/api/findings-api.ts";
@@ -11,31 +11,37 @@ import type { TopologyNode } from "../../../node/meta/topology/topology.ts";
 import { makeFinding } from "../../diagnosis/finding.ts";
 import { type ClusterState, isRetired, type Observations } from "../core/cluster-state.ts";
 
-/** The log keeps it for longer. */
+/** How long the status shows the finding. After that, it is only in the manager's log. */
 const REPORTED_FOR_MS = 3600 * 1000;
 
 interface Setback {
   readonly name: string;
-  /** Slots by table. */
+  /** The number of slots that lost data, by table. */
   readonly tables: ReadonlyMap<TableId, number>;
   readonly untilMs: number;
 }
 
 interface Damage {
   readonly finding: Finding;
-  /** The node, if it was not replaced. Its remedy is out of date once it is retired. */
+  /**
+   * The node's id, if its replacement was refused. The finding is dropped once that node is retired, because the remedy no longer
+   * applies.
+   */
   readonly refused: NodeId | undefined;
   readonly untilMs: number;
 }
 
 export class Setbacks {
   readonly #setbacks = new Map<NodeId, Setback>();
-  /** By the node's name: its id changes when it is replaced. */
+  /** Damage reports by node name, because a node's id changes when it is replaced. */
   readonly #damages = new Map<string, Damage>();
-  /** Members that said so and were not replaced. They may serve: what can be read. */
+  /** Members that reported damaged data and were not replaced. They may still serve the data that they can read. */
   readonly #damaged = new Set<NodeId>();
 
-  /** A node says that its data are damaged and asks to be replaced. @param refusal why it was not; undefined: it was. */
+  /**
+   * Records that a node has reported damaged data and asked to be replaced.
+   * @param what.refusal why the replacement was refused. Undefined if the node was replaced.
+   */
   noteDamage(
     { id, name }: Pick<TopologyNode, "id" | "name">,
     what: { readonly damage: string; readonly refusal?: string; readonly nowMs: number },
@@ -57,8 +63,8 @@ export class Setbacks {
   }
 
   /**
-   * What is observed, without nodes whose data are damaged, too: after a power cut several may be, and none of them is
-   * the whole copy for which another one's data may go.
+   * Returns `observed`, but with damaged nodes counted as down. A power cut can damage several nodes, and a damaged copy must not
+   * justify discarding another node's data.
    */
   withoutDamaged(observed: Observations): Observations {
     return {
@@ -69,8 +75,8 @@ export class Setbacks {
   }
 
   /**
-   * Compares what a node has at its start with what it said last. Called before that is forgotten.
-   * @returns the slots that nobody else has and that went back, by table.
+   * Compares the log positions of a registering node with its last heartbeat. Call this before that heartbeat is discarded.
+   * @returns for each table, how many slots without another replica have lost entries.
    */
   compare(
     state: ClusterState,

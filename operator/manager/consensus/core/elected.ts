@@ -29,7 +29,7 @@ export function recordElections(before: ClusterState, observed: Observations): C
   return state;
 }
 
-/** The voter that was elected last, if that is news. */
+/** The most recently elected voter, or undefined if the metadata already records that election. */
 function findWinner(
   slot: SlotAssignment,
   isMember: (node: NodeId) => boolean,

@@ -1,6 +1,7 @@
 /**
- * The step by which a person replaces the lost majority of a consistent table's slots. Pure.
- * The manager never takes it by itself: the survivors may lack acknowledged writes, and the others may still be running.
+ * Replaces the lost majority of a consistent table's slots, at a user's request. Pure.
+ * The manager never does this automatically: the survivors may lack acknowledged writes, and the missing voters may still be
+ * running.
  */
 
 import { REPLICA_COPYING } from "../../../../node/meta/api/manager-api.ts";
@@ -14,7 +15,10 @@ import { changeGroups, commonNodes, type Group, replicaOn } from "../../core/tog
 import { hasElected } from "./elected.ts";
 import { canVote, isIntact, lacksMajority, TERM_LEAP } from "./majorities.ts";
 
-/** Whether the slot's first election waits for the promise of a former leader that is down, or was restored. */
+/**
+ * Whether the slot's first election is blocked because its former leader, whose vote it needs, is down or was restored from an
+ * old volume.
+ */
 export function awaitsFormerLeader(slot: SlotAssignment, observed: Observations): boolean {
   const leader = slot.replicas[slot.leader];
   if (slot.consensus !== "joining" || leader === undefined || hasElected(slot, observed)) return false;
@@ -26,9 +30,10 @@ export function cannotElect(slot: SlotAssignment, observed: Observations): boole
 }
 
 /**
- * Makes the survivors the only voters of those of the slots that cannot elect a leader. Other replicas become learners or go.
- * @param request.slots all of a table that leads together, or none of it.
- * @param request.to the first candidate. Slots of which that node is no survivor are left alone.
+ * In each slot that cannot elect a leader, makes the surviving replicas the only voters.
+ * Other replicas become learners or are removed.
+ * @param request.slots must include either all slots of a `Together` table or none.
+ * @param request.to the first candidate for leader. A slot is skipped if this node is not among its survivors.
  */
 export function replaceMajorities(
   state: ClusterState,
@@ -55,11 +60,14 @@ export function leapTerm(slots: readonly PlacedSlot[], observed: Observations): 
   return slots.reduce((most, { slot }) => Math.max(most, slot.term, highestTerm(slot, observed)), 0) + TERM_LEAP;
 }
 
-/** The intact voters, the one that has most first. Without any, the best of the learners and restored replicas. */
+/**
+ * The nodes of the intact voters, longest log first. If there are none, the node of the learner or restored replica with the
+ * longest log.
+ */
 function listSurvivors(group: Group, observed: Observations): NodeId[] {
   const isHeard = ({ id, node }: Replica) =>
     observed.isAlive(node) && (observed.positionOf(id)?.state ?? REPLICA_COPYING) !== REPLICA_COPYING;
-  // A reported term is the highest promise, and says nothing about the log.
+  // Rank by log index only. A replica reports the highest term that it has promised, which says nothing about its log.
   const indexOf = (node: NodeId) =>
     group
       .flatMap(({ slot }) => replicaOn(slot, node) ?? [])

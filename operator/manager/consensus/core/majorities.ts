@@ -1,4 +1,4 @@
-/** Whether the slots of consistent tables have their majorities and elected leaders, as far as the manager hears. Pure. */
+/** Whether the slots of consistent tables have a majority and an elected leader, according to the nodes' heartbeats. Pure. */
 
 import { REPLICA_IN_SYNC } from "../../../../node/meta/api/manager-api.ts";
 import type { NodeId, TableId } from "../../../../node/meta/ids.ts";
@@ -6,10 +6,10 @@ import type { Consensus, Replica, SlotAssignment } from "../../../../node/meta/t
 import { MIN_TERM_LEAP, majorityOf, votersOf } from "../../../../node/meta/topology/voters.ts";
 import type { ClusterState, Observations } from "../../core/cluster-state.ts";
 
-/** Added to a term that the manager assigns, so that it is above any that nodes have reached without being heard. */
+/** Added to a term that the manager assigns, so that the result exceeds any term that nodes have reached but not reported. */
 export const TERM_LEAP = 2 * MIN_TERM_LEAP;
 
-/** Undefined while the table is asynchronous, or not placed. */
+/** The table's consensus phase. Undefined while the table is asynchronous, or not placed. */
 export function consensusOf({ assignments }: ClusterState, table: TableId): Consensus | undefined {
   return assignments.get(table)?.[0]?.consensus;
 }
@@ -18,17 +18,17 @@ export function listMarkedTables({ assignments }: ClusterState): [TableId, reado
   return [...assignments].filter(([, slots]) => slots[0]?.consensus !== undefined);
 }
 
-/** Whether the replica's node is alive, and has not forgotten its promises. */
+/** Whether the replica's node is alive and the replica is not suspect. A suspect replica may have lost the record of its votes. */
 export function isIntact(replica: Replica, observed: Observations): boolean {
   return observed.isAlive(replica.node) && observed.isSuspect?.(replica) !== true;
 }
 
-/** A restored voter abstains, unless a person has accepted the loss. */
+/** Whether the voter can vote now. A voter that was restored from an old volume abstains, unless a user has accepted data loss. */
 export function canVote(slot: SlotAssignment, voter: Replica, observed: Observations): boolean {
   return slot.acceptsLoss ? observed.isAlive(voter.node) : isIntact(voter, observed);
 }
 
-/** Whether the replica is intact, and leads or follows the leader's tail in the recorded term. */
+/** Whether the replica is intact, and is the leader or an in-sync follower in the recorded term. */
 export function isCurrent(slot: SlotAssignment, replica: Replica, observed: Observations): boolean {
   const position = observed.positionOf(replica.id);
   return isIntact(replica, observed) && position?.state === REPLICA_IN_SYNC && position.term === slot.term;
@@ -47,7 +47,10 @@ export function isMajority(slot: SlotAssignment, counts: (voter: Replica) => boo
   return voters.filter(counts).length >= majorityOf(voters.length);
 }
 
-/** A leader that serves has its majority, also of voters that the manager does not hear. */
+/**
+ * Whether too few of the slot's voters can vote. An elected leader proves a majority, even if the manager gets no heartbeats from
+ * those voters.
+ */
 export function lacksMajority(slot: SlotAssignment, observed: Observations): boolean {
   if (slot.consensus === undefined || hasElectedLeader(slot, observed)) return false;
   return !isMajority(slot, (voter) => canVote(slot, voter, observed));

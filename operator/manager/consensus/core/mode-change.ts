@@ -1,5 +1,6 @@
 /**
- * Takes a table from the mode that it has to the one that its spec asks for (docs/formats/metadata.md, "Changing the mode"). Pure.
+ * Changes a table's consistency mode, step by step, to the mode in its spec (docs/formats/metadata.md, "Changing the mode").
+ * Pure.
  *
  *   asynchronous → joining → on → leaving → asynchronous, and leaving → on
  *
@@ -27,14 +28,17 @@ import { hasElected } from "./elected.ts";
 import { consensusOf, hasElectedLeader, isCurrent, TERM_LEAP } from "./majorities.ts";
 import type { Ages, VoterGate } from "./voter-gate.ts";
 
-/** Voters promise nothing while their table is leaving, so an attempt that takes longer is given up. */
+/**
+ * The timeout of the `leaving` phase, after which the table returns to `on`.
+ * It is needed because voters do not vote in that phase.
+ */
 export const LEAVING_LIMIT_MS = 10_000;
 
 export interface ModeContext {
   readonly view: FailoverView;
   readonly gate: VoterGate;
   readonly ages: Ages;
-  /** Whether a retired node can hold no lease any more. */
+  /** Whether a retired node can no longer hold a lease. */
   readonly isFenced: (node: NodeId) => boolean;
 }
 
@@ -54,7 +58,7 @@ export function planModes(before: ClusterState, context: ModeContext): ClusterSt
   return state;
 }
 
-/** Undefined: the table waits. */
+/** The table's slots after the next step of its mode change, or undefined if the table must wait. */
 function step(state: ClusterState, record: TableRecord, context: ModeContext): Slots | undefined {
   const { view, gate, ages, isFenced } = context;
   const { id: table, consistency } = record.table;
@@ -69,7 +73,8 @@ function step(state: ClusterState, record: TableRecord, context: ModeContext): S
   const isBlocked = findModeBlocker(state, record, observed) !== undefined;
   if (consensus === undefined) return isBlocked ? undefined : join(slots, view);
   const { markEpoch = Number.POSITIVE_INFINITY, markMs = view.nowMs } = ages.get(table) ?? {};
-  // Before the table leaves, this keeps a node that cannot write its topology from causing attempt after attempt.
+  // Every voter must have the current phase on disk. Checking this before `leaving` too prevents endless attempts when a node
+  // cannot write its topology.
   const isMarkKept = slots.every((slot) => votersOf(slot).every((voter) => gate.hasKept(voter, markEpoch)));
   if (consensus === "on") {
     const isSettled = slots.every((slot, index) => gate.isSettled({ table, index, slot }));
@@ -85,7 +90,10 @@ function marked(slots: Slots, consensus: Consensus): Slots {
   return slots.map((slot) => ({ ...slot, consensus }));
 }
 
-/** All slots get one term, since those that lead together share their elections from now on. */
+/**
+ * Starts the `joining` phase. All slots get the same term, because the slots of a `Together` table share their elections from now
+ * on.
+ */
 function join(slots: Slots, observed: Observations): Slots {
   const term = slots.reduce((most, slot) => Math.max(most, slot.term, highestTerm(slot, observed)), 0) + TERM_LEAP;
   return slots.map((slot) => ({ ...slot, term, consensus: "joining" }));
@@ -98,7 +106,7 @@ function isUnchallenged(slot: SlotAssignment, observed: Observations): boolean {
   return hasElectedLeader(slot, observed) && votersOf(slot).every(isLoyal);
 }
 
-/** What an asynchronous table waits for before it joins, or a consistent one before it leaves; for people. */
+/** Describes, for the user, the condition that a table waits for before it can start to change its consistency mode. */
 export function findModeBlocker(state: ClusterState, record: TableRecord, observed: Observations): string | undefined {
   const { id, leaders } = record.table;
   const slots = state.assignments.get(id) ?? [];

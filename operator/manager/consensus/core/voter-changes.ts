@@ -1,7 +1,8 @@
 /**
- * The changes of voters that consistent tables need besides moves. Pure.
- * A group gets the first one that the gate allows: a retired voter goes, a restored one becomes a learner, or a learner votes.
- * Voters that cannot vote go first, because a new voter beside them would raise the majority.
+ * Plans the voter changes of consistent tables, other than moves. Pure.
+ * Each consensus group gets the first of these changes that the `VoterGate` allows: remove a retired voter, demote a restored
+ * voter to a learner, or promote a learner.
+ * Voters that cannot vote are removed first, because adding a voter while they remain would raise the required majority.
  */
 
 import type { NodeId } from "../../../../node/meta/ids.ts";

@@ -1,14 +1,14 @@
 /**
- * When the voters of a consistent table may change (docs/formats/metadata.md, "Changing the voters"). Pure.
- * Plans ask the gate, and the executor passes every change through `enforce`, so a plan that forgets to ask does no harm.
+ * Decides when the voters of a consistent table may change (docs/formats/metadata.md, "Changing the voters"). Pure.
+ * Planners ask the gate, and the executor passes every change through `enforce`, so a planner that forgets to ask does no harm.
  *
  * Invariants
- * 1. An epoch adds or removes at most one voter of a slot, so any majorities of two consecutive sets overlap.
- * 2. It does so only after the leader has established the present voters, so no two sets in use are further apart.
+ * 1. An epoch adds or removes at most one voter of a slot, so any majorities of two consecutive voter sets overlap.
+ * 2. Voters change only after the leader has established the current set, so sets in use differ by at most one voter.
  * 3. The leader stays a voter, and a majority of the new voters is in sync.
- * 4. All slots of a table have the same mark, and lose it only from `leaving`.
- * 5. The slots of a table that leads together have their voters on the same nodes.
- * A loss that a person has accepted is exempt from the first three.
+ * 4. All slots of a table have the same `consensus` phase, which is cleared only from `leaving`.
+ * 5. The slots of a `Together` table have their voters on the same nodes.
+ * A change for which a user has accepted data loss is exempt from the first three.
  */
 
 import { REPLICA_SETTLED } from "../../../../node/meta/api/manager-api.ts";
@@ -22,20 +22,20 @@ import type { FailoverView } from "../../failover/core/failover.ts";
 import { isUnknownEpoch } from "../../recovery/core/adopt-topology.ts";
 import { isCurrent, isMajority, listMarkedTables, TERM_LEAP } from "./majorities.ts";
 
-/** Since when a table has had its mark and its voters. A manager that was just elected takes the epoch that it finds. */
+/** When a table's consensus phase (its mark) and its voters last changed. A newly elected manager assumes the current epoch. */
 export interface TableAges {
   readonly slots: readonly SlotAssignment[];
   readonly consensus: Consensus | undefined;
   readonly markEpoch: number;
-  /** Monotonic. */
+  /** When the consensus phase last changed, on the monotonic clock. */
   readonly markMs: number;
-  /** By slot number. */
+  /** The epoch in which each slot's voters last changed, by slot number. */
   readonly voterEpochs: readonly number[];
 }
 
 export type Ages = ReadonlyMap<TableId, TableAges>;
 
-/** @param state the next one that was committed or read. */
+/** @param state the state that was just committed or read. */
 export function trackAges(ages: Ages, state: ClusterState, nowMs: number): Ages {
   return new Map(
     listMarkedTables(state).map(([table, slots]) => {
@@ -52,7 +52,7 @@ export function trackAges(ages: Ages, state: ClusterState, nowMs: number): Ages 
   );
 }
 
-/** The replicas that vote in only one of the two. */
+/** The replicas that are voters in only one of the two assignments. */
 function diffVoters(a: SlotAssignment, b: SlotAssignment): Replica[] {
   if (a.replicas === b.replicas) return [];
   const without = (these: readonly Replica[], those: readonly Replica[]) =>
@@ -72,7 +72,10 @@ export class VoterGate {
     this.#view = view;
   }
 
-  /** Whether the next epoch may have the slot like this. It is compared with the committed one, whatever plans did between. */
+  /**
+   * Whether the next epoch may contain this assignment of the slot. It is compared with the committed assignment, not with the
+   * output of earlier planners.
+   */
   allows({ table, index, slot }: PlacedSlot): boolean {
     const before = this.#committed.assignments.get(table)?.[index];
     if (before?.consensus === undefined || before === slot) return true;
@@ -93,13 +96,16 @@ export class VoterGate {
     return this.#view.positionOf(leader.id)?.elected === REPLICA_SETTLED && this.hasKept(leader, sinceEpoch);
   }
 
-  /** Whether the replica's node has that epoch or a later one on disk. An epoch of lost history proves nothing. */
+  /**
+   * Whether the replica's node has `epoch` or a later topology on disk.
+   * An epoch from a history that the metadata has lost does not count.
+   */
   hasKept({ node }: Replica, epoch: number): boolean {
     const keptEpoch = this.#view.reportOf(node)?.keptEpoch ?? 0;
     return keptEpoch >= epoch && !isUnknownEpoch(this.#committed, keptEpoch);
   }
 
-  /** `next`, but each table whose change breaks a rule keeps its committed slots. */
+  /** Returns `next`, with the slots of each table whose change breaks an invariant reverted to their committed state. */
   enforce(next: ClusterState): { readonly state: ClusterState; readonly refused: readonly TableId[] } {
     let state = next;
     const refused: TableId[] = [];

@@ -20,8 +20,9 @@ export interface CompletenessView extends NodeReports {
 }
 
 /**
- * The leader and `minInSync` followers have each acknowledged write, so one of them must be among those that are heard.
- * Learners and suspect replicas do not count.
+ * Whether the replicas in `heard` are certain to hold every acknowledged write.
+ * Each such write is on the leader and `minInSync` followers, so at most `minInSync` replicas may be missing.
+ * Learners and suspect replicas count as missing.
  */
 export function hearsEnough(
   slot: SlotAssignment,
@@ -35,7 +36,7 @@ export function hearsEnough(
 
 interface Witnesses {
   readonly view: CompletenessView;
-  /** Whether a node's replicas can be counted on. */
+  /** Whether the node is available, so that its replicas count. */
   readonly isPresent: (node: NodeId) => boolean;
 }
 
@@ -55,7 +56,7 @@ export function findCompleteFollowers(
     if (replica.isLearner || isSuspect(replica, view)) return false;
     const report = view.reportOf(replica.node);
     const record = report?.stopRecords?.get(leader);
-    // A process that has registered since may have served.
+    // The stop record must come from the leader's latest process, because a later process may have accepted more writes.
     const isCurrent = record?.startId === state.nodes.get(leader)?.startId;
     if (isCurrent && record?.replicas.has(replica.id)) return true;
     return minInSync > 0 && report?.intactReplicas?.has(replica.id) === true;
@@ -63,8 +64,9 @@ export function findCompleteFollowers(
 }
 
 /**
- * Gives a function that says whether a slot's leader can be retired. Its successor is then chosen by positions alone, so where
- * slots lead together, no follower may hold a part of a transaction.
+ * Returns a function that says whether a slot's leader can be retired without data loss.
+ * A retired leader's successor is chosen by log position alone. In a `Together` table, all followers must therefore be complete,
+ * so that none holds a partial transaction.
  */
 export function judgeCover(state: ClusterState, witnesses: Witnesses): (placed: PlacedSlot) => boolean {
   return (placed) => {

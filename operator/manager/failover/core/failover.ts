@@ -1,9 +1,11 @@
 /**
- * Takes slots from a leader without its help: bar it → wait until it is fenced → promote followers → lift the bar. Pure.
- * Each call takes one step from what is stored, so the next manager goes on where this one stopped.
- * Invariants: only a fenced node is replaced; a node is barred only if some slot gains a leader by it; a replica in the middle
- * of a copy never leads; slots that lead together get one successor, or none.
- * A slot that is becoming consistent fails over by the same rules until its first election, which then needs the successor's promise.
+ * Plans a failover: revoke the leader's lease (bar it) → wait until it is fenced → promote followers → allow it a lease again.
+ * Pure.
+ * Each call takes one step from the stored state, so a new manager can continue the failover.
+ * Invariants: only a fenced node is replaced. A lease is revoked only if some slot can get a new leader.
+ * A replica that is receiving a snapshot never leads. The slots of a `Together` table get the same successor, or none.
+ * A slot that is becoming consistent fails over by the same rules until its first election, which then needs the successor's
+ * vote.
  */
 
 import { REPLICA_COPYING, REPLICA_IN_SYNC, REPLICA_ORPHANED } from "../../../../node/meta/api/manager-api.ts";
@@ -29,25 +31,25 @@ import { findCompleteFollowers, hearsEnough } from "./complete-followers.ts";
 import { canBeFenced, isFenced, isUnawareOfLeases, type NodeReports, promiseOf, withBar } from "./leases.ts";
 import { type LossView, LossWindow } from "./loss-window.ts";
 
-/** A node that is to be replaced. */
+/** A request to fail over the slots that a node leads. */
 export interface Replacement {
   readonly node: NodeId;
-  /** A person accepts a successor that may lack acknowledged writes, and vouches that silent nodes have ended. */
+  /** The user accepts a successor that may lack acknowledged writes, and confirms that the unreachable nodes have stopped. */
   readonly acceptsLoss?: boolean;
-  /** Nothing is wrong with the node but that it has just started. */
+  /** The node is healthy, and is failed over only because it has just restarted. */
   readonly isRestarted?: boolean;
-  /** Absent: any follower's node. */
+  /** The node that should take over. If absent, any follower may. */
   readonly to?: NodeId | undefined;
-  /** Absent: all that it leads. */
+  /** Limits the failover to one slot. If absent, it covers all slots that the node leads. */
   readonly only?: { readonly table: TableId; readonly index: number } | undefined;
 }
 
 export interface FailoverView extends NodeReports {
-  /** Whether most nodes have lost it. */
+  /** Whether most nodes have lost contact with the node. */
   isAbsent(node: NodeId): boolean;
 }
 
-/** The next step for each node that is barred or is to be replaced. */
+/** Takes the next failover step for each node that is in `replacements` or whose lease is revoked. */
 export function planFailover(before: ClusterState, replacements: readonly Replacement[], view: LossView): ClusterState {
   let state = before;
   for (const node of before.nodes.keys()) {
@@ -59,7 +61,7 @@ export function planFailover(before: ClusterState, replacements: readonly Replac
   return state;
 }
 
-/** Undefined where nothing can be gained. */
+/** Takes the next step of one node's failover. Returns undefined if no slot can get a new leader. */
 function replace(state: ClusterState, replacement: Replacement, view: LossView): ClusterState | undefined {
   const { node, acceptsLoss = false } = replacement;
   const fencing = { node, isVouched: acceptsLoss };
@@ -86,8 +88,9 @@ function slotsToFailOver(state: ClusterState, replacement: Replacement, view: Fa
 }
 
 /**
- * The slots whose first election waits for the node. A node that has restarted takes part in it by itself, unless it was restored.
- * An accepted loss replaces the majority instead (lost-majority.ts).
+ * The slots whose first election is waiting for the node. A restarted node joins that election without a failover, unless it was
+ * restored from an old volume.
+ * If the user accepts data loss, the list is empty, because lost-majority.ts replaces the majority instead.
  */
 function listUnelected(state: ClusterState, replacement: Replacement, view: FailoverView): PlacedSlot[] {
   const { node, acceptsLoss, isRestarted } = replacement;
@@ -107,7 +110,10 @@ export function canReplaceFormerLeader(state: ClusterState, replacement: Replace
   return slots.some((placed) => choice.eligible(placed).length > 0);
 }
 
-/** The slots of a retired node have no leader, and still name its replica. Consistent tables replace their leaders themselves. */
+/**
+ * The asynchronous slots that the failover covers. Consistent tables elect new leaders themselves.
+ * A retired node's slots have no leader, and are recognized by the node's replica, which they still list.
+ */
 export function slotsToReplace(state: ClusterState, replacement: Replacement): PlacedSlot[] {
   const isIts = (slot: SlotAssignment) =>
     slot.consensus === undefined && formerLeaderOf(state, slot) === replacement.node;
@@ -116,14 +122,15 @@ export function slotsToReplace(state: ClusterState, replacement: Replacement): P
   );
 }
 
-/** One slot of a table that leads together stands for all. */
+/** Whether the failover request covers this slot. A request for one slot of a `Together` table covers all of the table's slots. */
 export function isMeant(state: ClusterState, { only }: Replacement, { table, index }: PlacedSlot): boolean {
   return only === undefined || (only.table === table && (only.index === index || wantsTogether(state, table)));
 }
 
 /**
- * Transactions run as soon as the replicas that count are on the same nodes, while single slots may still be moving. So the slots
- * of a table that leads together are one group wherever a follower has them all.
+ * Groups the slots that must get the same successor. All slots of a `Together` table form one group if some follower holds them
+ * all.
+ * This applies even while single slots are still moving, because transactions across slots may already be running then.
  */
 function groupsToReplace(state: ClusterState, replacement: Replacement, view: FailoverView): Group[] {
   const followersOf = ({ slot }: PlacedSlot) =>
@@ -193,10 +200,14 @@ function explainBar(state: ClusterState, node: NodeId, view: FailoverView): Fail
   };
 }
 
-/** Whether a node that does not reach the manager has a slot that nobody leads: it never heard of it, or has stepped down. */
+/**
+ * Whether the node is cut off from the manager and does not lead a slot that is assigned to it.
+ * Either the node never learned of the assignment, or it has stepped down.
+ */
 export function isStranding(state: ClusterState, node: NodeId, view: FailoverView): boolean {
   if (view.isAlive(node)) return false;
-  // The followers of a joining slot have left a leader that may not know it yet, and that still serves.
+  // Check only asynchronous slots. In a `joining` slot, the followers have left the leader, which may not know that yet and still
+  // serve.
   const slots = slotsAssignedTo(state, node).filter(({ slot }) => slot.consensus === undefined);
   return slots.some(({ slot }) =>
     slot.replicas.every((replica) => {
@@ -212,7 +223,7 @@ class SuccessorChoice {
   readonly #state: ClusterState;
   readonly #replacement: Replacement;
   readonly #view: LossView;
-  /** Members that are alive and that the others reach. */
+  /** The live members that their peers can reach. */
   readonly #present: ReadonlySet<NodeId>;
   readonly #window: LossWindow;
   readonly #chosenCounts = new Map<NodeId, number>();
@@ -240,7 +251,7 @@ class SuccessorChoice {
 
   #addGroup(slots: Group): void {
     const group = { slots, nodes: commonNodes(slots, (placed) => this.#fitting(placed)) };
-    // Where no node has all the slots, a person who accepts a loss gets each of them back by itself.
+    // If no follower has all slots of the group and the user accepts data loss, each slot gets its own successor.
     const isSplit = group.nodes.length === 0 && slots.length > 1 && this.#replacement.acceptsLoss;
     for (const placed of slots) {
       if (isSplit) this.#addGroup([placed]);
@@ -255,13 +266,15 @@ class SuccessorChoice {
     const heard = slot.replicas.filter(isHeard);
     const wanted = heard.filter(({ node }) => to === undefined || node === to);
     if (acceptsLoss) return wanted;
-    // A slot with one replica waits for its leader and loses nothing. A move must not change that.
+    // A table with one replica never fails over automatically, and so loses no writes.
+    // The temporary second replica of a move must not change that.
     if (slot.move !== undefined && this.#state.tables.get(table)?.table.replicas === 1) return [];
     const minInSync = this.#state.tables.get(table)?.table.minInSyncReplicas ?? 0;
     if (!hearsEnough(slot, { heard, minInSync }, this.#view)) return [];
     const isPresent = (node: NodeId) => this.#present.has(node);
     const complete = findCompleteFollowers(this.#state, { table, slot }, { view: this.#view, isPresent });
-    // In a fill, followers lag by a whole snapshot. Nobody reads the table yet, and the archive has all that they lack.
+    // While a standby is filling, followers lag by a whole snapshot. They may still take over: nobody reads the table yet, and
+    // the archive has the missing data.
     const isFilling = this.#state.tables.get(table)?.table.standby === "filling";
     return wanted.filter(
       (replica) =>
@@ -271,7 +284,10 @@ class SuccessorChoice {
     );
   }
 
-  /** The one that has most, and then the fittest, among those that have reported since the bar. It fetches what another has more before it leads. */
+  /**
+   * Chooses the successor among the followers that have confirmed the lease revocation: longest log first, then the fittest node.
+   * Before the successor leads, it fetches any newer entries from the other replicas.
+   */
   choose({ slot }: PlacedSlot): Replica | undefined {
     const group = this.#groups.get(slot);
     if (group !== undefined) group.chosen ??= this.#chooseNode(group.slots, group.nodes);
@@ -306,7 +322,10 @@ class SuccessorChoice {
     return (state === REPLICA_IN_SYNC || state === REPLICA_ORPHANED) && !this.#isBehindLiveLeader(slot, replica);
   }
 
-  /** A leader that has restarted keeps a slot of which it has more, since waiting for it loses nothing. */
+  /**
+   * Whether the leader has restarted and has a longer log than this replica.
+   * The leader then keeps the slot, because waiting for it loses no writes.
+   */
   #isBehindLiveLeader(slot: SlotAssignment, { id }: Replica): boolean {
     const leader = slot.replicas[slot.leader];
     const own = leader && this.#view.isAlive(leader.node) ? this.#view.positionOf(leader.id) : undefined;

@@ -1,8 +1,8 @@
 /**
- * The manager's side of hand-overs: it names a successor, and gives it the slot once the leader has stepped down
+ * The manager's side of hand-overs: it names a successor, and assigns the slot to it once the leader has stepped down
  * (node/replication/leadership/hand-overs.ts). Pure.
- * Invariant: a successor's mark is never changed or removed within a term, because the leader may have stepped down for it.
- * In a consistent table the mark is only a request. The successor is elected, and the mark may go at any time.
+ * Invariant: a slot's `successor` is never changed or removed within a term, because the leader may already have stepped down.
+ * In a consistent table, `successor` only requests an election, and may be removed at any time.
  */
 
 import type { HandOverReply, HandOverRequest, SteppedDownRequest } from "../../../../node/meta/api/leadership-api.ts";
@@ -29,12 +29,12 @@ import type { FailoverView } from "./failover.ts";
 import type { NodeReports } from "./leases.ts";
 import { isTroubled } from "./witnesses.ts";
 
-/** A node that has just started needs a moment to judge its own clock. */
+/** How long a newly started node needs to find out whether its clock is wrong. */
 const JUDGED_MS = 2000;
 
 /** Which nodes and replicas may be handed a slot now. */
 export class Takers {
-  /** The nodes that are ready and may lead, even if a peer is waiting for an answer of theirs just now. */
+  /** The nodes that are ready and may lead, including nodes that some peer currently gets no answer from. */
   readonly willing: readonly NodeId[];
   /** The willing nodes that all peers reach. */
   readonly nodes: ReadonlySet<NodeId>;
@@ -42,7 +42,7 @@ export class Takers {
 
   constructor(state: ClusterState, view: FailoverView) {
     const alive = memberIds(state).filter((node) => view.isAlive(node) && !view.isAbsent(node));
-    // The clients of a node that has no link to the successor would lose the slot.
+    // Exclude nodes that some peer cannot reach. That peer's clients would lose access to a slot that is handed to such a node.
     const unreached = new Set(
       alive.flatMap((node) => view.reportOf(node)?.peers.filter(isTroubled) ?? []).map(({ node }) => node),
     );
@@ -52,7 +52,7 @@ export class Takers {
     this.#view = view;
   }
 
-  /** The followers that are in sync with the slot's leader. None while it does not lead, or is handing the slot over. */
+  /** The in-sync followers that may take the slot. Empty while the leader is not serving, or a hand-over is already running. */
   of(slot: SlotAssignment): Replica[] {
     if (slot.successor !== undefined || !isLed(slot, this.#view)) return [];
     if (slot.consensus !== undefined && slot.consensus !== "on") return [];
@@ -82,15 +82,16 @@ export function isInSyncNow(slot: SlotAssignment, replica: Replica, observed: Ob
 
 export interface SuccessorRequest {
   readonly slots: readonly PlacedSlot[];
-  /** Absent: any follower's node. */
+  /** The node that should take the slots. If absent, any follower may. */
   readonly to?: NodeId | undefined;
-  /** Absent: any follower. */
+  /** Filters the candidates. If absent, every follower is accepted. */
   readonly accepts?: (follower: Replica) => boolean;
 }
 
 /**
- * Names a successor for each of the slots that can have one: the fittest follower, and then the one that leads fewest.
- * A follower that is less fit than the leader is named only if the leader has to go.
+ * Names a successor for each requested slot that has a candidate. It prefers the fittest follower, then the node that leads the
+ * fewest slots.
+ * A follower that is less fit than the leader is chosen only if the leader must give up the slot.
  */
 export function nameSuccessors(state: ClusterState, request: SuccessorRequest, view: FailoverView): ClusterState {
   if (request.slots.length === 0) return state;
@@ -122,9 +123,9 @@ export function planRelief(state: ClusterState, view: FailoverView): ClusterStat
 }
 
 /**
- * Takes the slots from nodes with a full disk or a wrong clock. They go only to nodes that are fit, so nothing moves while all
- * disks are full. Nothing is stored, so a node gets its share back once it has recovered.
- * @param hasFailed says of a replica that a hand-over to it has just been given up.
+ * Hands over the slots of nodes with a full disk or a wrong clock. Only fit nodes take slots, so nothing moves while all disks
+ * are full. Unfitness is not stored, so a node gets its share of leaders back once it has recovered.
+ * @param hasFailed whether a hand-over to the replica was recently cancelled.
  */
 export function relieveUnfit(
   state: ClusterState,
@@ -141,7 +142,10 @@ export function relieveUnfit(
   return nameSuccessors(state, { slots, accepts }, view);
 }
 
-/** A vote is written to the log. Without a majority that can do so, a leader that steps down would end the reads, too. */
+/**
+ * Whether a majority of voters can write a vote to their logs. If not, the leader must stay, or the slot would stop serving reads
+ * too.
+ */
 function canElect(slot: SlotAssignment, observed: Observations): boolean {
   const canVote = (voter: Replica) =>
     isIntact(voter, observed) && unfitnessOf(voter.node, observed) !== DISK_UNWRITABLE;
@@ -155,7 +159,7 @@ export function relieveNode(state: ClusterState, node: NodeId, { isRelieved, sta
   return { ...state, nodes: withEntry(state.nodes, node, { ...record, isRelieved: isRelieved || undefined }) };
 }
 
-/** How many of the slots that the node leads may still be handed over, and how many not. */
+/** Counts the slots that the node leads: `pending` slots may still be handed over, and `kept` slots cannot. */
 export function countRelief(
   state: ClusterState,
   node: NodeId,
@@ -175,7 +179,10 @@ export function countRelief(
   return { pending, kept: slots.length - pending };
 }
 
-/** The leader has stepped down: each slot goes to its successor, or back to the leader if the successor has gone away. */
+/**
+ * Completes hand-overs after the leader has stepped down. Each slot goes to its successor, or back to the leader if the successor
+ * is no longer available.
+ */
 export function finishHandOvers(state: ClusterState, request: SteppedDownRequest, view: FailoverView): ClusterState {
   if (state.nodes.get(request.nodeId)?.startId !== request.startId) return state;
   const slots = request.slots.flatMap(([table, index, term]) => {
@@ -189,13 +196,14 @@ export function finishHandOvers(state: ClusterState, request: SteppedDownRequest
   );
 }
 
-/** Gives up the hand-overs whose successors have gone away, and those that take too long. */
+/** Cancels the hand-overs that have timed out, or whose successor is no longer available. */
 export function cancelHandOvers(
   state: ClusterState,
   isOverdue: (slot: SlotAssignment) => boolean,
   view: FailoverView,
 ): ClusterState {
-  // A leader that the manager does not reach would go on in the old term without its followers.
+  // Do not cancel while the leader is cut off from the manager. It would miss the new term, and continue in the old term without
+  // its followers.
   const isCutOff = (node: NodeId | undefined) => node !== undefined && !view.isAlive(node) && !isRetired(state, node);
   const marked = findSlots(
     state,
@@ -219,7 +227,7 @@ function hasSuccessor(state: ClusterState, slot: SlotAssignment, view: FailoverV
   );
 }
 
-/** In asynchronous tables, learners that are in sync are learners no more, and an accepted loss is forgotten once the slot is led. */
+/** In asynchronous tables, promotes learners that are in sync, and clears `acceptsLoss` once the slot's leader is serving. */
 export function settleMarks(state: ClusterState, observed: Observations): ClusterState {
   const marked = findSlots(
     state,

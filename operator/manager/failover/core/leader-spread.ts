@@ -1,7 +1,7 @@
 /**
  * Spreads leaders evenly over the fit nodes by hand-overs: within each table first, then over all tables. Pure.
- * Invariant: each hand-over makes a table more even, or leaves it as even and makes the whole more so. So the spreading ends,
- * and a cluster that is even is left alone. The spread by load (leader-load/) takes precedence through a `LoadGuard`.
+ * Invariant: each hand-over improves a table's balance, or improves the cluster's balance without worsening the table's. So the
+ * spreading ends, and a balanced cluster is left alone. Balancing by load (leader-load/) takes precedence through a `LoadGuard`.
  */
 
 import type { NodeId, ReplicaId, TableId } from "../../../../node/meta/ids.ts";
@@ -13,12 +13,12 @@ import { commonNodes, handingTo, haveSameNodes, wantsTogether } from "../../core
 import type { FailoverView } from "./failover.ts";
 import { Takers } from "./hand-overs.ts";
 
-/** A node is handed its share once it has been ready for so long, so that one which keeps failing takes no slots with it. */
+/** How long a node must have been ready before it gets its share of leaders. This keeps slots away from a crash-looping node. */
 export const STEADY_MS = 10_000;
 
 type Counts = Map<NodeId | undefined, number>;
 
-/** A slot, or without `slot` a whole `Together` table. */
+/** The unit of a hand-over: one slot, or a whole `Together` table if `slot` is absent. */
 interface Unit {
   readonly table: TableId;
   readonly slot?: number;
@@ -27,18 +27,18 @@ interface Unit {
 /** Decides which hand-overs the nodes' loads permit. */
 export interface LoadGuard {
   allows(unit: Unit, from: NodeId, to: NodeId): boolean;
-  /** The hand-over was chosen, and counts for later answers. */
+  /** Records a chosen hand-over, so that later calls of `allows` account for its load. */
   note(unit: Unit, from: NodeId, to: NodeId): void;
 }
 
 export interface SpreadLimits {
-  /** Whether the replica neither gives its slot nor takes it. */
+  /** Whether the replica is excluded from hand-overs, both as leader and as successor. */
   readonly isLeftAlone: (replica: ReplicaId) => boolean;
-  /** Absent: load does not matter. */
+  /** Can veto hand-overs because of load. If absent, load is ignored. */
   readonly guard?: LoadGuard | undefined;
 }
 
-/** The candidates that leaders are spread over. */
+/** The candidates that may get a share of leaders: active, fit, and ready for at least STEADY_MS. */
 export function listSteadyNodes(state: ClusterState, candidates: Iterable<NodeId>, view: FailoverView): NodeId[] {
   const isSteady = (node: NodeId) => view.nowMs - (view.reportOf(node)?.readySinceMs ?? view.nowMs) >= STEADY_MS;
   return [...candidates].filter(
@@ -62,7 +62,7 @@ export function spreadLeaders(state: ClusterState, limits: SpreadLimits, view: F
     }
     if (spanOf(counts, nodes) < 2 && spanOf(totals, nodes) < 2) continue;
     const taken = new Set<number>();
-    // A slot's first replica led it when it was placed. Going back to those keeps the ranges of CLUSTER SLOTS whole.
+    // Prefer each slot's first replica, which was its original leader. That keeps the ranges of CLUSTER SLOTS contiguous.
     for (const isFirstOnly of [true, false]) {
       for (const [index, slot] of slots.entries()) {
         const from = slot.replicas[slot.leader];
@@ -89,7 +89,10 @@ export function spreadLeaders(state: ClusterState, limits: SpreadLimits, view: F
   return changeSlots(state, chosen, ({ slot }) => ({ ...slot }));
 }
 
-/** Gathers the leaders of a table whose slots have the same nodes, or hands all of them to a node that leads far less. */
+/**
+ * Plans the hand-overs of a `Together` table whose slots are on the same nodes.
+ * It gathers scattered leaders on one node, or hands the whole table to a node that leads far fewer slots.
+ */
 function leadTogether(
   {
     table,
@@ -130,7 +133,7 @@ function leadTogether(
     .map((one) => ({ ...one, slot: handingTo(to)(one.slot) }));
 }
 
-/** A slot that is being handed over counts for its successor. */
+/** Counts the slots that each node leads. A slot that is being handed over counts for its successor. */
 function countLeaders(slots: readonly SlotAssignment[]): Counts {
   const counts: Counts = new Map();
   for (const slot of slots)

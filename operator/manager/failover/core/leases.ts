@@ -1,7 +1,8 @@
 /**
- * The manager's side of the rule of grants (node/meta/lease-rules.ts): who grants, who is barred, and when a barred node
- * is known to serve no more. Pure.
- * Invariant: every topology by which a node could lead a slot in its present term has the granters or the former granters.
+ * The manager's side of the lease rules (node/meta/lease-rules.ts): which nodes are lease voters (`granters`), whose lease is
+ * revoked (`bars`), and when such a node has certainly stopped serving. Pure.
+ * Invariant: if a topology lets a node lead a slot in its current term, its lease voters are the current `granters` or
+ * `formerGranters`.
  */
 
 import { present } from "../../../../node/base/assert.ts";
@@ -19,34 +20,34 @@ import type { SlotAssignment } from "../../../../node/meta/topology/topology.ts"
 import { type ClusterState, isRetired, memberIds, type Observations } from "../../core/cluster-state.ts";
 import { findSlots, leaderNodeOf, slotsLedBy } from "../../core/slot-changes.ts";
 
-/** What the manager knows of nodes, beside their replicas. Times are monotonic ms. */
+/** The manager's view of the nodes, in addition to their replicas' positions. Times are monotonic ms. */
 export interface NodeReports extends Observations {
   readonly nowMs: number;
   reportOf(node: NodeId): NodeReport | undefined;
-  /** Until when a grant of this manager, or of an earlier one, may last. */
+  /** The latest time until which the node may hold a lease vote from this manager or an earlier manager. */
   grantedUntilMs(node: NodeId): number;
 }
 
 export interface NodeReport {
   readonly lastHeardMs: number;
-  /** Since when it has been ready without a break; Infinity while it is not. */
+  /** Since when the node has been continuously ready. Infinity while it is not ready. */
   readonly readySinceMs: number;
   readonly peers: readonly PeerReport[];
-  /** The epoch of the topology on its disk. */
+  /** The epoch of the topology on the node's disk. */
   readonly keptEpoch: number;
-  /** When its last grant to each barred or retired node runs out. */
+  /** For each peer that is retired or whose lease is revoked: when this node's last lease vote for that peer expires. */
   readonly promises: ReadonlyMap<NodeId, number>;
   /** See HeartbeatRequest. */
   readonly suspectReplicas?: ReadonlySet<ReplicaId> | undefined;
   /** See HeartbeatRequest. */
   readonly intactReplicas?: ReadonlySet<ReplicaId> | undefined;
-  /** By the peer that has stopped. See HeartbeatRequest. */
+  /** The stop records that the node holds, keyed by the peer that has stopped. See HeartbeatRequest. */
   readonly stopRecords?:
     | ReadonlyMap<NodeId, { readonly startId: string; readonly replicas: ReadonlySet<ReplicaId> }>
     | undefined;
 }
 
-/** Brings the granters one step nearer to the members, and the time of detection to what is declared. */
+/** Takes the next step towards making the current members the lease voters, and applies the detection time from the spec. */
 export function planLeases(state: ClusterState, reports: NodeReports): ClusterState {
   const { featureLevel, desired, leases } = state.settings;
   if (featureLevel < FAILOVER_LEVEL) return state;
@@ -62,7 +63,7 @@ export function planLeases(state: ClusterState, reports: NodeReports): ClusterSt
 function planGranters(state: ClusterState, reports: NodeReports): Omit<LeaseRules, "bars" | "detectionMs"> {
   const { granters = [], sinceEpoch = 0, formerGranters } = state.settings.leases ?? {};
   const members = memberIds(state).toSorted();
-  // A retired node may still run, and go by the former granters, until its replicas are replaced.
+  // Until its replicas are replaced, a retired node may still be running and rely on the former lease voters.
   const hasUnled = () =>
     findSlots(
       state,
@@ -84,7 +85,10 @@ function planGranters(state: ClusterState, reports: NodeReports): Omit<LeaseRule
   };
 }
 
-/** The former leader of a table that is becoming consistent may not have heard of that yet. */
+/**
+ * Whether the slot's leader depends on a lease. This includes `joining` slots, whose former leader may not know of the mode
+ * change yet.
+ */
 function needsLease({ consensus }: SlotAssignment): boolean {
   return consensus === undefined || consensus === "joining";
 }
@@ -94,8 +98,8 @@ function withLeases(state: ClusterState, leases: LeaseRules): ClusterState {
 }
 
 /**
- * Bars a node, or lifts its bar. A bar must be lifted in a later change than the one that replaces the node: settings are
- * stored before assignments, and may get an earlier epoch.
+ * Revokes a node's lease, or lifts the revocation. Never lift it in the same change that replaces the node as leader: settings
+ * are stored before assignments, and may get an earlier epoch.
  */
 export function withBar(state: ClusterState, node: NodeId, isLifted: boolean): ClusterState {
   const leases = present(state.settings.leases, "the rules of leases");
@@ -105,11 +109,11 @@ export function withBar(state: ClusterState, node: NodeId, isLifted: boolean): C
 
 export interface Fencing {
   readonly node: NodeId;
-  /** A person says that the nodes which are silent have ended. They then count as having promised. */
+  /** The user confirms that the unreachable nodes have stopped. Their lease votes then count as withdrawn. */
   readonly isVouched: boolean;
 }
 
-/** Whether a barred or retired node can hold no lease any more. */
+/** Whether a node that is retired, or whose lease was revoked, can no longer hold a lease. */
 export function isFenced(state: ClusterState, fencing: Fencing, reports: NodeReports): boolean {
   const { node } = fencing;
   const hasRunOut = (other: NodeId) => promiseOf(state, { node, by: other }, reports) <= reports.nowMs;
@@ -118,7 +122,7 @@ export function isFenced(state: ClusterState, fencing: Fencing, reports: NodeRep
   );
 }
 
-/** Whether enough nodes are alive for a bar to fence the node. */
+/** Whether enough lease voters are alive to fence the node by revoking its lease. */
 export function canBeFenced(state: ClusterState, fencing: Fencing, reports: NodeReports): boolean {
   return hasQuorum(state, { ...fencing, promises: reports.isAlive }, reports);
 }
@@ -129,14 +133,14 @@ export function isUnawareOfLeases(state: ClusterState, node: NodeId, reports: No
   return leases?.formerGranters?.length === 0 && (reports.reportOf(node)?.keptEpoch ?? 0) < leases.sinceEpoch;
 }
 
-/** When the promise that one node has made about another takes effect; Infinity: it has made none. */
+/** When the last lease vote of `by` for `node` expires. Infinity if `by` has not yet promised to stop voting for that node. */
 export function promiseOf(
   state: ClusterState,
   about: { readonly node: NodeId; readonly by: NodeId },
   reports: NodeReports,
 ): number {
   const report = reports.reportOf(about.by);
-  // A report from before this bar may be about an earlier one.
+  // A report that predates this lease revocation may refer to an earlier revocation.
   const isCurrent = (report?.keptEpoch ?? 0) >= (state.settings.leases?.bars[about.node]?.epoch ?? 0);
   return (isCurrent ? report?.promises.get(about.node) : undefined) ?? Number.POSITIVE_INFINITY;
 }
@@ -147,7 +151,7 @@ function hasQuorum(
   reports: NodeReports,
 ): boolean {
   const { leases } = state.settings;
-  // A node that needs no grant cannot be fenced, so it must be known to have ended.
+  // A node that needs no lease votes cannot be fenced, so it must be known to have stopped.
   const isGone = isVouched || isRetired(state, node);
   if (leases === undefined) return isGone;
   const knowsGranters = (reports.reportOf(node)?.keptEpoch ?? 0) >= leases.sinceEpoch;

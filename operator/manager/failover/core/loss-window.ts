@@ -11,13 +11,16 @@ import { type ClusterState, memberIds } from "../../core/cluster-state.ts";
 import type { CompletenessView } from "./complete-followers.ts";
 import { heardByMs } from "./witnesses.ts";
 
-/** A follower may lack the writes that its leader made in this time before it went down. */
+/** A successor may lack the writes of at most this long before its leader went down. */
 export const LOSS_WINDOW_MS = 1000;
 /** Added to the detection time for a leader that still runs: it serves its own clients until its lease is revoked. */
 const CUT_OFF_SLACK_MS = 3000;
 /** Added to the detection time where nobody can say when the leader stopped. It covers the election of a manager. */
 const UNKNOWN_SLACK_MS = 5000;
-/** Two clocks may drift apart by this share of a long silence. The allowance is capped, or waiting would excuse any loss. */
+/**
+ * The allowance for clock drift, as a fraction of the time since the leader was last heard.
+ * MAX_DRIFT_MS caps it, or a long wait would permit any loss.
+ */
 const CLOCK_DRIFT = 0.02;
 const MAX_DRIFT_MS = 500;
 /** A heartbeat may reach the manager this long after its process has died. */
@@ -25,9 +28,12 @@ const LATE_HEARTBEAT_MS = 250;
 
 /** What a replica has reported to this manager since its node started. */
 export interface ReplicaHistory {
-  /** The last term in which it was in sync, or 0. */
+  /** The last term in which the replica was in sync, or 0. */
   readonly syncedTerm: number;
-  /** Its index at a time that is at most LOSS_WINDOW_MS before its node's last report. Undefined before its first report. */
+  /**
+   * The replica's log index at `timeMs`, which may be at most LOSS_WINDOW_MS before its node's last report.
+   * Undefined for a time before the first report.
+   */
   indexAt(timeMs: number): number | undefined;
 }
 
@@ -44,9 +50,9 @@ export class LossWindow {
   readonly #view: LossView;
   /** The leader's last heartbeat to this manager. */
   readonly #reportedMs: number;
-  /** A follower must have all that the leader wrote before this time. */
+  /** A successor must have every entry that the leader wrote before this time. */
   readonly #sinceMs: number;
-  /** The same where the loss is bounded by `minInSyncReplicas`. */
+  /** The more lenient form of `#sinceMs`, for tables in which `minInSyncReplicas` limits the loss. */
   readonly #widestSinceMs: number;
   readonly #driftMs: number;
   readonly #isDown: boolean;
@@ -56,7 +62,7 @@ export class LossWindow {
     const { leases } = state.settings;
     const detectionMs = leases?.detectionMs ?? 0;
     const reportedMs = view.reportOf(node)?.lastHeardMs ?? Number.NEGATIVE_INFINITY;
-    // Peers count silence in rounds, so they can miss a dead node a little before the detection time.
+    // Peers measure silence in rounds, so they may report a dead node as missing slightly before the detection time has passed.
     const isRunning =
       view.isAlive(node) &&
       view.nowMs - reportedMs < detectionMs - 2 * RENEW_MS &&
@@ -64,7 +70,7 @@ export class LossWindow {
     const servedMs = isRunning && isBarred(leases, node) ? Math.min(reportedMs, view.grantedUntilMs(node)) : reportedMs;
     const peers = memberIds(state).filter((other) => other !== node && view.isAlive(other));
     const hearings = [servedMs, ...peers.map((peer) => heardByMs(node, peer, view))].filter(Number.isFinite);
-    // If only one node remembers the leader, that node may have been cut off while the leader went on until now.
+    // A single witness does not prove when the leader stopped. The witness may have been cut off while the leader kept serving.
     const isEndKnown = hearings.length > 1;
     const endMs = isEndKnown ? Math.max(...hearings) : view.nowMs;
     this.#node = node;
@@ -77,7 +83,10 @@ export class LossWindow {
     this.#sinceMs = isEndKnown ? endMs - windowMs : this.#widestSinceMs;
   }
 
-  /** @param isSynchronous replies wait for followers, so entries that only the leader has were never acknowledged. */
+  /**
+   * Whether the follower is recent enough to take over the slot.
+   * @param isSynchronous whether replies wait for followers. If so, entries that only the leader has were never acknowledged.
+   */
   admits(slot: SlotAssignment, follower: Replica, isSynchronous: boolean): boolean {
     const sinceMs = isSynchronous ? this.#widestSinceMs : this.#sinceMs;
     if (this.#reportedMs >= sinceMs && this.#hasAllReported(slot, follower)) return true;
@@ -85,7 +94,10 @@ export class LossWindow {
     return isSynchronous || !this.#isDown || !this.#lacksOlderEntries(slot, follower);
   }
 
-  /** Indexes are comparable only if the follower has followed the leader's last term. */
+  /**
+   * Whether the follower has every entry that the leader reported. Their indexes are comparable only if the follower was in sync
+   * in the leader's last term.
+   */
   #hasAllReported(slot: SlotAssignment, follower: Replica): boolean {
     const view = this.#view;
     const leader = slot.replicas[slot.leader];
@@ -94,12 +106,12 @@ export class LossWindow {
     return (view.positionOf(follower.id)?.index ?? -1) >= reported.index;
   }
 
-  /** A follower can answer heartbeats and yet be far behind. */
+  /** Whether the follower lacks entries from before the loss window. A follower can answer heartbeats and still be far behind. */
   #lacksOlderEntries(slot: SlotAssignment, follower: Replica): boolean {
     const view = this.#view;
     const leader = slot.replicas[slot.leader];
     if (leader === undefined) return false;
-    // A node that never began to lead, and that its peers still reach, gives its entries to the successor.
+    // If the node never started to lead and its peers still reach it, the successor can fetch the missing entries from it.
     if (!view.isAbsent(this.#node) && (view.positionOf(leader.id)?.term ?? 0) < slot.term) return false;
     return (view.positionOf(follower.id)?.index ?? 0) < (view.historyOf(leader)?.indexAt(this.#sinceMs) ?? 0);
   }

@@ -1,6 +1,6 @@
 /**
- * Slots whose data no member has any more, and the step by which a person lets them start again empty. Pure.
- * The manager never takes that step by itself, because clients would take the missing keys for deleted ones.
+ * Finds slots whose data no member holds any more, and restarts them empty at a user's request. Pure.
+ * The manager never does this automatically, because clients would mistake the missing keys for deleted keys.
  */
 
 import { present } from "../../../../node/base/assert.ts";
@@ -24,8 +24,8 @@ import { wantsTogether } from "../../core/together.ts";
 import { epochFault, refuse, type StepResult } from "../../moves/core/node-steps.ts";
 
 /**
- * Whether the slot's data were on retired nodes alone: it has no other replica, or only empty ones that may not lead.
- * A slot is never lost while a member that holds a replica of it is away, since that replica may have the data.
+ * Whether only retired nodes had the slot's data: the slot has no other replicas, or only empty replicas that may not lead.
+ * A slot does not count as lost while a member with one of its replicas is down, because that replica may have the data.
  */
 export function isLost(state: ClusterState, slot: SlotAssignment, observed: Observations): boolean {
   const isMember = (node: NodeId) => !isRetired(state, node);
@@ -80,7 +80,10 @@ function isOutvoted(state: ClusterState, slot: SlotAssignment, observed: Observa
   return lacksMajority(slot, observed) && slot.replicas.every(isAccounted);
 }
 
-/** A slot without any member is placed again. Any other goes on with the replicas that it has. */
+/**
+ * Gives the slots of a consistent table a majority again. A slot whose nodes are all retired is placed from scratch.
+ * Other slots continue with their surviving replicas.
+ */
 function restoreVoters(
   state: ClusterState,
   table: TableId,

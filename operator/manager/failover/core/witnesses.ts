@@ -1,6 +1,6 @@
 /**
- * Which nodes the others have lost. Pure. The manager's own silence accuses nobody: a node that its peers reach serves
- * their clients.
+ * Finds the nodes that their peers have lost contact with. Pure.
+ * Missing heartbeats at the manager do not count, because a node that its peers reach still serves their clients.
  */
 
 import type { PeerReport } from "../../../../node/meta/api/manager-api.ts";
@@ -9,8 +9,8 @@ import { GRANT_MS } from "../../../../node/meta/lease-rules.ts";
 import type { NodeReports } from "./leases.ts";
 
 /**
- * `quiet`: it has missed some heartbeats. `unlinked`: links to it are broken. `missed`: it has not answered for the time
- * of detection. Each is the word of most nodes that are alive.
+ * How a node appears to a majority of the live nodes. `quiet`: it has missed some heartbeats.
+ * `unlinked`: the links to it are broken. `missed`: it has not answered for the detection time.
  */
 export type Absence = "quiet" | "unlinked" | "missed";
 
@@ -25,10 +25,11 @@ export function isTroubled({ isReachable, isMissed = false, heardAgoMs = 0 }: Pe
 }
 
 export function findAbsences(members: readonly NodeId[], reports: NodeReports): Map<NodeId, Absence> {
-  // A node that has not dialled anybody yet knows nothing.
+  // A node that has not dialled any peer yet cannot be a witness.
   const witnesses = members.filter((node) => reports.isAlive(node) && (reports.reportOf(node)?.peers.length ?? 0) > 0);
   const absences = judge(witnesses, witnesses, reports);
-  // A node that is cut off misses all others. If they all miss each other, none would be a better leader.
+  // Ignore witnesses that are cut off themselves, because they report every peer as missing.
+  // If all nodes are cut off from each other, a failover would not help.
   const trusted = witnesses.filter((node) => (absences.get(node) ?? "quiet") === "quiet");
   return new Map([...judge(trusted, witnesses, reports)].filter(([node]) => members.includes(node)));
 }
@@ -44,7 +45,7 @@ function judge(heard: readonly NodeId[], witnesses: readonly NodeId[], reports: 
   return absences;
 }
 
-/** When a witness last heard a node, on the manager's clock; −Infinity: not since its start. */
+/** When the witness last heard from the node, on the manager's clock. −Infinity if it has heard nothing since it started. */
 export function heardByMs(node: NodeId, witness: NodeId, reports: NodeReports): number {
   const report = reports.reportOf(witness);
   const agoMs = report?.peers.find((peer) => peer.node === node)?.heardAgoMs ?? Number.POSITIVE_INFINITY;
