@@ -1,10 +1,10 @@
-/** The events of the archive: base copies that have ended, damage, and a backup that begins to fail or recovers. */
+/** Adds backup events to the time line: finished base copies, archive damage, and a backup that starts to fail or recovers. */
 
 import type { BackupStatus } from "../../../node/meta/api/backup-api.ts";
 import type { TableId } from "../../../node/meta/ids.ts";
 import type { Timeline } from "./timeline.ts";
 
-/** The base copies of one schedule end one after the other. */
+/** Base copies that finish within this time of each other become one event, because a scheduled run copies the tables in sequence. */
 const COPIES_MS = 10 * 60_000;
 
 export class BackupWatch {
@@ -48,7 +48,7 @@ export class BackupWatch {
     }
   }
 
-  /** A new manager does not repeat the damage that its first status shows. */
+  /** Adds an event for new archive damage. Damage that a new manager finds in its first status is not reported again. */
   #watchDamage({ tables }: BackupStatus): void {
     const known = this.#damagedMs;
     this.#damagedMs = new Map();

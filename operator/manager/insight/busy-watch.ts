@@ -1,6 +1,7 @@
 /**
- * Which nodes are blocked, and by what. It probes each member whose heartbeat is overdue, whether or not it leads slots.
- * This is only shown to people: failure-detector.ts decides about failovers.
+ * Finds out which nodes have a blocked event loop, and why. It probes each member whose heartbeat is overdue, whether or not it
+ * leads slots.
+ * The result is only shown to users: failure-detector.ts decides about failovers.
  */
 
 import type { Clock } from "../../../node/base/clock.ts";
@@ -11,20 +12,20 @@ import type { ClusterState } from "../core/cluster-state.ts";
 import type { FailoverView } from "../failover/core/failover.ts";
 import type { FindStall, Stall } from "../failover/node-pulse.ts";
 
-/** Shorter than the time after which a node counts as down, so that the cause is known by then. */
+/** A node is probed after this long without a heartbeat. That is before it counts as down, so the cause is known by then. */
 const OVERDUE_MS = 750;
 const PROBE_PERIOD_MS = 250;
-/** A stall outlasts one probe that gets no answer. It also covers the time that a node needs to report again. */
+/** How long a reported stall stays valid. This bridges one unanswered probe, and the time until the node's next heartbeat. */
 const VALID_MS = 1500;
 
 export interface BusyWatchDeps {
   readonly clock: Clock;
-  /** If it is absent, no node is ever shown as busy. */
+  /** Probes a node for a blocked event loop. Without it, no node is ever shown as busy. */
   readonly findStall?: FindStall;
 }
 
 interface Probed {
-  /** Infinity while a probe is in flight. */
+  /** When the next probe is due. Infinity while a probe is in flight. */
   nextProbeMs: number;
   last?: { readonly stall: Stall; readonly atMs: number };
 }
@@ -50,7 +51,7 @@ export class BusyWatch {
     }
   }
 
-  /** Undefined unless a recent probe has found the node blocked. */
+  /** The cause and duration of the node's stall. Undefined unless a recent probe has found the node blocked. */
   of(state: ClusterState, node: NodeId): NodeBusy | undefined {
     const last = this.#probed.get(node)?.last;
     if (last === undefined || this.#deps.clock.monotonicMs() - last.atMs >= VALID_MS) return undefined;
@@ -66,7 +67,7 @@ export class BusyWatch {
     const stall = await findStall?.(node);
     const atMs = clock.monotonicMs();
     probed.nextProbeMs = atMs + PROBE_PERIOD_MS;
-    // A stall that has just ended is reported without its command.
+    // Keep the command from the previous probe, because a node omits it once the stall has ended.
     if (stall !== undefined) probed.last = { stall: { running: probed.last?.stall.running, ...stall }, atMs };
   }
 }

@@ -1,6 +1,7 @@
 /**
  * Keeps the time line's pages in the metadata store, for the next leading manager (docs/formats/metadata.md, "Events").
- * They are no part of the cluster's state: a write makes no epoch and waits for no other, and a damaged page is only skipped.
+ * The pages are not part of the cluster's state: writing a page creates no epoch and waits for no other write, and a damaged page
+ * is skipped.
  */
 
 import { codeOf } from "../../../node/base/errors.ts";
@@ -16,7 +17,7 @@ export interface EventStoreDeps {
   readonly token: number;
 }
 
-/** Rejects as the store does. */
+/** Reads all stored events. Rejects with the store's error. */
 export async function readEvents({ store, keys }: EventStoreDeps): Promise<ClusterEvent[]> {
   const { entries } = await store.list(keys.events);
   return entries.flatMap((entry) => {
@@ -29,7 +30,7 @@ export async function readEvents({ store, keys }: EventStoreDeps): Promise<Clust
   });
 }
 
-/** Writes nothing once another manager leads. Rejects as the store does. */
+/** Stores one page of events, unless another manager has become the leader. Rejects with the store's error. */
 export async function writePage(
   { store, keys, token }: EventStoreDeps,
   page: number,

@@ -14,19 +14,22 @@ import type { ClusterState } from "../core/cluster-state.ts";
 import type { Timeline } from "./timeline.ts";
 
 const QUIET_MS = 60 * 60_000;
-/** A new manager finds all caches at once. Starts that follow each other this closely stay separate up to this count. */
+/**
+ * In a burst, only the first `count` tables that start to evict get separate events.
+ * A new manager causes a burst, because it sees all evicting tables at once.
+ */
 const BURST = { withinMs: 60_000, count: 8 };
 
 export interface EvictionWatchDeps {
   readonly clock: Clock;
-  /** From the node's last heartbeat. Undefined if it has sent none. */
+  /** The quota reports in the node's last heartbeat. Undefined if it has sent none. */
   readonly quotasOf: (node: NodeId) => readonly QuotaReport[] | undefined;
 }
 
 interface Period {
-  /** Milliseconds since 1970. */
+  /** When the evictions started, in ms since 1970. */
   readonly startMs: number;
-  /** Monotonic. */
+  /** When an eviction was last seen, on the monotonic clock. */
   readonly lastMs: number;
   readonly quota: TableQuota | undefined;
 }
@@ -64,14 +67,17 @@ export class EvictionWatch {
     return this.#periods.get(table)?.startMs;
   }
 
-  /** The tables in which the node has evicted keys since the last call. Its first report may count evictions of long ago. */
+  /**
+   * The tables in which the node has evicted keys since the last call.
+   * Its first report is only a baseline, because it may count old evictions.
+   */
   #takeEvicting(node: NodeId): TableId[] {
     const [before, now] = [this.#reports.get(node), this.#deps.quotasOf(node)];
     if (now === undefined || now === before) return [];
     this.#reports.set(node, now);
     if (before === undefined) return [];
     const counts = new Map(before.map(({ table, evictedKeys }) => [table, evictedKeys]));
-    // A counter that has fallen began again at 0.
+    // A lower count also means new evictions, because the counter was reset to 0.
     return now.flatMap(({ table, evictedKeys }) =>
       evictedKeys > 0 && evictedKeys !== counts.get(table) ? [table] : [],
     );

@@ -1,4 +1,4 @@
-/** What a leading manager keeps for people who watch the cluster. No decision depends on it. */
+/** The monitoring state that a leading manager keeps for users. No decision depends on it. */
 
 import type { BackupStatus } from "../../../node/meta/api/backup-api.ts";
 import type { NodeId } from "../../../node/meta/ids.ts";
@@ -13,7 +13,7 @@ import { QuestionRelay } from "./question-relay.ts";
 import { type LoadsOf, RangeWatch } from "./range-watch.ts";
 import { Timeline, type TimelineDeps } from "./timeline.ts";
 
-/** The backup's status takes a walk over all tables. */
+/** The poll interval of the backup status. Computing that status iterates over all tables. */
 const BACKUP_WATCH_MS = 5000;
 
 export interface InsightDeps extends TimelineDeps, BusyWatchDeps, EvictionWatchDeps {
@@ -46,7 +46,10 @@ export class Insight {
     this.#backup = new BackupWatch(this.timeline);
   }
 
-  /** Notes the events that are no change of the metadata, and stores what is due. Each plan calls it. */
+  /**
+   * Records the events that do not come from metadata changes, and saves the time line if that is due.
+   * Called on every planning pass.
+   */
   watch(state: ClusterState, view: FailoverView): void {
     this.nodes.watch(state, view);
     this.ranges.watch(state, view);

@@ -1,7 +1,7 @@
 /**
- * Whether each node is up, for people, and the events of its going and coming. Nothing is decided by this view.
- * A node is down as soon as most of its peers have lost it, which is sooner than its heartbeats are missed.
- * It is busy instead if its liveness probe answers that it is blocked.
+ * Tracks whether each node is up, and records an event when it goes down or comes back. This is for display only.
+ * A node is down as soon as most of its peers have lost contact with it, which is before its heartbeats time out.
+ * It is shown as busy instead if the liveness probe finds it blocked.
  */
 
 import type { LiveNode } from "../../../node/meta/api/insight-api.ts";
@@ -12,9 +12,12 @@ import type { FailoverView } from "../failover/core/failover.ts";
 import type { BusyWatch } from "./busy-watch.ts";
 import type { Timeline } from "./timeline.ts";
 
-/** A node that has just become ready may have no links yet. */
+/** How long a node that has just become ready may lack peer links before it counts as down. */
 const LINKING_MS = 5000;
-/** After such a pause between two looks this manager may have stalled, so it first reads the heartbeats that wait for it. */
+/**
+ * A gap this long between two checks suggests that the manager itself has stalled.
+ * It then gets CATCH_UP_MS to read queued heartbeats before silent nodes count as down.
+ */
 const STALL_MS = 1500;
 const CATCH_UP_MS = 400;
 
@@ -23,26 +26,26 @@ export type NodeCondition = LiveNode["state"] | "busy";
 export class NodeWatch {
   readonly #timeline: Timeline;
   readonly #busy: BusyWatch;
-  /** The nodes whose present stall has an event. */
+  /** The nodes whose current stall has already been recorded as an event. */
   readonly #notedBusy = new Set<NodeId>();
   readonly #mayBeAlive: (node: NodeId) => boolean;
-  /** The start of each node that was last seen up. */
+  /** The `startId` that each node had when it was last seen up. */
   readonly #upStarts = new Map<NodeId, string>();
   readonly #downSinceMs = new Map<NodeId, number>();
-  /** Until when a silence that was first seen after a stall does not count. */
+  /** The end of the grace period for each node that was first found silent after this manager stalled. */
   readonly #excusedUntilMs = new Map<NodeId, number>();
   #watchedMs = Number.POSITIVE_INFINITY;
   /** The names of the nodes whose last event says that they are down. */
   #down: Set<string> | undefined;
 
-  /** @param mayBeAlive whether a node that was never heard may still be looking for this manager. */
+  /** @param mayBeAlive whether a node that has never reported may be running and still looking for this manager. */
   constructor(timeline: Timeline, busy: BusyWatch, mayBeAlive: (node: NodeId) => boolean) {
     this.#busy = busy;
     this.#timeline = timeline;
     this.#mayBeAlive = mayBeAlive;
   }
 
-  /** The condition of each member. Notes those that have changed. */
+  /** Returns the condition of each member, and records events for changes. */
   watch(state: ClusterState, view: FailoverView): Map<NodeId, NodeCondition> {
     const conditions = new Map<NodeId, NodeCondition>();
     this.#busy.watch(state, view);
@@ -65,7 +68,7 @@ export class NodeWatch {
   #judge({ node: { id }, startId }: NodeRecord, view: FailoverView): NodeCondition {
     const report = view.reportOf(id);
     if (report === undefined && !view.isAbsent(id) && this.#mayBeAlive(id)) return "unknown";
-    // What peers say of a dead node may waver, so only its own heartbeat brings it back.
+    // Peers' reports about a dead node can flap, so a node stays down until it sends a heartbeat itself.
     if (report === undefined || report.lastHeardMs <= (this.#downSinceMs.get(id) ?? Number.NEGATIVE_INFINITY))
       return "down";
     if (this.#isSilent(id, view)) return "down";
@@ -100,7 +103,7 @@ export class NodeWatch {
 
   #noteBusy({ node: { id, name } }: NodeRecord, busy: NodeBusy | undefined): void {
     if (busy === undefined) this.#notedBusy.delete(id);
-    // A process that was paused reports the pause as a stall when it continues.
+    // Skip a node that was reported as down. A paused process reports the pause as a stall when it resumes.
     else if (!this.#notedBusy.has(id) && !this.#down?.has(name)) {
       this.#notedBusy.add(id);
       const text = `${name} is busy: it is blocked${describeBusyCause(busy)}`;

@@ -1,10 +1,11 @@
 /**
- * Passes questions to the nodes, which poll for them while the cluster is watched, and keeps their answers for a few seconds.
+ * Relays questions to the nodes, and caches their answers for a few seconds.
+ * The nodes poll for questions while somebody watches the cluster.
  *
  * Invariants
- * 1. A node has each question open at most once, however many callers ask it.
- * 2. No caller waits for a node that is down, or that is already late with this question.
- * 3. Soon after the last question it holds nothing, and the nodes stop polling.
+ * 1. A question is in flight to a node at most once, however many callers ask it.
+ * 2. No caller waits for a node that is down, or whose answer is already overdue.
+ * 3. Soon after the last question, the relay drops all its state, and the nodes stop polling.
  */
 
 import { type Clock, delay } from "../../../node/base/clock.ts";
@@ -19,15 +20,21 @@ import {
 } from "../../../node/meta/api/insight-relay.ts";
 import type { NodeId } from "../../../node/meta/ids.ts";
 
-/** The cluster counts as watched for so long after a question. */
+/** How long after the last question the cluster still counts as watched, so that nodes keep polling. */
 export const WATCH_MS = 10_000;
-/** An older answer is not shown. A question that is open for so long is asked again. */
+/** An answer expires at this age. A question that has been unanswered this long is sent again. */
 const STALE_MS = 4000;
-/** A node that does not poll yet needs a heartbeat first. It is below the timeout of the managers' client. */
+/**
+ * How long a caller waits for a first answer, since a node starts to poll only after its next heartbeat.
+ * This is shorter than the timeout of the manager client.
+ */
 const FIRST_WAIT_MS = 2500;
 const RECHECK_MS = 50;
 
-/** How long an answer is given out without asking again, and how long a caller waits for a newer one. */
+/**
+ * For each kind of question: how long an answer is served from the cache (`freshMs`), and how long a caller waits for a newer
+ * answer (`waitMs`).
+ */
 const TIMES: Readonly<Record<NodeQuestion["kind"], { readonly freshMs: number; readonly waitMs: number }>> = {
   live: { freshMs: 500, waitMs: 200 },
   slots: { freshMs: 500, waitMs: 300 },
@@ -40,7 +47,7 @@ const TIMES: Readonly<Record<NodeQuestion["kind"], { readonly freshMs: number; r
 interface OpenQuestion {
   readonly id: number;
   readonly askedMs: number;
-  /** Callers wait for its answer until then. */
+  /** The deadline until which callers wait for the answer. */
   readonly dueMs: number;
   isSent: boolean;
 }
@@ -60,9 +67,9 @@ interface Topic {
 
 export class QuestionRelay {
   readonly #clock: Clock;
-  /** The one that was asked last comes last. */
+  /** The active questions, least recently asked first. */
   readonly #topics = new Map<string, Topic>();
-  /** What ends the wait of each node's newest poll. */
+  /** For each node, the controller that ends its current long poll. */
   readonly #polls = new Map<NodeId, AbortController>();
   #answered = new AbortController();
   #nextId: number;
@@ -70,11 +77,11 @@ export class QuestionRelay {
 
   constructor(clock: Clock) {
     this.#clock = clock;
-    // A late answer to an earlier manager must not fit a question of this one.
+    // Derive ids from the clock, so that a late answer to an earlier manager cannot match a question of this manager.
     this.#nextId = Math.floor(clock.wallMs()) * 1000;
   }
 
-  /** Each heartbeat asks this, which also drops the questions that nobody repeats. */
+  /** Whether any question was asked recently. Read on every heartbeat, and drops expired questions as a side effect. */
   get isWatched(): boolean {
     for (const [name, { askedMs }] of this.#topics) {
       if (this.#clock.monotonicMs() - askedMs < WATCH_MS) break;
@@ -84,8 +91,8 @@ export class QuestionRelay {
   }
 
   /**
-   * The recent answers of the nodes. Undefined where too many other questions are being waited for.
-   * @param listNodes those that can answer. It is called again while the caller waits.
+   * Asks the nodes, and returns their recent answers. Undefined if too many other questions are in flight.
+   * @param listNodes lists the nodes that can answer. It is called repeatedly during the wait.
    */
   async ask<Kind extends NodeQuestion["kind"]>(
     question: NodeQuestion & { readonly kind: Kind },
@@ -123,7 +130,10 @@ export class QuestionRelay {
     return this.#nextId++;
   }
 
-  /** The questions that the node has not been sent yet. Waits a while where there are none. */
+  /**
+   * Serves a node's long poll. Returns the questions that it has not received yet, and waits up to INSIGHT_POLL_MS if there are
+   * none.
+   */
   async poll(node: NodeId, signal: AbortSignal): Promise<InsightPollReply> {
     const poll = new AbortController();
     this.#polls.get(node)?.abort("replaced");
@@ -132,7 +142,7 @@ export class QuestionRelay {
       await delay(this.#clock, INSIGHT_POLL_MS, AbortSignal.any([signal, poll.signal])).catch(() => undefined);
     const isNewest = this.#polls.get(node) === poll;
     if (isNewest) this.#polls.delete(node);
-    // Nobody reads the reply to a poll that the node has given up.
+    // Send no questions in reply to an abandoned poll, because the node would never read them.
     const unsent = isNewest && !signal.aborted ? this.#findUnsent(node) : [];
     for (const { open } of unsent) open.isSent = true;
     const questions = unsent.map(({ open, question }) => ({ id: open.id, question }));
@@ -174,7 +184,7 @@ export class QuestionRelay {
     return topic;
   }
 
-  /** The node's open question; undefined where its last answer is fresh. */
+  /** Returns the question in flight to the node, and creates it if needed. Undefined if the cached answer is still fresh. */
   #open(topic: Topic, node: NodeId): OpenQuestion | undefined {
     const nowMs = this.#clock.monotonicMs();
     const { freshMs, waitMs } = TIMES[topic.question.kind];

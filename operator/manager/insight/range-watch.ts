@@ -1,6 +1,6 @@
 /**
- * The warnings about ranges that are far larger or hotter than the others, from the figures in the nodes' heartbeats.
- * A new leading manager finds the open warnings in the time line, so it repeats none that is still listed there.
+ * Warns about ranges that are far larger or hotter than the rest of their table, based on the nodes' heartbeats.
+ * A new leading manager reads the active warnings from the time line, and does not repeat them.
  */
 
 import type { ClusterEvent, EventKind } from "../../../node/meta/api/insight-api.ts";
@@ -16,7 +16,7 @@ import type { Timeline } from "./timeline.ts";
 
 /** Nodes measure their slots this often. */
 const WATCH_MS = 5000;
-/** More changes of one kind at once become one event, so that 1,000 tables do not displace the time line. */
+/** If more warnings of one kind change at once, they become a single event, so that 1,000 tables do not flood the time line. */
 const MAX_SINGLE_EVENTS = 3;
 
 const KINDS: Readonly<Record<UnevenKind, { figure: keyof SlotLoads; end: EventKind; adjective: string }>> = {
@@ -32,14 +32,14 @@ interface Change {
   readonly slot: number;
 }
 
-/** The figures of a table's slots. Undefined while they are not known. */
+/** Returns the sizes and loads of a table's slots, or undefined while they are unknown. */
 export type LoadsOf = (table: TableId) => SlotLoads | undefined;
 
 export class RangeWatch {
   readonly #timeline: Timeline;
   readonly #loadsOf: LoadsOf;
   readonly #tables = new Map<TableId, Record<UnevenKind, Unevenness>>();
-  /** What earlier managers have noted about ranges, the newest first. */
+  /** The range events that earlier managers recorded, newest first. */
   #inherited: readonly ClusterEvent[] | undefined;
   #watchedMs = Number.NEGATIVE_INFINITY;
 
@@ -70,9 +70,10 @@ export class RangeWatch {
         RangeTooHot: recall(inherited, record, "RangeTooHot"),
       }));
       const loads = this.#loadsOf(id);
-      // Until the first figures come, each plan looks for them.
+      // The WATCH_MS interval starts only once loads have been reported. Until then, every planning pass checks.
       if (loads !== undefined) this.#watchedMs = view.nowMs;
-      // A restore or a standby fills one range after the other, and a range without a leader makes the others look hot.
+      // Skip the comparison if it would mislead. A restore or a standby fills the ranges one by one, and a range without a leader
+      // makes the other ranges look hot.
       const isFilling = record.table.isRestoring || record.table.standby === "filling";
       const isComparable = !isFilling && state.assignments.get(id)?.every((slot) => isLed(slot, view));
       changes.push(...advance(known, { table: record.table.name, loads: isComparable ? loads : undefined, view }));
@@ -82,7 +83,10 @@ export class RangeWatch {
   }
 }
 
-/** Updates `known`. Without `loads`, a warning stays and a suspicion ends. */
+/**
+ * Updates `known`, and returns the warnings that began or ended. Without `loads`, an active warning stays, and the `suspected`
+ * stage is reset.
+ */
 function advance(
   known: Record<UnevenKind, Unevenness>,
   {
@@ -105,7 +109,7 @@ function advance(
   });
 }
 
-/** @param alike changes of one kind and direction. */
+/** @param alike changes that all have the same `kind` and `isRaised`. */
 function describeChanges(alike: readonly Change[]): EventStep[] {
   const steps = alike.map(({ kind, isRaised, table, slot }): EventStep => {
     if (isRaised) return { kind, severity: "warning", tables: [table], slot, text: describeUneven(kind, table, slot) };
@@ -121,7 +125,7 @@ function describeChanges(alike: readonly Change[]): EventStep[] {
   return [{ ...(steps[0] as EventStep), slot: undefined, tables: alike.map(({ table }) => table), text }];
 }
 
-/** What the events say about a table. One that does not name all of its tables may be about any. */
+/** Reconstructs a table's warning state from stored events. An event with a truncated list of tables may concern any table. */
 function recall(events: readonly ClusterEvent[], { table, createdMs }: TableRecord, kind: UnevenKind): Unevenness {
   let mayHaveEnded = false;
   for (const event of events) {

@@ -1,5 +1,6 @@
 /**
- * The events that a leading manager notes, after those that its predecessors stored. It has no timer: each plan calls `save`.
+ * The time line: the events that earlier managers stored, followed by those of this manager.
+ * It has no timer, because every planning pass calls `save`.
  * From feature level 3 on, a new event is stored within about a second. A failure of the store delays nothing else.
  */
 
@@ -13,9 +14,9 @@ import { EventLog, type EventStep } from "./core/event-log.ts";
 import { findStateEvents } from "./core/state-events.ts";
 import { type EventStoreDeps, readEvents, writePage } from "./event-store.ts";
 
-/** How long a change waits for others to share its write. Further steps of a known event, and a retry, wait longer. */
+/** How long a write is delayed to batch changes. `other` applies to updates of an existing event, and to retries. */
 const SAVE_DELAY_MS = { newEvent: 500, other: 5000 };
-/** Steps that wait for the stored events to be read. */
+/** How many steps can be buffered until the stored events have been read. */
 const MAX_EARLY_STEPS = 4096;
 
 export interface TimelineDeps extends EventStoreDeps {
@@ -38,7 +39,7 @@ export class Timeline {
     this.#deps = deps;
   }
 
-  /** The newest first. Undefined until the stored events are read. */
+  /** All events, newest first. Undefined until the stored events are read. */
   list(): ClusterEvent[] | undefined {
     return this.#log?.list();
   }
@@ -57,7 +58,7 @@ export class Timeline {
     else if (this.#early.length < MAX_EARLY_STEPS) this.#early.push({ step, atMs });
   }
 
-  /** Takes each state as it is committed or read. */
+  /** Called with each state that is committed or read. */
   follow(state: ClusterState): void {
     const before = this.#state;
     this.#state = state;
@@ -65,7 +66,7 @@ export class Timeline {
     else for (const step of findStateEvents(before, state)) this.note(step);
   }
 
-  /** Starts to read or to write, if either is due. */
+  /** Starts to load the stored events or to write the changed pages, if that is due. */
   save(): void {
     const { clock, logger } = this.#deps;
     const log = this.#log;

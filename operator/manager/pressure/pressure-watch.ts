@@ -1,6 +1,7 @@
 /**
- * Measures for how long each node's thread has been busy, and reports the pressure on the nodes. In memory only.
- * The time starts again with a new leading manager, a gap in a node's reports, or a move, so an old load never adds a node.
+ * Measures how long each node's thread has been busy, and reports the pressure on the nodes. In memory only.
+ * The timer restarts after a change of the leading manager, a gap in a node's reports, or a move, so that outdated load never
+ * causes a scale-out.
  */
 
 import type { MoveSummary } from "../../../node/meta/api/moves-api.ts";
@@ -11,11 +12,11 @@ import type { ClusterState } from "../core/cluster-state.ts";
 import { judgePressure, type PressureView } from "./core/relief.ts";
 
 const BUSY_MS = BUSY_MINUTES * 60_000;
-/** A report takes a walk over all replicas, so it is reused for this long. */
+/** How long a pressure report is cached. Computing it iterates over all replicas. */
 const REUSE_MS = 10_000;
 
 export interface PressureWatchDeps extends Pick<PressureView, "loadsOf"> {
-  /** Undefined unless the node is alive. */
+  /** The node's last thread report. Undefined unless the node is alive. */
   threadOf(node: NodeId): ThreadReport | undefined;
   moves(): MoveSummary | undefined;
 }
@@ -29,7 +30,7 @@ export class PressureWatch {
     this.#deps = deps;
   }
 
-  /** Each plan calls it. */
+  /** Updates since when each node has been busy. Called on every planning pass. */
   watch(state: ClusterState, nowMs: number): void {
     if (!this.#isAtRest) {
       this.#busySinceMs.clear();
@@ -41,7 +42,7 @@ export class PressureWatch {
     }
   }
 
-  /** Undefined while replicas move, or no moves are planned. */
+  /** The pressure on the nodes. Undefined while replicas are moving, or while moves cannot be planned. */
   report(state: ClusterState, nowMs: number): NodePressure[] | undefined {
     if (!this.#isAtRest) return undefined;
     if (this.#last?.state !== state || nowMs - this.#last.atMs >= REUSE_MS) {

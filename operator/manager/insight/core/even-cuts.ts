@@ -1,9 +1,9 @@
 /**
- * Cuts weighted keys into ranges of about the same weight. Pure. Keys have one character a byte.
+ * Cuts weighted keys into ranges of about the same weight. Pure. Keys are strings with one character per byte.
  *
  * Invariants
- * 1. The cuts ascend, are valid split keys, and leave no range without one of the keys.
- * 2. There are fewer ranges than wanted only where no more split keys separate the keys.
+ * 1. The cuts are valid split keys in ascending order, and every range has at least one key.
+ * 2. There are fewer ranges than requested only if no further split key can separate the keys.
  * 3. A group of keys, such as `user:42:*`, is not cut if it fills at most half a range, unless too few ranges would be left.
  */
 
@@ -11,37 +11,37 @@ import { findFirst } from "../../../../node/base/find-first.ts";
 import type { Measure } from "../../../../node/meta/api/ranges-api.ts";
 import { findKeyBetween } from "./key-between.ts";
 
-/** A cut moves by up to this share of a range if that makes its key shorter. */
+/** A cut may shift by up to this fraction of a range to get a shorter split key. */
 const SHORTER_WITHIN = 0.02;
 const SEPARATORS = /[:/|#]/g;
 /** The work of one step, which takes about a millisecond. */
 const STEP = { keys: 512, cuts: 32 };
 
-/** Work that pauses after each step, so that its caller can serve others meanwhile. */
+/** A computation that yields after each step, so that it does not block the event loop. */
 export type Steps<Result> = Generator<void, Result, void>;
 
 export type Weights = Readonly<Record<Measure, number>>;
 
-/** A sampled key, with the keys and bytes that it stands for. */
+/** A sampled key, weighted with the number of keys and bytes that it represents. */
 export interface WeightedKey extends Weights {
   readonly key: string;
-  /** Set if it stands for all keys from `key` up to this split key, of which none is known. No cut falls among them. */
+  /** Set if the entry represents a whole unsampled range, from `key` up to this split key. Such a range is never cut. */
   readonly endKey?: string | undefined;
 }
 
-/** Keys that stay together. */
+/** A contiguous run of keys that goes into one range. */
 export interface Part extends Weights {
-  /** The split key before them; "" for the first. */
+  /** The split key at which the part begins, or "" for the first part. */
   readonly firstKey: string;
 }
 
 /** A part that no split key can cut. */
 interface Atom extends Part {
-  /** Its first sampled key. */
+  /** The atom's first sampled key. */
   readonly key: string;
 }
 
-/** At most `count` ranges, in their order. */
+/** Returns at most `count` ranges, in key order. */
 export function* cutEvenly(sample: readonly WeightedKey[], count: number, by: Measure): Steps<Part[]> {
   const atoms = yield* findAtoms(yield* sortByKey(sample));
   const weights = atoms.map((atom) => atom[by]);
@@ -53,7 +53,7 @@ export function* cutEvenly(sample: readonly WeightedKey[], count: number, by: Me
   });
 }
 
-/** A merge sort, since the built-in one cannot pause. */
+/** A merge sort, because the built-in sort cannot yield. */
 function* sortByKey(keys: readonly WeightedKey[]): Steps<WeightedKey[]> {
   yield;
   if (keys.length <= STEP.keys) return keys.toSorted((a, b) => (a.key < b.key ? -1 : a.key > b.key ? 1 : 0));
@@ -85,8 +85,8 @@ function* findAtoms(sorted: readonly WeightedKey[]): Steps<Atom[]> {
 }
 
 /**
- * The weight before each atom, and at last that of all. An atom counts as one range at most: a huge key gets a range of its
- * own, and the other keys share the other ranges evenly.
+ * The prefix sums of the atoms' weights, ending with the total. Each weight is capped at one range's share, so a huge key gets
+ * its own range, and the other keys share the remaining ranges evenly.
  */
 function sumUp(weights: readonly number[], count: number): Float64Array {
   const ascending = Float64Array.from(weights).sort();
@@ -112,7 +112,7 @@ function* chooseStarts(atoms: readonly Atom[], sums: Float64Array, count: number
     const start = starts.at(-1) as number;
     const fair = (before(atoms.length) - before(start)) / rangesLeft;
     const distanceOf = (at: number): number => Math.abs(before(at) - before(start) - fair);
-    // Each range that follows needs an atom.
+    // Leave at least one atom for each remaining range.
     const isAllowed = (at: number): boolean => at > start && at <= atoms.length - rangesLeft + 1;
     const nearest = (places: readonly number[]): number | undefined =>
       places.filter(isAllowed).sort((a, b) => distanceOf(a) - distanceOf(b))[0];
@@ -128,7 +128,7 @@ function* chooseStarts(atoms: readonly Atom[], sums: Float64Array, count: number
   return starts;
 }
 
-/** The first atom and the end of each group that a cut before the atom `at` would divide, the widest first. */
+/** The key groups (keys with a common prefix) that a cut before atom `at` would split, as ranges of atom indexes, widest first. */
 function listGroupsCut(atoms: readonly Atom[], at: number): [first: number, end: number][] {
   const { firstKey } = atoms[at] as Atom;
   return [...firstKey.matchAll(SEPARATORS)].map(({ index }) => {

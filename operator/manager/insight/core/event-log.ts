@@ -1,6 +1,7 @@
 /**
- * The time line: the latest events, in pages by their ids so that a change stores one small value. Pure.
- * Steps that belong together become one event, so a rebalance of 16,384 slots or a failover in 1,000 tables displaces nothing.
+ * The time line's latest events, divided into pages by id so that a change writes only one small value. Pure.
+ * Related steps are merged into one event, so a rebalance of 16,384 slots or a failover in 1,000 tables does not push out other
+ * events.
  */
 
 import { assert } from "../../../../node/base/assert.ts";
@@ -16,34 +17,34 @@ const PAGE_EVENTS = 32;
 const PAGES = MAX_EVENTS / PAGE_EVENTS;
 const MAX_TEXT_LENGTH = 500;
 
-/** What the steps of an event add up to. */
+/** The totals of all steps that were merged into an event. */
 export interface Tally {
-  /** `table orders`, or `3 tables`. */
+  /** The affected tables as text, such as `table orders` or `3 tables`. */
   readonly tables: string;
-  /** The sum of a figure of the steps. */
+  /** The sum of `counts[name]` over all merged steps. */
   count(name: string): number;
 }
 
 export interface EventStep {
   readonly kind: EventKind;
-  /** Absent: `info`. */
+  /** Defaults to `info`. */
   readonly severity?: ClusterEvent["severity"];
   readonly node?: string | undefined;
   readonly slot?: number | undefined;
   readonly tables?: readonly string[];
-  /** Absent: now. A step with a time of its own may be reported again, and is taken once. */
+  /** When the step happened. Defaults to now. A step with an explicit time is recorded once, even if it is reported repeatedly. */
   readonly atMs?: number;
   readonly text: string | ((tally: Tally) => string);
   readonly counts?: Readonly<Record<string, number>>;
-  /** It joins the last event of the same kind, node and `name`, if that had a step within `withinMs`. */
+  /** Merges the step into the last event with the same kind, node and `name`, if that event's last step is at most `withinMs` old. */
   readonly joins?: { readonly name: string; readonly withinMs: number };
-  /** The first `count` steps of a run that `joins` stay separate events, each with this text. Only later steps are joined. */
+  /** Exempts the first `count` steps of a series from merging by `joins`. Each becomes a separate event with this text. */
   readonly separate?: { readonly count: number; readonly text: string };
 }
 
-/** An event that further steps may join. */
+/** An event into which further steps may be merged. */
 interface OpenEvent {
-  /** Undefined while the steps stay separate. */
+  /** The event's id. Undefined while the steps are still recorded as separate events. */
   readonly id: number | undefined;
   readonly stepCount: number;
   readonly counts: Map<string, number>;
@@ -52,7 +53,7 @@ interface OpenEvent {
 }
 
 export class EventLog {
-  /** By id, in its order. */
+  /** The events by id, in ascending order. */
   readonly #events = new Map<number, ClusterEvent>();
   readonly #open = new Map<string, OpenEvent>();
   #nextId = 0;
@@ -62,7 +63,7 @@ export class EventLog {
     this.#nextId = Math.max(-1, ...this.#events.keys()) + 1;
   }
 
-  /** The newest first. */
+  /** All events, newest first. */
   list(): ClusterEvent[] {
     return [...this.#events.values()].sort((a, b) => b.atMs - a.atMs || b.id - a.id);
   }
@@ -71,7 +72,7 @@ export class EventLog {
     return [...this.#events.values()].filter(({ id }) => pageOf(id) === number);
   }
 
-  /** The page that has changed, and whether the event is a new one. Undefined for a repeated step. */
+  /** Adds a step. Returns the page that changed and whether the step created a new event, or undefined for a duplicate. */
   add(step: EventStep, nowMs: number): { readonly page: number; readonly isNew: boolean } | undefined {
     const { kind, severity = "info", node, slot, atMs = nowMs, joins } = step;
     for (const [name, { untilMs }] of this.#open) if (untilMs < nowMs) this.#open.delete(name);
@@ -104,7 +105,10 @@ export class EventLog {
     return { page: pageOf(id), isNew: first === undefined };
   }
 
-  /** The first id of a page displaces what the page had. For each protected event that stays there, an id is skipped. */
+  /**
+   * Allocates the next event id. Starting a page evicts its old events, except protected ones.
+   * One id is skipped for each event that stays.
+   */
   #takeId(): number {
     while (this.#nextId % PAGE_EVENTS === 0) {
       const kept = findProtected(this.list());

@@ -1,15 +1,15 @@
 /**
- * Which events of the time line no newer event may displace. Pure.
- * A table's clients can cause any number of events, so the cluster and each table have a share for their latest ones.
+ * Decides which events of the time line are protected from eviction by newer events. Pure.
+ * A table's clients can cause any number of events, so the cluster and each table have reserved room for their latest events.
  */
 
 import { type ClusterEvent, type EventKind, MAX_EVENTS } from "../../../../node/meta/api/insight-api.ts";
 
 const CLUSTER_SHARE = MAX_EVENTS / 2;
-/** For all tables together. With the cluster's share it leaves room for new events. */
+/** The number of protected events of all tables together. Its sum with CLUSTER_SHARE must leave room for new events. */
 const TABLES_SHARE = (3 * MAX_EVENTS) / 8;
 
-/** These name tables, but are about what happened to nodes. */
+/** Event kinds that count towards the cluster's share. They name tables, but describe what happened to nodes. */
 const CLUSTER_KINDS: ReadonlySet<string> = new Set<EventKind>([
   "Failover",
   "Election",
@@ -19,7 +19,7 @@ const CLUSTER_KINDS: ReadonlySet<string> = new Set<EventKind>([
   "Move",
 ]);
 
-/** @param events the newest first. */
+/** @param events sorted newest first. */
 export function findProtected(events: readonly ClusterEvent[]): Set<ClusterEvent> {
   const byTable = Map.groupBy(events, ({ kind, tables }) => (CLUSTER_KINDS.has(kind) ? undefined : tables[0]));
   const tableShare = Math.floor(TABLES_SHARE / (byTable.size - Number(byTable.has(undefined))));

@@ -7,7 +7,7 @@
 import { findFirst } from "../../../../node/base/find-first.ts";
 import { MAX_SPLIT_KEY_BYTES } from "../../../../node/meta/tables/split-keys.ts";
 
-/** One well-formed character of more than one byte. */
+/** Matches one well-formed multi-byte UTF-8 character. */
 const WIDE_CHARACTER =
   /[\xc2-\xdf][\x80-\xbf]|(?:\xe0[\xa0-\xbf]|[\xe1-\xec\xee\xef][\x80-\xbf]|\xed[\x80-\x9f])[\x80-\xbf]|(?:\xf0[\x90-\xbf]|[\xf1-\xf3][\x80-\xbf]|\xf4[\x80-\x8f])[\x80-\xbf]{2}/y;
 const SURROGATES = { first: 0xd800, count: 0x800 };
@@ -43,13 +43,16 @@ function characterAt(key: string, at: number): string | undefined {
   return WIDE_CHARACTER.exec(key)?.[0];
 }
 
-/** The smallest one. UTF-8 keeps the order of code points, so it can be searched for. */
+/** The smallest UTF-8 character that sorts above `bytes`. A binary search works, because UTF-8 preserves the order of code points. */
 function findCharacterAbove(bytes: string): string | undefined {
   const first = findFirst(0, CHARACTER_COUNT, (index) => encode(index) > bytes);
   return first < CHARACTER_COUNT ? encode(first) : undefined;
 }
 
-/** @param rank among the code points that are no surrogates. */
+/**
+ * Encodes a code point as UTF-8.
+ * @param rank the code point's index, not counting surrogates.
+ */
 function encode(rank: number): string {
   const code = rank < SURROGATES.first ? rank : rank + SURROGATES.count;
   if (code < 0x80) return String.fromCharCode(code);

@@ -1,17 +1,17 @@
-/** Joins the nodes' lists of hot and large keys into those of the table. Pure. */
+/** Merges the nodes' lists of hot and large keys into lists for the whole table. Pure. */
 
 import { type KeysReply, MAX_SHOWN_KEYS } from "../../../../node/meta/api/insight-api.ts";
 import type { AnswerOf } from "../../../../node/meta/api/insight-relay.ts";
 import { roundFigure } from "./traffic.ts";
 
-/** A node's answer, with its name. */
+/** A node's key lists, with the node's name. */
 export type NodeKeys = AnswerOf<"keys"> & { readonly node: string };
 
 export function joinKeyLists(answers: readonly NodeKeys[]): Omit<KeysReply, "table" | "missing"> {
   const sum = (field: "usesPerSecond" | "sampledKeys" | "totalKeys") =>
     answers.reduce((total, answer) => total + answer[field], 0);
   const reported = answers.flatMap(({ node, hot }) => hot.map((key) => ({ ...key, node })));
-  // Followers that answer reads, and a former leader, have seen the same key.
+  // Several nodes may report the same hot key: the leader, followers that serve reads, and a former leader.
   const byKey = Map.groupBy(reported, ({ database, digest, key }) => `${database} ${digest} ${key}`);
   const hot = [...byKey.values()].map((parts) => {
     const { digest: _, ...most } = parts.reduce((one, other) => (other.opsPerSecond > one.opsPerSecond ? other : one));
@@ -23,7 +23,7 @@ export function joinKeyLists(answers: readonly NodeKeys[]): Omit<KeysReply, "tab
       share: roundFigure(opsPerSecond / Math.max(opsPerSecond, sum("usesPerSecond"), Number.MIN_VALUE)),
     };
   });
-  // Two nodes may have led a slot one after the other while they answered.
+  // Use one node's large keys for each slot. Two nodes may report a slot if its leader changed during the query.
   const leaders = new Map(answers.flatMap(({ node, large }) => large.map(({ slot }) => [slot, node] as const)));
   const large = answers.flatMap(({ node, large: own }) =>
     own.filter(({ slot }) => leaders.get(slot) === node).map((key) => ({ ...key, node })),

@@ -1,4 +1,4 @@
-/** A table's slots in columns, from its assignment and from what its leaders answered. Pure. */
+/** Builds a column-oriented map of a table's slots, from its assignment and its leaders' answers. Pure. */
 
 import type { ShownReplica, SlotHolder, SlotsReply } from "../../../../node/meta/api/insight-api.ts";
 import type { AnswerOf } from "../../../../node/meta/api/insight-relay.ts";
@@ -20,7 +20,7 @@ export interface SlotMapView {
   /** The table's nodes, in the order in which they are shown. */
   readonly holders: readonly { readonly id: NodeId; readonly name: string; readonly isUp: boolean }[];
   readonly answers: ReadonlyMap<NodeId, AnswerOf<"slots">>;
-  /** From heartbeats, for the slots whose leader has not answered. */
+  /** The slots' sizes and loads from heartbeats, used if a slot's leader has not answered. */
   readonly loads: SlotLoads | undefined;
 }
 
@@ -59,7 +59,7 @@ export function mapSlots(slots: readonly SlotAssignment[], view: SlotMapView): S
   return { ...map, nodes, layouts, layout };
 }
 
-/** The figures of each slot: its leader's answer, or else what the heartbeats said. */
+/** Each slot's statistics, from its leader's answer, with the heartbeats as a fallback. */
 export function measureSlots(
   slots: readonly SlotAssignment[],
   { answers, loads, observed }: Omit<SlotMapView, "holders">,
@@ -83,7 +83,10 @@ export function measureSlots(
   return { bytes, keys, opsPerSecond, lagEntries };
 }
 
-/** Heartbeats are sent at different times, so a follower that is in sync only seems to lag. */
+/**
+ * Estimates the slot's replication lag from heartbeats. In-sync followers are ignored: they only seem to lag, because heartbeats
+ * are sent at different times.
+ */
 function estimateLag(slot: SlotAssignment, observed: Observations): number {
   const indexOf = (replica: Replica | undefined) => (replica && observed.positionOf(replica.id)?.index) ?? 0;
   const behind = slot.replicas.filter(

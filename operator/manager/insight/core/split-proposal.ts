@@ -8,18 +8,18 @@ import { countOf } from "../../../diagnosis/wording.ts";
 import { cutEvenly, type Part, type Steps, type WeightedKey } from "./even-cuts.ts";
 import { roundFigure } from "./traffic.ts";
 
-/** With fewer sampled keys for each range, the note warns of chance. */
+/** With fewer sampled keys per range than this, the proposal warns about sampling error. */
 const ENOUGH_KEYS = 100;
-/** A range with so many times its fair share gets a note. */
+/** The proposal warns about a range that exceeds its fair share by this factor. */
 const UNEVEN_RATIO = 1.5;
-/** With fewer keys for each range, their number alone makes the ranges uneven. */
+/** With fewer sampled keys per range than this, uneven ranges are blamed on the small number of keys. */
 const FEW_KEYS = 4;
 const INSEPARABLE = `no split key can separate keys that differ only after ${MAX_SPLIT_KEY_BYTES} bytes, after bytes that are not UTF-8, or by their database`;
 
 export interface TableSample {
-  /** From the leaders that have answered. They leave out empty slots. */
+  /** The samples from the leaders that answered. Empty slots are omitted. */
   readonly slots: readonly SlotSample[];
-  /** The other slots, with their bytes by the last heartbeats. */
+  /** The slots whose leader did not answer, with their sizes from the last heartbeats. */
   readonly unanswered: readonly { readonly slot: number; readonly bytes: number }[];
   /** The present ranges; empty for a table with hash distribution. */
   readonly ranges: readonly KeyRange[];
@@ -49,7 +49,10 @@ export function* proposeSplitKeys(sample: TableSample, count: number, by: Measur
   return { ...proposal, notes: [...gaps, ...describeLimits(proposal, sample)] };
 }
 
-/** Known large keys stand for themselves. The drawn keys share what is left of the slot's keys and bytes. */
+/**
+ * Weights a slot's sampled keys. Each known large key counts once. The random keys are scaled up to represent the rest of the
+ * slot.
+ */
 function weighSlot({ keys, bytes, drawn, large }: SlotSample): WeightedKey[] {
   const bytesOf = (list: SlotSample["drawn"]): number => list.reduce((total, [, sizeBytes]) => total + sizeBytes, 0);
   const keyScale = Math.max(1, (keys - large.length) / drawn.length);
@@ -60,7 +63,10 @@ function weighSlot({ keys, bytes, drawn, large }: SlotSample): WeightedKey[] {
   ];
 }
 
-/** A range without a sample keeps its weight and its bounds. In a hash table the other slots stand for such a slot. */
+/**
+ * Represents each range that has no sample by one entry with its weight and bounds.
+ * A Hash table needs no such entries, because its other slots are representative.
+ */
 function weighUnseenRanges({ slots, unanswered, ranges }: TableSample, seen: readonly WeightedKey[]): WeightedKey[] {
   const keysPerByte = sum(seen, "keys") / sum(seen, "bytes");
   const unseen = new Map([

@@ -16,9 +16,12 @@ import type { EventStep, Tally } from "./event-log.ts";
 import { describeLoginChange, describePriorityChange, describeQuotaChange } from "./table-changes.ts";
 
 const BURST_MS = 10_000;
-/** A slot's copy may take minutes. */
+/** Moves within this time of each other are merged into one event. Copying a slot may take minutes. */
 const MOVES_MS = 5 * 60_000;
-/** Changes of quotas and users, and failures of a restore, stay separate up to this many in a row. A script can cause thousands. */
+/**
+ * How many quota changes, user changes or restore failures in a row get separate events.
+ * Later ones are merged, because a script can cause thousands.
+ */
 const SEPARATE_CHANGES = 16;
 const CHANGES_MS = 60_000;
 const MOVE_FIGURES = ["started", "finished", "rolled back"] as const;
@@ -26,7 +29,7 @@ const MOVE_FIGURES = ["started", "finished", "rolled back"] as const;
 type SlotFigure = (typeof MOVE_FIGURES)[number] | "handed";
 
 export function findStateEvents(before: ClusterState, after: ClusterState): EventStep[] {
-  // A rebuild only recovers what existed before.
+  // A rebuild of the metadata causes no events, because it only recovers existing nodes and tables.
   if (before.settings.isRebuilding) return [];
   return [
     ...(before.nodes === after.nodes ? [] : nodeSteps(before, after)),
@@ -162,7 +165,7 @@ function* slotSteps(before: ClusterState, after: ClusterState): Iterable<EventSt
   }
 }
 
-/** Counts by the node that gives up a slot or a replica. */
+/** Counts hand-overs and moves, grouped by the node that gives up the slot or the replica. */
 function countChanges(
   before: readonly SlotAssignment[],
   after: readonly SlotAssignment[],

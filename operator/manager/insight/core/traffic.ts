@@ -1,4 +1,4 @@
-/** Adds up what nodes have counted, each over a time of its own, into rates and percentiles. Pure. */
+/** Aggregates the nodes' traffic counters into rates and percentiles. Each node may have counted over a different interval. Pure. */
 
 import { DURATION_BOUNDS_MS, DURATION_BUCKETS } from "../../../../node/base/durations.ts";
 import type { Traffic } from "../../../../node/meta/api/insight-api.ts";
@@ -44,7 +44,7 @@ function findPercentileMs(counts: readonly number[], share: number): number {
   return lowerMs;
 }
 
-/** Whole numbers from 100 on, and three digits below. */
+/** Rounds to an integer from 100 up, and to three significant digits below 100. */
 export function roundFigure(value: number): number {
   return value >= 100 ? Math.round(value) : Number(value.toPrecision(3));
 }

@@ -1,7 +1,7 @@
 /**
- * When a range is far larger or hotter than the others of its table (docs/operations/ranges.md). Pure.
- * A range is compared with the mean of the others, so two ranges are enough. The limits for the end of a warning are lower than
- * those for its start, and both must hold for a while, so figures near a limit raise one warning.
+ * Detects a range that is far larger or hotter than the other ranges of its table (docs/operations/ranges.md). Pure.
+ * A range is compared with the mean of the other ranges, so this works even with two ranges. To prevent flapping, a warning
+ * clears at lower thresholds than it starts at, and both changes need the condition to last for a while.
  */
 
 import type { UnevenKind } from "../../../../node/meta/api/ranges-api.ts";
@@ -9,9 +9,9 @@ import { describeFinding } from "../../../diagnosis/finding.ts";
 import { explainUneven } from "../../../diagnosis/rules/load.ts";
 
 interface Limits {
-  /** Times the mean of the other ranges. */
+  /** The relative threshold, as a multiple of the mean of the other ranges. */
   readonly ratio: number;
-  /** Bytes, or commands a second. */
+  /** The absolute threshold, in bytes or commands per second. */
   readonly least: number;
 }
 
@@ -24,9 +24,10 @@ export const RAISE_AFTER_MS = 30_000;
 export const CLEAR_AFTER_MS = 10 * 60_000;
 
 /**
+ * The state of a table's warning about an uneven range.
  * - `inherited`: an earlier manager may have warned, and did not record the slot.
- * - `suspected`: the slot has been above the limits for a start since `sinceMs`.
- * - `raised`: there is a warning. Since `calmSinceMs` the slot has been below the limits for its end.
+ * - `suspected`: the slot has been above the `start` thresholds since `sinceMs`.
+ * - `raised`: the warning is active. If `calmSinceMs` is set, the slot has been below the `end` thresholds since then.
  */
 export type Unevenness =
   | { readonly stage: "even" | "inherited" }
@@ -37,7 +38,7 @@ export const EVEN: Unevenness = { stage: "even" };
 
 export interface Reading {
   readonly kind: UnevenKind;
-  /** By slot. */
+  /** The bytes or commands per second of each slot. */
   readonly figures: Float64Array;
   readonly nowMs: number;
 }
@@ -61,7 +62,7 @@ export function advanceUnevenness(before: Unevenness, { kind, figures, nowMs }: 
   return exceeds(slot, start) ? { stage: "suspected", slot, sinceMs: nowMs } : EVEN;
 }
 
-/** What is wrong and what to do, without a key. */
+/** The warning's message and remedy. It never contains a key. */
 export function describeUneven(kind: UnevenKind, table: string, slot: number): string {
   return describeFinding(explainUneven(kind, table, `the range in slot ${slot} of table ${table}`));
 }

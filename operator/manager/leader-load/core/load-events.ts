@@ -1,4 +1,7 @@
-/** The event for each hand-over by load. Pure. It follows from the stored mark, so a step that was not committed has none. */
+/**
+ * Creates an event for each load-based hand-over. Pure. Events are derived from the stored `loadMarks`, so only committed
+ * hand-overs appear.
+ */
 
 import type { NodeId } from "../../../../node/meta/ids.ts";
 import type { ClusterState } from "../../core/cluster-state.ts";

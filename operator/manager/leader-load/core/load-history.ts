@@ -1,29 +1,30 @@
 /**
- * The load of each unit in the last five minutes, from the reports of its leaders. Pure, and in memory only.
- * A unit keeps its history when its leader changes. Units without load take no room.
+ * The load of each unit (a slot, or a whole `Together` table) in the last five minutes, from its leaders' reports.
+ * Pure, and in memory only.
+ * A unit keeps its history when its leader changes. Idle units use no memory.
  */
 
 import type { NodeId } from "../../../../node/meta/ids.ts";
 import { meanOf } from "./load-step.ts";
 
-/** Nodes measure over this period. */
+/** The period over which nodes measure their load. */
 export const READING_MS = 5000;
 const READINGS_PER_SAMPLE = 6;
 const SAMPLE_COUNT = 10;
 export const WINDOW_MS = READING_MS * READINGS_PER_SAMPLE * SAMPLE_COUNT;
-/** A new leader's first reports cover a time in which it did not lead. */
+/** How many readings are ignored after a leader change. The new leader's first reports include time in which it did not lead. */
 const SKIPPED_READINGS = 2;
 
 interface Entry {
   leader: NodeId | undefined;
   skipCount: number;
-  /** The last reading that counted. */
+  /** The last load reading that was not skipped. */
   percent: number;
   /** The sum of the readings since the last sample. */
   sum: number;
-  /** The oldest first. */
+  /** The load samples, oldest first. */
   readonly samples: number[];
-  /** The readings since it first had load. */
+  /** The number of readings since the unit first had load. */
   readingCount: number;
 }
 
@@ -32,9 +33,9 @@ export class LoadHistory {
   #readingCount = 0;
 
   /**
-   * Takes one reading, and returns true if that completes a sample.
-   * @param percents by key. A unit that is missing had no load.
-   * @param leaderOf gives undefined while the unit has no leader that reports. The unit then keeps its last load.
+   * Adds one reading, and returns true if that completes a sample.
+   * @param percents the load of each unit, by its key. A missing unit had no load.
+   * @param leaderOf returns undefined while the unit has no reporting leader. The unit then keeps its last load.
    */
   read(percents: ReadonlyMap<string, number>, leaderOf: (key: string) => NodeId | undefined): boolean {
     for (const key of percents.keys()) {
@@ -68,12 +69,15 @@ export class LoadHistory {
     return [...this.#entries.keys()];
   }
 
-  /** Zeros stand for the time before the unit had load, or before this history began. */
+  /** The unit's load samples. They are 0 for the time before the unit had load, or before this history began. */
   samplesOf(key: string): readonly number[] {
     return this.#entries.get(key)?.samples ?? [];
   }
 
-  /** The mean since the unit first had load, within the window. Unlike the samples, it is usable from the first reading on. */
+  /**
+   * The unit's mean load in the window, ignoring the time before it first had load.
+   * Unlike the samples, this is usable from the first reading.
+   */
   recentPercentOf(key: string): number {
     const entry = this.#entries.get(key);
     if (entry === undefined) return 0;

@@ -1,24 +1,28 @@
 /**
- * The stored record of each leader that was placed by load (docs/formats/metadata.md, "Leaders placed by load"). Pure.
- * A mark keeps other planners from undoing the hand-over, and makes the unit wait longer after each further one.
+ * Load marks: the stored record of each load-based hand-over (docs/formats/metadata.md, "Leaders placed by load"). Pure.
+ * A mark keeps other planners from undoing the hand-over. It also sets a cooldown, which grows with each hand-over of the same
+ * slot or table.
  */
 
 import { z } from "zod";
 import type { NodeId, TableId } from "../../../../node/meta/ids.ts";
 import { countSchema, nodeIdSchema, tableIdSchema } from "../../../../node/meta/schemas.ts";
 
-/** Managers of 0.3.0 would erase the marks, and its nodes report no loads of slots. */
+/**
+ * The feature level that balancing by load needs. Managers of 0.3.0 would erase the load marks, and nodes of 0.3.0 report no slot
+ * loads.
+ */
 export const LOAD_SPREAD_LEVEL = 4;
 /** Beyond this the oldest marks are dropped. */
 export const MAX_MARKS = 256;
 
 const MINUTE_MS = 60_000;
-/** A unit stays for so long after its first hand-over by load, and twice as long after each further one. */
+/** The cooldown after the first load-based hand-over of a slot or table. It doubles with each further hand-over. */
 const FIRST_HOLD_MS = 30 * MINUTE_MS;
 const MAX_HOLD_MS = 16 * 60 * MINUTE_MS;
-/** The wait if the hand-over failed, or if the unit has lost that leader since. */
+/** The cooldown if the hand-over failed, or if the leader has changed again since. */
 const RETRY_MS = 10 * MINUTE_MS;
-/** An older mark stays only while its unit is busy on the node that it names. */
+/** A load mark expires at this age, unless its target node still leads the slot or table and that still has load. */
 const REMEMBERED_MS = 24 * 60 * MINUTE_MS;
 
 export const loadMarkSchema = z.object({
@@ -27,9 +31,9 @@ export const loadMarkSchema = z.object({
   slot: countSchema.optional(),
   from: nodeIdSchema,
   to: nodeIdSchema,
-  /** Since 1970. */
+  /** When the hand-over was planned, in ms since 1970. */
   atMs: countSchema,
-  /** The unit's hand-overs by load, including this one. */
+  /** How many load-based hand-overs the slot or table has had, including this hand-over. */
   count: z.int().min(1),
   /** The loads of the unit, of `from` and of `to` before the hand-over, in percent of a thread. */
   percents: z.tuple([countSchema, countSchema, countSchema]),
@@ -49,7 +53,7 @@ export function indexMarks(marks: readonly LoadMark[] = []): ReadonlyMap<string,
   return new Map(marks.map((mark) => [keyOfUnit(mark), mark]));
 }
 
-/** Whether the unit, which `leader` leads now, must not be handed over by load yet. */
+/** Whether the slot or table is still in its cooldown after a load-based hand-over. `leader` is its current leader. */
 export function isHeld(mark: LoadMark | undefined, leader: NodeId, wallMs: number): boolean {
   if (mark === undefined) return false;
   const holdMs = mark.to === leader ? Math.min(MAX_HOLD_MS, FIRST_HOLD_MS * 2 ** (mark.count - 1)) : RETRY_MS;

@@ -1,7 +1,8 @@
 /**
- * Spreads leaders by load: keeps the history of the nodes' reports, decides when a step is due, and names its successors
- * (docs/decisions/0065-leaders-by-load.md). Pure. What must outlive this manager is in the marks.
- * Invariant: a step rests on a whole window in which the same nodes were fit to lead and reported their loads.
+ * Balances leaders by load. It keeps the history of the nodes' reports, decides when a balancing step is due, and starts the
+ * step's hand-overs (docs/decisions/0065-leaders-by-load.md). Pure.
+ * State that must outlive this manager is in `settings.loadMarks`.
+ * Invariant: a step is based on a full window in which the same nodes were fit to lead and reported their loads.
  */
 
 import { present } from "../../../../node/base/assert.ts";
@@ -26,22 +27,25 @@ import {
 } from "./load-marks.ts";
 import { BUSY_PERCENT, chooseLoadStep, type LoadedUnit } from "./load-step.ts";
 
-/** The threads' averages need about this time to show a step. */
+/** The pause between two balancing steps. The threads' load averages need about this long to reflect a step. */
 const STEP_PAUSE_MS = 60_000;
-/** The spread by number may hand over a unit with less load to any node. */
+/** A slot or table with less load than this counts as idle, and balancing by slot count may hand it to any node. */
 const IDLE_PERCENT = 0.2;
-/** It may also fill a node up to this load. */
+/** Balancing by slot count may always raise a node's load up to this level. */
 const CALM_PERCENT = BUSY_PERCENT / 2;
 
 export interface LoadView extends FailoverView {
   readonly wallMs: number;
   /** The last report of the node. */
   threadOf(node: NodeId): ThreadReport | undefined;
-  /** Whether the replica neither gives its slot nor takes it. */
+  /** Whether the replica is excluded from hand-overs, both as leader and as successor. */
   isLeftAlone(replica: ReplicaId): boolean;
 }
 
-/** A unit, or with `node` the slots of that node that are too idle to be listed. */
+/**
+ * The source of a load: a slot or `Together` table, or (`node`) all of a node's slots that are too idle to be reported
+ * individually.
+ */
 type Subject = UnitId | { readonly node: NodeId };
 
 interface KnownUnit extends LoadedUnit {
@@ -50,14 +54,14 @@ interface KnownUnit extends LoadedUnit {
 
 export class LoadSpread {
   #history = new LoadHistory();
-  /** What each key of the history stands for. */
+  /** Maps each key of the history to its slot, table or node. */
   #subjects = new Map<string, Subject>();
   #readMs = Number.NEGATIVE_INFINITY;
   #steppedMs = Number.NEGATIVE_INFINITY;
-  /** The nodes that may give and take, and since when they are the same. */
+  /** The set of nodes that take part in balancing, and since when it has been unchanged. */
   #members = { key: "", sinceMs: 0 };
 
-  /** Call it with every plan, once all live nodes have been heard. */
+  /** Call this on every planning pass, once all live nodes have reported. */
   plan(state: ClusterState, view: LoadView): ClusterState {
     if (!isSpreadByLoad(state)) {
       this.#history = new LoadHistory();
@@ -69,7 +73,8 @@ export class LoadSpread {
     if (sinceReadMs < READING_MS) return state;
     this.#readMs = view.nowMs;
     const takers = new Takers(state, view);
-    // Among many links, one is often late. That keeps a node from taking a slot now, but says nothing about the window's loads.
+    // Use `willing`, which ignores slow peer links. Such links are common, and keep a node from taking a slot now, but must not
+    // restart the window.
     const nodes = listSteadyNodes(state, takers.willing, view).filter((node) => view.threadOf(node)?.led !== undefined);
     const key = nodes.toSorted().join();
     if (key !== this.#members.key || sinceReadMs > WINDOW_MS) this.#members = { key, sinceMs: view.nowMs };
@@ -82,7 +87,10 @@ export class LoadSpread {
     return isWaiting ? pruned : this.#step(pruned, view, { nodes, takers });
   }
 
-  /** For one pass of the spread by number. It refuses hand-overs that undo a step, or that would call for one. */
+  /**
+   * Creates the guard for one pass of balancing by slot count. It refuses hand-overs that would undo a load-based hand-over, or
+   * make a new one necessary.
+   */
   guardOf(state: ClusterState): LoadGuard | undefined {
     if (!isSpreadByLoad(state)) return undefined;
     const marks = indexMarks(state.settings.loadMarks);
@@ -116,7 +124,7 @@ export class LoadSpread {
     return loads;
   }
 
-  /** Returns true if a sample is complete. */
+  /** Adds the nodes' current loads to the history. Returns true if that completes a sample. */
   #read(state: ClusterState, view: LoadView): boolean {
     const reportOf = (node: NodeId | undefined) => (node && view.isAlive(node) ? view.threadOf(node)?.led : undefined);
     const percents = new Map<string, number>();
@@ -190,7 +198,10 @@ export class LoadSpread {
   }
 }
 
-/** Gives a test for the planner of moves: whether the node leads the slot because of its load, so that its replica should stay. */
+/**
+ * Returns a predicate for the move planner: whether balancing by load made the node the slot's leader.
+ * If so, its replica should not move.
+ */
 export function findPlacedLeaders(state: ClusterState): (table: TableId, slot: number, node: NodeId) => boolean {
   const marks = indexMarks(state.settings.loadMarks);
   return (table, slot, node) => {
@@ -213,7 +224,10 @@ function unitOf(state: ClusterState, table: TableId, slot: number): UnitId {
   return wantsTogether(state, table) ? { table } : { table, slot };
 }
 
-/** A unit ends with its table, or when the table's `leaders` changes. */
+/**
+ * Whether the subject still exists. A slot or table ceases to be a subject when the table is deleted, or its `leaders` setting
+ * changes.
+ */
 function exists(state: ClusterState, subject: Subject): boolean {
   if (!("table" in subject)) return (state.nodes.get(subject.node)?.node.state ?? "retired") !== "retired";
   return state.assignments.has(subject.table) && wantsTogether(state, subject.table) === (subject.slot === undefined);
@@ -225,7 +239,7 @@ function slotsOf(state: ClusterState, { table, slot: only }: UnitId): PlacedSlot
   return slots.slice(only, only + 1).map((slot) => ({ table, index: only, slot }));
 }
 
-/** The first slot of a `Together` table stands for all. */
+/** The node that leads the subject. For a `Together` table, this is the leader of its first slot. */
 function leaderOf(state: ClusterState, subject: Subject): NodeId | undefined {
   if (!("table" in subject)) return subject.node;
   const slot = state.assignments.get(subject.table)?.[subject.slot ?? 0];

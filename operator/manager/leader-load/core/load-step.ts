@@ -1,31 +1,34 @@
 /**
- * Chooses the hand-overs that relieve one busy node (docs/decisions/0065-leaders-by-load.md). Pure.
- * A unit is what has one leader: a slot, or a whole `Together` table. All loads are percent of one thread.
- * Invariant: a step lowers the highest load among the nodes that it touches, on average and in every sample.
- * So steps end under a steady load, and a unit never moves to a node that would then be as busy as its source was.
+ * Chooses one balancing step: the hand-overs that take load off one busy node (docs/decisions/0065-leaders-by-load.md). Pure.
+ * A unit is a slot, or a whole `Together` table. All loads are percent of one thread.
+ * Invariant: a step lowers the highest load among the nodes involved, on average and in every sample.
+ * So balancing ends under a steady load, and a target never becomes as busy as the source was.
  */
 
 import { present } from "../../../../node/base/assert.ts";
 import type { NodeId } from "../../../../node/meta/ids.ts";
 
-/** A node whose thread is less busy keeps its leaders. */
+/** A node whose thread is less busy than this keeps its leaders. */
 export const BUSY_PERCENT = 40;
-/** A step must gain both so many points and this part of the node's load. Each sample must show half of that. */
+/**
+ * A step must lower the peak load by at least GAIN_POINTS percentage points, and by GAIN_SHARE of the node's load.
+ * Every single sample must show half that gain.
+ */
 const GAIN_POINTS = 10;
 const GAIN_SHARE = 0.15;
-/** A hand-over that adds less to the gain is not worth its pause. */
+/** A hand-over that lowers the peak load by less than this is not worth pausing the slot. */
 const MIN_UNIT_PERCENT = 1;
 const MAX_STEP_UNITS = 8;
 
 export interface LoadedUnit {
   readonly node: NodeId;
-  /** One for each sample of the window. */
+  /** The unit's load in each sample of the window. */
   readonly samples: readonly number[];
 }
 
 export interface LoadInput<Unit extends LoadedUnit> {
   readonly units: readonly Unit[];
-  /** How busy the whole thread is, for each node that may give or take. It includes replay and forwarding. */
+  /** The total thread utilization of each node that takes part in balancing, including replay and forwarding. */
   readonly threadPercents: ReadonlyMap<NodeId, number>;
   /** The nodes that the unit may be handed to now. */
   takersOf(unit: Unit): readonly NodeId[];
@@ -34,16 +37,19 @@ export interface LoadInput<Unit extends LoadedUnit> {
 export interface LoadHandOver<Unit> {
   readonly unit: Unit;
   readonly to: NodeId;
-  /** The mean loads of the unit, and of all that the two nodes led before the step. */
+  /**
+   * The unit's mean load. `fromPercent` and `toPercent` are the mean loads of all leaders on the source and the target before the
+   * step.
+   */
   readonly percent: number;
   readonly fromPercent: number;
   readonly toPercent: number;
 }
 
-/** The samples of what each node leads. */
+/** For each node, the summed load samples of the units that it leads. */
 type NodeSamples = ReadonlyMap<NodeId, readonly number[]>;
 
-/** The hand-overs for the busiest node that can be relieved. Empty if there is none. */
+/** The hand-overs for the busiest node whose load can be lowered. Empty if there is no such node. */
 export function chooseLoadStep<Unit extends LoadedUnit>(input: LoadInput<Unit>): LoadHandOver<Unit>[] {
   const { units, threadPercents } = input;
   const byNode = Map.groupBy(units, ({ node }) => node);
@@ -62,7 +68,7 @@ function isLasting({ samples }: LoadedUnit): boolean {
   return mean >= MIN_UNIT_PERCENT && Math.min(...samples) >= mean / 2;
 }
 
-/** Adds the hand-over that lowers the highest load most, for as long as one does. */
+/** Builds a step greedily: it keeps adding the hand-over that lowers the peak load most, until none helps. */
 function relieve<Unit extends LoadedUnit>(
   { units, threadPercents, takersOf }: LoadInput<Unit>,
   from: NodeId,

@@ -1,6 +1,6 @@
 /**
- * Whether more nodes would take load off each node's disk and thread. Pure.
- * A follower stores and executes what its leader does, so every replica counts with its slot's figures.
+ * Decides whether adding nodes would take load off each node's disk and thread. Pure.
+ * A follower stores and executes the same writes as its leader, so every replica counts with its slot's full size and load.
  */
 
 import type { NodePressure, ReliefBlocker, ReliefBlockerKind } from "../../../../node/meta/api/pressure-api.ts";
@@ -11,9 +11,12 @@ import { wantedReplicas } from "../../core/plan.ts";
 import { isAllowed } from "../../core/table-nodes.ts";
 import type { SlotLoads } from "../../moves/core/move-layout.ts";
 
-/** More nodes do not help a node if more than this share of its load would stay. Of two equal slots, one can still leave. */
+/**
+ * Adding nodes does not help a node if more than this fraction of its load cannot move.
+ * It is above 1/2, so that moving one of two equal slots counts as help.
+ */
 const MAX_STAYING_SHARE = 2 / 3;
-/** The replicas of a table that names none, once the cluster has a second node. */
+/** The replica count of a table whose spec sets none, once the cluster has a second node. */
 const DEFAULT_REPLICAS = 2;
 
 export interface PressureView {
@@ -22,7 +25,7 @@ export interface PressureView {
   loadsOf(table: TableId): SlotLoads | undefined;
 }
 
-/** One figure over the slots of a table that a node holds. */
+/** The sum and the maximum of one metric (bytes or commands) over a node's slots of one table. */
 interface Tally {
   sum: number;
   largest: number;
@@ -31,7 +34,7 @@ interface Tally {
 
 interface Holding {
   readonly record: TableRecord;
-  /** Why none of these replicas would go to a new node. */
+  /** The reason why none of the node's replicas of this table would move to a new node, if there is one. */
   readonly tie: ReliefBlockerKind | undefined;
   readonly leaders: ReadonlySet<NodeId>;
   readonly bytes: Tally;
@@ -42,11 +45,11 @@ interface Holding {
 interface Lump extends ReliefBlocker {
   readonly kind: ReliefBlockerKind;
   readonly weight: number;
-  /** It stays on this node. Of the other lumps, only the largest must stay. */
+  /** Whether this load cannot leave the node. Among the lumps that can move, only the largest counts as staying. */
   readonly isTied: boolean;
 }
 
-/** Leaves out the nodes about which there is nothing to say. */
+/** Reports the pressure on each node. Nodes with neither a disk blocker nor a busy thread are omitted. */
 export function judgePressure(state: ClusterState, view: PressureView): NodePressure[] {
   const holdings = listHoldings(state, view);
   return usableNodes(state).flatMap(({ id, name }) => {
@@ -89,7 +92,7 @@ function emptyTally(): Tally {
   return { sum: 0, largest: 0, largestSlot: 0 };
 }
 
-/** Slots without a figure weigh the same. */
+/** Adds a slot's metric to the tally. The extra 1 gives equal weight to slots without a measurement. */
 function count(tally: Tally, slot: number, figure = 0): void {
   const weight = figure + 1;
   tally.sum += weight;
@@ -98,13 +101,16 @@ function count(tally: Tally, slot: number, figure = 0): void {
   tally.largestSlot = slot;
 }
 
-/** A table whose slots lead together can move as a whole, which helps a disk that holds several. */
+/**
+ * Why adding nodes would not free this node's disk. A `Together` table can move as a whole, which helps if the disk holds several
+ * tables.
+ */
 function findDiskBlocker(held: readonly Holding[]): ReliefBlocker | undefined {
   const lumps = held.map((one) => lumpOf(one, one.bytes, one.bytes.sum));
   return findBlocker(lumps, sumOf(held.map(({ bytes }) => bytes.sum)));
 }
 
-/** Undefined if no table takes the thread's time. */
+/** Reports a busy thread's load, and any reason why adding nodes would not lower it. Undefined if no table uses the thread's time. */
 function judgeThread(
   held: readonly Holding[],
   report: ThreadReport,
@@ -124,7 +130,7 @@ function judgeThread(
   return { busyPercent: report.busyPercent, ...(threadBlocker && { threadBlocker }) };
 }
 
-/** The largest lump of a table that has `weight` on the node. */
+/** The largest indivisible part of a table's load on the node. `weight` is the table's whole load there. */
 function lumpOf({ record, tie }: Holding, tally: Tally, weight: number): Lump {
   const { name: table, leaders } = record.table;
   if (leaders === "Together") return { kind: "Together", table, weight, isTied: tie !== undefined };
