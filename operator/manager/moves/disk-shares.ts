@@ -1,15 +1,15 @@
-/** How well the data of each node compress: the share of their uncompressed size that they take on its disk. In memory only. */
+/** Estimates each node's compression ratio: the size of its data on disk, divided by the uncompressed size. In memory only. */
 
 import type { NodeId } from "../../../node/meta/ids.ts";
 
 /** A node measures its files every 30 s, so a size that it reports is not older than this. */
 const MEASURED_WITHIN_MS = 40_000;
-/** Slots compress differently, and a new copy is not compacted yet. */
+/** A safety factor on the size on disk. Slots compress differently, and a new copy is not compacted yet. */
 const MARGIN = 1.2;
 
 interface Held {
   readonly sinceMs: number;
-  /** The least uncompressed bytes since `sinceMs`, and in the period before. */
+  /** The node's smallest uncompressed size since `sinceMs`. `leastBefore` is the same for the previous period. */
   readonly least: number;
   readonly leastBefore: number;
 }
@@ -19,8 +19,9 @@ export class DiskShares {
   #shares = new Map<NodeId, number>();
 
   /**
-   * Data that may have arrived after the node's measurement count uncompressed. So a bulk load never looks smaller than it is.
-   * @param nodes for each, the uncompressed bytes of its replicas, and the size of its files; 0 if that is not known.
+   * Updates the compression ratios. Data that may have arrived since the node measured its files counts as uncompressed, so a
+   * bulk load is never underestimated.
+   * @param nodes for each node, the uncompressed bytes of its replicas, and the size of its files (0 if unknown).
    */
   note(nodes: Iterable<readonly [NodeId, bytes: number, diskBytes: number]>, nowMs: number): void {
     const before = this.#held;
@@ -39,7 +40,7 @@ export class DiskShares {
     }
   }
 
-  /** Above 0, and at most 1, which also stands for unknown. */
+  /** The node's compression ratio, above 0 and at most 1. Returns 1 if it is unknown. */
   of(node: NodeId): number {
     return this.#shares.get(node) ?? 1;
   }

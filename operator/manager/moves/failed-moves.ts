@@ -13,16 +13,16 @@ export interface FailedMove {
   readonly atMs: number;
 }
 
-/** A move is given up after so many failures for one reason. A node to which so many moves were given up is sent no more. */
+/** A move is abandoned after this many failures with the same cause. A node stops being a target after this many abandoned moves. */
 export const MAX_FAILURES = 3;
 const REMEMBER_MS = 60 * 60 * 1000;
-/** A target that has gained room is tried again after this time. It doubles with each such retry. */
+/** The backoff before a failed target that has gained disk space is retried. It doubles with each such retry. */
 const FIRST_RETRY_MS = 30_000;
 
 interface Failures {
-  /** The latest first. */
+  /** The failed moves to one target, newest first. */
   readonly moves: readonly FailedMove[];
-  /** With more room than this, the target may succeed. */
+  /** The target is retried early once it has more free space than this. */
   readonly enoughRoomBytes: number;
 }
 
@@ -44,7 +44,7 @@ export class FailedMoves {
     this.#retries.clear();
   }
 
-  /** Forgets failures that are old, that concern what no longer exists, or whose target has gained room. */
+  /** Forgets a target's failures once they have expired, their table or node is gone, or the target has gained disk space. */
   forgetOld(state: ClusterState, nowMs: number, roomOf: (node: NodeId) => number): void {
     const stateOf = (node: NodeId) => state.nodes.get(node)?.node.state ?? "retired";
     const isOver = ({ atMs, table, from }: FailedMove) =>
@@ -70,7 +70,7 @@ export class FailedMoves {
     );
   }
 
-  /** The latest for each target. */
+  /** Reports the latest failed move to each target as a blocker. */
   explain(state: ClusterState): Blocker[] {
     return [...this.#byTarget.values()]
       .flatMap(({ moves }) => moves.slice(0, 1))

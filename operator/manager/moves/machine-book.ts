@@ -1,6 +1,7 @@
 /**
- * The machine that each node last reported, in memory. Nodes report it with every heartbeat, so a manager learns it even if a
- * manager of 0.2.0 took the registration. It is stored only from MACHINES_LEVEL on, because such a manager would erase it.
+ * Keeps the machine that each node last reported. Every heartbeat includes it, so it is known even if the node registered with a
+ * 0.2.0 manager.
+ * It is stored in the metadata only from MACHINES_LEVEL on, because a 0.2.0 manager would erase it.
  */
 
 import { MACHINES_LEVEL } from "../../../node/meta/api/machines-api.ts";
@@ -22,7 +23,10 @@ export class MachineBook {
     return report?.startId === startId ? report.machine : machine;
   }
 
-  /** The state with the reported machines at any feature level, for the status. It must not be stored. */
+  /**
+   * Adds the reported machines to the state, regardless of the feature level.
+   * The result is for the status, and must not be stored.
+   */
   overlay(state: ClusterState): ClusterState {
     let { nodes } = state;
     for (const [id, record] of state.nodes) {
@@ -32,7 +36,7 @@ export class MachineBook {
     return nodes === state.nodes ? state : { ...state, nodes };
   }
 
-  /** The state to plan with and to store. */
+  /** Adds the reported machines to the state if the feature level allows storing them. */
   record(state: ClusterState): ClusterState {
     return state.settings.featureLevel < MACHINES_LEVEL ? state : this.overlay(state);
   }

@@ -1,6 +1,7 @@
 /**
- * Where replicas are, as a leading manager decides it: gives the pure planner what it needs of time and memory, begins its moves,
- * and says how far they are. All that must outlive this manager is in the metadata.
+ * Moves replicas between nodes. It supplies the time and in-memory state to the pure planner, starts the planned moves, and
+ * reports their progress.
+ * Everything that must outlive this leading manager is in the metadata.
  */
 
 import type { Clock } from "../../../node/base/clock.ts";
@@ -40,16 +41,16 @@ export interface MoverDeps {
   readonly gateOf: (committed: ClusterState) => VoterGate;
 }
 
-/** Moves leave this share of a node's disk to its own growth. */
+/** Moves leave this fraction of a node's disk free, so that its existing data can grow. */
 const SPARE_SHARE = 0.1;
-/** For so long a slot that a person has moved does not move for evenness. */
+/** How long rebalancing leaves a slot alone after a user has moved it. */
 const PINNED_MS = 60 * 60 * 1000;
-/** For so long plans count on a node that is up and can be handed nothing. It may just be starting. */
+/** How long a node that is up but cannot take leaders still counts as a target for moves. The node may just be starting. */
 const UNFIT_MS = 30_000;
 const MAX_BLOCKERS = 20;
 
 export class Mover {
-  /** As of the last plan; undefined while none can be made. */
+  /** The summary of the last planning pass. Undefined while moves cannot be planned. */
   summary: MoveSummary | undefined;
   readonly failed = new FailedMoves();
   readonly machines = new MachineBook();
@@ -60,7 +61,7 @@ export class Mover {
   readonly #relocation = new RelocationPause();
   readonly #pinnedMs = new Map<string, number>();
   #unfitMs = new Map<NodeId, number>();
-  /** Since when other nodes are there than the spec asks for, and which. */
+  /** The current mismatch between the running nodes and `spec.nodes`, and when it began. */
   #unsettled = { key: "", sinceMs: 0 };
 
   constructor(deps: MoverDeps) {
@@ -76,19 +77,19 @@ export class Mover {
     });
   }
 
-  /** Says whether a copy has ended, so that the next one could begin. */
+  /** Records a heartbeat. Returns true if a copy has finished, so that the next move could start. */
   noteHeartbeat(request: HeartbeatRequest, nowMs: number): boolean {
     this.machines.note(request);
     this.#loads.note(request, nowMs);
     return this.progress.note(request);
   }
 
-  /** The slots' figures that moves are planned by. */
+  /** The slots' sizes and averaged loads, which the move planner uses. */
   loadsOf(table: TableId): SlotLoads | undefined {
     return this.#loads.of(table);
   }
 
-  /** The slots' figures as of the last plan, without the average that moves are planned by. */
+  /** The slots' sizes and loads as of the last planning pass, without averaging. */
   latestLoadsOf(table: TableId): SlotLoads | undefined {
     return this.#loads.latestOf(table);
   }
@@ -97,7 +98,7 @@ export class Mover {
     this.#pinnedMs.set(`${table}/${slot}`, this.#deps.clock.monotonicMs());
   }
 
-  /** A person wants everything tried anew. */
+  /** Forgets failed moves and pinned slots, at a user's request, so that all moves are tried again. */
   forget(): void {
     this.failed.clear();
     this.#pinnedMs.clear();
@@ -118,7 +119,10 @@ export class Mover {
     };
   }
 
-  /** For adding missing replicas. Rooms are booked only when one is asked for, since most plans add none. */
+  /**
+   * The view of disk space that is used to add missing replicas. Free space is computed lazily, because most plans add no
+   * replica.
+   */
   disksOf(committed: ClusterState): DiskView {
     let rooms: Pick<DiskView, "roomOf"> | undefined;
     const book = () => {
@@ -135,7 +139,7 @@ export class Mover {
     };
   }
 
-  /** What copies may write to the node, by its last report. Infinity if that is not known. */
+  /** How many bytes may be copied to the node, according to its last heartbeat. Infinity if unknown. */
   #roomOf(node: NodeId): number {
     const load = this.#deps.heartbeats.of(node)?.load;
     return load?.copyRoomBytes ?? load?.roomBytes ?? Number.POSITIVE_INFINITY;
@@ -154,7 +158,10 @@ export class Mover {
     });
   }
 
-  /** @param planned what the other plans have made of `committed`. @param isSettled all nodes that live have been heard. */
+  /**
+   * @param planned `committed` with the changes of earlier planners.
+   * @param isSettled whether all live nodes have reported.
+   */
   plan(committed: ClusterState, planned: ClusterState, isSettled: boolean): ClusterState {
     this.summary = undefined;
     if (planned.settings.leases === undefined || !isSettled) return planned;
@@ -178,7 +185,7 @@ export class Mover {
     return this.#summarize(beginMoves(state, [...starts]), { ...plan, pending, holds }, view);
   }
 
-  /** Whether nodes are about to come or go. What is evened out before that would move twice. */
+  /** Whether nodes are about to join or leave. Rebalancing before that would move replicas twice. */
   #expectsNodes(state: ClusterState, view: FailoverView & MoveView): boolean {
     const nodes = usableNodes(state);
     const upCount = nodes.filter(({ id }) => view.isUp(id) && this.#deps.heartbeats.of(id)?.isReady).length;
@@ -190,7 +197,7 @@ export class Mover {
     return !isAsWanted && view.nowMs - this.#unsettled.sinceMs < PLACEMENT_WAIT_MS;
   }
 
-  /** Gives the state with the count that progress is measured against. */
+  /** Updates `summary`. Returns the state with the total number of moves, from which the progress percentage is computed. */
   #summarize(
     state: ClusterState,
     plan: MovePlan & { readonly pending: readonly PlannedMove[]; readonly holds: MovePlan["obstacles"] },
@@ -202,7 +209,8 @@ export class Mover {
     const left = pending + missingShare;
     const { wish, total: before = 0 } = state.settings.moves ?? {};
     const total = running + pending === 0 ? undefined : Math.max(before, running + pending);
-    // Nothing is planned for a node that has just come, until the others have links to it.
+    // The cluster is not balanced while a new node is joining, even though no move to it is planned until its peers have linked
+    // to it.
     const isJoining = ({ id }: TopologyNode) =>
       view.isAlive(id) && !view.isUp(id) && holdingsOf(state, id).length === 0;
     const isBalanced = running + plan.moves.length === 0 && !usableNodes(state).some(isJoining);
@@ -225,7 +233,8 @@ export class Mover {
       obstacles,
       progressedMs: this.progress.progressedMs,
     };
-    // A cancellation outlasts a node that is away for a moment, although nothing is planned for that one meanwhile.
+    // Keep a user's cancellation until all nodes are up. While a node is briefly down, no moves are planned for it, so the
+    // cluster only looks balanced.
     const isOver = isBalanced && usableNodes(state).every(({ id }) => view.isUp(id));
     return withMoves(state, { total, wish: isOver ? undefined : wish });
   }

@@ -1,4 +1,4 @@
-/** How far copies and moves are, and when they last got further, from what the nodes report. In memory only. */
+/** Tracks the progress of copies and moves, and when they last advanced, from the nodes' heartbeats. In memory only. */
 
 import type { Clock } from "../../../node/base/clock.ts";
 import { type HeartbeatRequest, REPLICA_IN_SYNC } from "../../../node/meta/api/manager-api.ts";
@@ -23,25 +23,25 @@ export interface MoveProgressDeps {
 interface Measure {
   readonly count: number;
   readonly missingBytes: number;
-  /** The sum of the shares that their copies still lack, each from 0 to 1. */
+  /** The sum, over all copies, of the fraction (0 to 1) that remains to be copied. */
   readonly missingShare: number;
 }
 
 export class MoveProgress {
-  /** When a copy last got further, ms since 1970. */
+  /** When any copy last made progress, in ms since 1970. */
   progressedMs: number | undefined;
   readonly #deps: MoveProgressDeps;
   readonly #copies = new Map<NodeId, ReadonlyMap<ReplicaId, CopyReport>>();
   /** Targets of moves that were not in sync when they were last measured. */
   #awaited = new Set<ReplicaId>();
-  /** A sum that changes with every step of any copy or move, and when it last did. */
+  /** A checksum that changes whenever any copy or move makes progress, and the time of its last change. */
   #activity = { sum: 0, atMs: 0 };
 
   constructor(deps: MoveProgressDeps) {
     this.#deps = deps;
   }
 
-  /** Says whether the copy of a move has ended, so that the next one could begin. */
+  /** Records a heartbeat. Returns true if a move's copy has finished, so that the next move could start. */
   note({ nodeId, copies = [], positions }: HeartbeatRequest): boolean {
     const before = this.#copies.get(nodeId);
     const isFurther = (copy: CopyReport) =>
@@ -51,7 +51,7 @@ export class MoveProgress {
     return positions.filter(([id, , , state]) => state === REPLICA_IN_SYNC && this.#awaited.delete(id)).length > 0;
   }
 
-  /** @param state as it is committed. */
+  /** @param state the committed state. */
   watch(state: ClusterState, observed: Observations): void {
     let sum = 0;
     for (const replica of findChanging(state).flatMap(({ slot }) => slot.replicas)) {
@@ -63,12 +63,12 @@ export class MoveProgress {
     if (sum !== this.#activity.sum) this.#activity = { sum, atMs: this.#deps.clock.monotonicMs() };
   }
 
-  /** A move has ended or was taken back. */
+  /** Resets the idle time when a move has finished or was rolled back. */
   noteStep(): void {
     this.#activity.atMs = this.#deps.clock.monotonicMs();
   }
 
-  /** For how long nothing has got further. It is one time for all, because a copy may wait long for its turn. */
+  /** The time since any copy or move made progress. It is not tracked per copy, because a copy may be queued for a long time. */
   get idleMs(): number {
     return this.#deps.clock.monotonicMs() - this.#activity.atMs;
   }
@@ -77,7 +77,7 @@ export class MoveProgress {
     return this.#deps.loads.of(table)?.bytes[index] ?? 0;
   }
 
-  /** How much of the slot a replica still has to copy; nothing, unless it is a learner. */
+  /** How many bytes of the slot the replica still has to copy. 0 unless it is a learner. */
   missingBytesOf(placed: PlacedSlot, replica: ReplicaId | undefined): number {
     const learner = placed.slot.replicas.find(({ id, isLearner }) => isLearner && id === replica);
     if (learner === undefined || this.#isInSync(learner.id)) return 0;
@@ -111,7 +111,10 @@ export class MoveProgress {
     return measure;
   }
 
-  /** Copies that belong to no move go on trying, since their slots lack a replica. */
+  /**
+   * Reports the nodes whose copies keep failing. A copy that is not part of a move is never abandoned, because its slot lacks a
+   * replica.
+   */
   explainFailures(state: ClusterState): Blocker[] {
     return usableNodes(state).flatMap(({ id, name }) => {
       const failing = [...(this.#copies.get(id)?.values() ?? [])].filter(keepsFailing);

@@ -1,6 +1,7 @@
 /**
- * Delays optional moves while pods are being rescheduled. In a rolling update or a drain of Kubernetes nodes, one pod after the
- * other changes its machine, and data that moved after each step would move several times. In memory: a new leader waits again.
+ * Delays optional moves while pods are being rescheduled. In a rolling update or a drain of Kubernetes nodes, pods change
+ * machines one by one, and reacting to each change would move data several times.
+ * In memory only: a new leading manager starts the wait again.
  */
 
 import type { NodeId } from "../../../node/meta/ids.ts";
@@ -9,9 +10,9 @@ import type { PlannedMove } from "./core/table-balance.ts";
 
 /** The pause ends when no node has stopped or started for this long. */
 export const QUIET_MS = 60_000;
-/** The same while a node is down, since attaching its volume to another machine can take minutes. */
+/** Replaces QUIET_MS while a node is down, because attaching its volume to another machine can take minutes. */
 export const QUIET_WITH_NODE_DOWN_MS = 5 * 60_000;
-/** A node in a crash loop must not keep replicas on one machine for ever. */
+/** The limit on a pause, so that a crash-looping node cannot keep a slot's replicas on one machine forever. */
 export const LONGEST_PAUSE_MS = 30 * 60_000;
 
 interface PauseView {
@@ -26,7 +27,10 @@ export class RelocationPause {
   #changedMs = 0;
   #beganMs: number | undefined;
 
-  /** Called with each plan. A pause begins when a node changes its machine, or when replicas are newly found too close together. */
+  /**
+   * Called on every planning pass. A pause begins when a node changes its machine, or when replicas are newly found to share a
+   * machine or zone.
+   */
   isPaused(state: ClusterState, moves: readonly PlannedMove[], view: PauseView): boolean {
     const { nowMs } = view;
     const members = [...state.nodes.values()].filter(({ node }) => node.state !== "retired");

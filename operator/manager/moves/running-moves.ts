@@ -1,6 +1,6 @@
 /**
- * Takes the moves that have begun from stage to stage, or back (docs/decisions/0032-moves.md).
- * What it remembers only delays a step, so a new manager can do without it.
+ * Advances running moves through their stages, or rolls them back (docs/decisions/0032-moves.md).
+ * Losing the in-memory state only delays a step, so a new manager can start without it.
  */
 
 import { present } from "../../../node/base/assert.ts";
@@ -27,23 +27,26 @@ export interface RunningMovesDeps {
   readonly onFailed: (move: FailedMove) => void;
 }
 
-/** For so long a move waits for a node that is away. */
+/** How long a move waits for a node that is down, or for any progress. */
 const AWAY_MS = 5 * 60 * 1000;
-/** The old replica stays so much longer, in which time the new one has synced its log under `fsync: everysec`. */
+/** The minimum delay before the old replica is removed. It lets the new replica sync its log under `fsync: everysec`. */
 const LINGER_MS = 1200;
-/** A removal that has waited so long for replicas to catch up is reported. */
+/** A removal is reported as blocked once it has waited this long for replicas to catch up. */
 const OVERDUE_MS = 60_000;
-/** A node that stops is relieved, too, but is back or away by then. */
+/**
+ * How long moves must be idle before a node with evicted leaders is reported as their blocker.
+ * A stopping node also evicts its leaders, but has restarted or is down by then.
+ */
 const RELIEF_MS = 10_000;
 
-/** What has been seen of the hand-over and the removal of one move. */
+/** The observed progress of one move's hand-over and removal stages. */
 interface Departure {
   readonly term: number;
   /** Terms in which a hand-over was under way. */
   readonly handOverTerms: Set<number>;
-  /** An epoch in which the move was at its removal. */
+  /** The epoch in which the move was first seen in its `removing` stage. */
   epoch?: number;
-  /** Where the leader's log ended once it knew that epoch. No later reply has counted on the replica that goes. */
+  /** The leader's log index after it had stored `epoch`. No reply to a later write has relied on the departing replica. */
   index?: number | undefined;
   sinceMs?: number;
 }
@@ -51,14 +54,14 @@ interface Departure {
 export class RunningMoves {
   finishedCount = 0;
   readonly #deps: RunningMovesDeps;
-  /** By the replica that goes. */
+  /** The progress of each move, keyed by the departing replica. */
   #departures = new Map<ReplicaId | undefined, Departure>();
 
   constructor(deps: RunningMovesDeps) {
     this.#deps = deps;
   }
 
-  /** @param state as it is committed. */
+  /** @param state the committed state. */
   watch(state: ClusterState, view: FailoverView): void {
     const known = this.#departures;
     this.#departures = new Map();
@@ -95,7 +98,7 @@ export class RunningMoves {
     );
   }
 
-  /** The removals that have long been waiting for replicas which live and do not catch up. */
+  /** Reports the removals that have waited OVERDUE_MS for live replicas to catch up. */
   explainOverdue(state: ClusterState, view: FailoverView): Blocker[] {
     const waiting = findMoving(state).flatMap(({ slot }) => {
       const { sinceMs = view.nowMs } = this.#departures.get(slot.move?.from) ?? {};
@@ -126,7 +129,10 @@ export class RunningMoves {
     ];
   }
 
-  /** The replicas that cannot go because they lead, and all others are on nodes that a person has relieved. */
+  /**
+   * Reports the departing replicas that cannot hand over their slots, because a user has evicted the leaders from all other nodes
+   * of those slots.
+   */
   explainRelieved(state: ClusterState): Blocker[] {
     if (this.#deps.progress.idleMs < RELIEF_MS) return [];
     const waiting = findMoving(state)
@@ -152,7 +158,8 @@ export class RunningMoves {
         .find((text) => text !== undefined);
       if (reason !== undefined) this.#deps.onFailed({ table, slot: index, from, to, reason, atMs: view.nowMs });
       const isUnwanted = stageOf(slot) !== "removing" && !isAllowed(record, state.nodes.get(to)?.node);
-      // Without the target too few followers count, and the old replica could take its place again.
+      // Roll back if the target is unreachable and `minInSyncReplicas` needs every follower.
+      // The old replica then counts as a follower again.
       const isMissed =
         slot.consensus === undefined &&
         stageOf(slot) !== "copying" &&
@@ -169,7 +176,7 @@ export class RunningMoves {
     const areAlive = [leaderNodeOf(slot), nodeOf(slot, slot.move?.to)].every((node) => node && view.isAlive(node));
     const learner = slot.replicas.find(({ id, isLearner }) => isLearner && id === slot.move?.to);
     if (isStalled && areAlive) {
-      // A leader can pause for this long after a failed copy.
+      // Include the last copy failure, because a leader's backoff after a failed copy can itself cause the stall.
       const reason = learner && this.#deps.progress.lastFailureOf(learner);
       return `no progress for five minutes; ${reason ? `the last copy failed: ${reason}` : "check the link between the nodes"}`;
     }
@@ -183,10 +190,11 @@ export class RunningMoves {
     const { term, index, sinceMs = view.nowMs } = this.#departures.get(slot.move?.from) ?? {};
     if (index === undefined || term !== slot.term || view.nowMs - sinceMs < LINGER_MS || !isLed(slot, view))
       return false;
-    // A leader whose log has only its opening entry reports index 0 once it serves, and 1 before.
+    // The leader is exempt from the index check. If its log has only the opening entry, its reported index drops from 1 to 0 once
+    // it serves.
     const hasIndex = ({ id }: Replica) =>
       id === slot.replicas[slot.leader]?.id || (view.positionOf(id)?.index ?? 0) >= index;
-    // A node that is absent or barred may have died since its last report.
+    // A node that is unreachable, or whose lease is revoked, may have died since its last report.
     const hasAll = (replica: Replica) =>
       isInSyncNow(slot, replica, view) &&
       hasIndex(replica) &&
@@ -196,7 +204,7 @@ export class RunningMoves {
       .filter((replica) => replica.id !== slot.move?.from && hasAll(replica))
       .map(({ id }) => id);
     const { replicas = 1, minInSyncReplicas = 0 } = state.tables.get(table)?.table ?? {};
-    // WAIT may have counted on the replica that goes, so the others must have caught up with it.
+    // A WAIT reply may have counted the departing replica, so the remaining replicas must catch up before it is removed.
     const isWorthWaiting = slot.replicas.some(({ id, node }) => id === slot.move?.from && view.isAlive(node));
     const others = slot.replicas.filter(
       ({ id, node, isLearner }) =>
@@ -212,7 +220,7 @@ export class RunningMoves {
     );
   }
 
-  /** Whether the replica that goes may still have to set aside writes that a failover has lost. */
+  /** Whether the departing replica may hold writes that a failover has lost, and still has to save them in `lost-writes/`. */
   #mayHaveTail(state: ClusterState, slot: SlotAssignment, view: FailoverView): boolean {
     if (slot.consensus !== undefined) return false;
     const from = present(

@@ -6,14 +6,14 @@ import type { ClusterState } from "../core/cluster-state.ts";
 import type { SlotLoads } from "./core/move-layout.ts";
 import { DiskShares } from "./disk-shares.ts";
 
-/** Load is averaged over about this time, so that a burst moves nothing. */
+/** Load is averaged over about this time, so that a short burst causes no moves. */
 const AVERAGE_MS = 10 * 60 * 1000;
-/** A report stands for no longer a time than this. */
+/** The longest interval that a single report represents in the moving average. */
 const MAX_REPORT_MS = 10_000;
 
 interface Report {
   readonly loads: ReadonlyMap<ReplicaId, readonly [ReplicaId, bytes: number, opsPerSecond: number]>;
-  /** How much it counts against all earlier ones. */
+  /** The report's weight in the moving average, from 0 to 1. */
   readonly share: number;
 }
 
@@ -37,7 +37,7 @@ export class SlotLoadBook {
     this.#unread.set(nodeId, { loads, share: Math.min(1, share + (this.#unread.get(nodeId)?.share ?? 0)) });
   }
 
-  /** Takes the reports since the last time. */
+  /** Applies the reports that have arrived since the last call. */
   read({ assignments }: ClusterState): void {
     if (this.#unread.size === 0) return;
     for (const book of [this.#tables, this.#latest])
@@ -53,7 +53,8 @@ export class SlotLoadBook {
         const report = replica && this.#unread.get(replica.node);
         if (replica === undefined || report === undefined) return;
         const [, bytes, ops = 0] = report.loads.get(replica.id) ?? [];
-        // A slot that is left out is empty, or came to the node after the report. So its bytes only fade.
+        // A slot that the report omits is either empty or newly led by this node.
+        // Its size therefore decays instead of dropping to 0.
         known.bytes[index] = bytes ?? Math.floor((1 - report.share) * (known.bytes[index] ?? 0));
         known.opsPerSecond[index] = report.share * ops + (1 - report.share) * (known.opsPerSecond[index] ?? 0);
         latest.bytes[index] = bytes ?? 0;
@@ -64,7 +65,7 @@ export class SlotLoadBook {
     this.#estimateDiskBytes(assignments);
   }
 
-  /** A slot is taken to compress like all data on its leader's node. */
+  /** Estimates each slot's size on disk, using the overall compression ratio of its leader's node. */
   #estimateDiskBytes(assignments: ClusterState["assignments"]): void {
     const held = new Map<NodeId, number>();
     for (const [table, { bytes }] of this.#tables) {
@@ -90,7 +91,7 @@ export class SlotLoadBook {
     return this.#tables.get(table);
   }
 
-  /** As last reported, without any average. A slot that has just changed its leader may seem empty. */
+  /** The slots' last reported sizes and loads, without averaging. A slot that has just changed its leader may seem empty. */
   latestOf(table: TableId): SlotLoads | undefined {
     return this.#latest.get(table);
   }

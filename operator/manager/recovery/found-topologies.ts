@@ -1,8 +1,8 @@
 /**
- * What nodes know and the metadata do not, since an older copy of them was put back: who is asked for their topology,
- * until when placements wait for it, and what the status reports (docs/operations/metadata.md).
- * Invariants: no node is sent a topology before all that it knows was taken over (`isUnknown`); a node that cannot report
- * holds placements up for a while only, and keeps what it has.
+ * Collects newer topologies from the nodes after the metadata was restored from a backup. It decides which nodes must send their
+ * topology, how long placement waits for them, and what the status reports (docs/operations/metadata.md).
+ * Invariants: a node is sent no topology until its own has been adopted (`isUnknown`).
+ * A node that cannot send its topology delays placement only for a limited time, and keeps its data.
  */
 
 import type { Clock } from "../../../node/base/clock.ts";
@@ -25,35 +25,35 @@ export interface FoundTopologiesDeps {
   readonly logger: Logger;
   readonly executor: Executor;
   readonly heartbeats: HeartbeatBook;
-  /** How long placements wait for a node that has something to report. */
+  /** How long placement waits for a node to send its newer topology. */
   readonly patienceMs: number;
-  /** Whether some members were not heard yet. */
+  /** Whether some members have not reported to this manager yet. */
   readonly isSettling: () => boolean;
 }
 
 export class FoundTopologies {
   readonly #deps: FoundTopologiesDeps;
-  /** Since when a node could have reported what it knows. */
+  /** Since when the manager has been waiting for each node's newer topology. */
   readonly #since = new Map<NodeId, number>();
-  /** Tables whose desired state was put since the election; undefined: the cluster's. */
+  /** The names of the tables whose spec was declared since the election. The entry `undefined` stands for the cluster's spec. */
   readonly #declared = new Set<string | undefined>();
 
   constructor(deps: FoundTopologiesDeps) {
     this.#deps = deps;
   }
 
-  /** Somebody states what a table, or the cluster, should be. */
+  /** Records that a table's spec was declared, or the cluster's spec if `table` is undefined. */
   noteDeclaration(table: string | undefined): void {
     this.#declared.add(table);
   }
 
-  /** Whether who has the topology of this epoch knows something that the metadata do not. */
+  /** Whether the topology of this epoch has changes that the metadata lacks. */
   isUnknown(epoch: number): boolean {
     const { state } = this.#deps.executor;
     return state !== undefined && isUnknownEpoch(state, epoch);
   }
 
-  /** Members that have something to report. */
+  /** The members whose topology has changes that the metadata lacks. */
   #reporters(state: ClusterState): { readonly id: NodeId; readonly name: string; readonly sinceMs: number }[] {
     const nowMs = this.#deps.clock.monotonicMs();
     const isSettling = this.#deps.isSettling();
@@ -63,20 +63,20 @@ export class FoundTopologies {
         this.#since.delete(id);
         return [];
       }
-      // Nobody is listened to before all members were heard.
+      // The timeout starts only once all members have reported, because no topology is accepted before then.
       const sinceMs = isSettling ? nowMs : (this.#since.get(id) ?? nowMs);
       this.#since.set(id, sinceMs);
       return [{ id, name, sinceMs }];
     });
   }
 
-  /** Whether what a node will report may change where replicas belong. */
+  /** Whether placement must wait for a node's newer topology, which may change where replicas belong. */
   isAwaited(state: ClusterState): boolean {
     const { clock, patienceMs } = this.#deps;
     return this.#reporters(state).some(({ sinceMs }) => clock.monotonicMs() - sinceMs < patienceMs);
   }
 
-  /** What could not be adopted. */
+  /** The findings about topologies and tables that could not be adopted. */
   findings(state: ClusterState): Finding[] {
     return [...this.#findLate(state), ...this.#findDisplaced(state)];
   }
@@ -109,7 +109,7 @@ export class FoundTopologies {
     ];
   }
 
-  /** Lifts the numbers that are given above all that a node has seen, so that none of them is given again. */
+  /** Raises the epoch and the id counters above the numbers that a registering node has seen, so that none is reused. */
   async heed({ knownEpoch, knownTable = 0, replicas }: RegisterRequest): Promise<void> {
     const replica = replicas.reduce((highest, [id]) => Math.max(highest, id), 0);
     const known = { epoch: knownEpoch, table: knownTable, replica };
@@ -117,7 +117,7 @@ export class FoundTopologies {
     await executor.mutate((state) => riseAboveKnown(state, known, clock.wallMs()));
   }
 
-  /** Takes over what a node's topology has more. */
+  /** Merges the topology that a node has sent into the metadata. */
   async take(request: ReportTopologyRequest): Promise<ApiReply> {
     const { clock, executor, heartbeats, logger, isSettling } = this.#deps;
     const decoded = decodeTopology(request.topology);
@@ -127,7 +127,7 @@ export class FoundTopologies {
     if (found.clusterId !== clusterId) {
       return fault("WrongCluster", `this is cluster ${clusterId}, the topology is of ${found.clusterId}`);
     }
-    // Who is there says which of two nodes of one name goes on.
+    // Wait for all members first. If two nodes have the same name, the manager must know which of them is running.
     if (isSettling()) return fault("ManagerSettling", "this manager was just elected and waits for all members");
     let tooLarge = false;
     const before = executor.state;

@@ -1,7 +1,7 @@
 /**
  * Rebuilds lost metadata from the nodes, while the stored settings say `isRebuilding` (docs/operations/metadata.md).
- * Invariant: until it has ended, nothing is planned, no desired state is accepted and no topology is sent. So the nodes carry on
- * as they do without a manager. The mark is cleared last, and a manager that is elected before that starts over.
+ * Invariant: during the rebuild, nothing is planned, no desired state is accepted and no topology is sent. The nodes run as they
+ * do without a manager. `isRebuilding` is cleared last, and a manager that is elected before that starts over.
  */
 
 import type { Clock } from "../../../node/base/clock.ts";
@@ -21,7 +21,10 @@ export interface RebuilderDeps {
   readonly logger: Logger;
   readonly executor: Executor;
   readonly heartbeats: HeartbeatBook;
-  /** Whether a live node may not have found this manager yet. It may be a member that an older topology lacks. */
+  /**
+   * Whether live nodes may still be looking for this manager. Such a node may be a member that the topologies received so far do
+   * not list.
+   */
   readonly isEarly: () => boolean;
 }
 
@@ -37,7 +40,7 @@ const OPEN_CALLS = [
 export class Rebuilder {
   readonly #deps: RebuilderDeps;
   #newest: Topology | undefined;
-  /** The cluster of the last caller that belongs to another one. */
+  /** The cluster id of the last caller from a different cluster. */
   #otherCluster: string | undefined;
   #loggedReason = "";
   #adoption: Promise<void> | undefined;
@@ -50,17 +53,20 @@ export class Rebuilder {
     return this.#deps.executor.state?.settings.isRebuilding === true;
   }
 
-  /** What it waits for, for people; undefined unless it runs. */
+  /** A message that says what the rebuild is waiting for. Undefined if no rebuild is running. */
   get reason(): string | undefined {
     const { state } = this.#deps.executor;
     if (state === undefined || !this.isRunning) return undefined;
     return `rebuilding the metadata from the nodes: ${this.#findBlocker(state) ?? "storing it"}`;
   }
 
-  /** The reply to a call that must wait for the rebuild. @param cluster the caller's, if it is not this one. */
+  /**
+   * Returns the refusal for an API call that must wait for the rebuild.
+   * @param cluster the caller's cluster id, if it differs from this manager's.
+   */
   refuseCall(call: string, { cluster, from }: Record<"cluster" | "from", string | undefined>): ApiReply | undefined {
     if (!this.isRunning) return undefined;
-    // `WrongCluster` would end every node because of a mistyped id.
+    // Do not answer `WrongCluster`. If the rebuild was started with a mistyped cluster id, that would make every node exit.
     if (cluster !== undefined) {
       this.#otherCluster = cluster;
       return this.#wait();
@@ -70,7 +76,10 @@ export class Rebuilder {
     return OPEN_CALLS.includes(call) ? undefined : this.#wait();
   }
 
-  /** An empty node would join the cluster of this id for good, so it waits until a topology has shown that the id is right. */
+  /**
+   * Refuses an empty node until some node's topology has confirmed the cluster id.
+   * The empty node would otherwise adopt a mistyped id permanently.
+   */
   refuseRegistration({ knownEpoch }: RegisterRequest): ApiReply | undefined {
     return this.isRunning && knownEpoch === 0 && this.#newest === undefined ? this.#wait() : undefined;
   }

@@ -16,18 +16,21 @@ import { isBeingReplaced, replaceAfterSecondsOf } from "./core/replacement-marks
 
 export interface NodeReplacerDeps {
   readonly viewOf: (state: ClusterState) => FailoverView;
-  /** Undefined while the manager is settling. */
+  /** The current summary of moves. Undefined while a new manager waits for the nodes to report. */
   readonly moves: () => MoveSummary | undefined;
 }
 
 interface Downtime {
   readonly totalMs: number;
-  /** The part during which no other machine was missing. */
+  /** The part of the downtime during which no other machine was missing. */
   readonly aloneMs: number;
 }
 
 const NO_DOWNTIME: Downtime = { totalMs: 0, aloneMs: 0 };
-/** A longer gap between two plans counts as this much: the manager may have stalled, and has then observed nothing. */
+/**
+ * The most downtime that one planning pass can add. During a longer gap, the manager itself may have stalled and observed
+ * nothing.
+ */
 const LONGEST_GAP_MS = 3000;
 
 export class NodeReplacer {
@@ -39,7 +42,10 @@ export class NodeReplacer {
     this.#deps = deps;
   }
 
-  /** @param state as it is committed. @param isSettled all nodes that live have been heard. */
+  /**
+   * @param state the committed state.
+   * @param isSettled whether all live nodes have reported.
+   */
   plan(state: ClusterState, isSettled: boolean): ClusterState {
     const isMarked = (record: NodeRecord) => isBeingReplaced(record) || record.isReplacementDeclined;
     if (!isSettled || (replaceAfterSecondsOf(state) === undefined && !state.nodes.values().some(isMarked))) {
@@ -58,7 +64,7 @@ export class NodeReplacer {
     return isDiskDispensable(state, record, { ...this.#viewOf(state), obstacles: moves.obstacles });
   }
 
-  /** The nodes whose time is over, and which are not replaced. */
+  /** The findings for nodes that have been down for `replaceAfterSeconds`, but whose replacement is blocked. */
   findings(state: ClusterState): Finding[] {
     const seconds = replaceAfterSecondsOf(state) ?? Number.POSITIVE_INFINITY;
     const overdue = [...state.nodes.values()].filter(
@@ -79,7 +85,7 @@ export class NodeReplacer {
     });
   }
 
-  /** Only a node that serves again loses its time, so a crash loop does not prevent a replacement. */
+  /** Updates each node's downtime. It is reset only when the node serves again, so a crash loop does not prevent a replacement. */
   #measure({ outage, nowMs }: ReplacementView): void {
     const gapMs = Math.min(LONGEST_GAP_MS, nowMs - this.#plannedMs);
     const advance = (node: NodeId): Downtime => {

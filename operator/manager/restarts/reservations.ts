@@ -1,8 +1,10 @@
 /**
- * The nodes that were chosen for a batch of restarts and have not restarted yet. Their leaders are evicted, which is stored and
- * keeps them out of later batches, hand-overs and moves. This class only remembers when to undo that, in case the caller has died.
- * Invariant: an eviction that a person or the node itself asked for, before or during the reservation, is never undone here.
- * After a change of the leading manager, such a node stays without leaders until it restarts or a person undoes it.
+ * Tracks the nodes that were chosen for a restart batch and have not restarted yet. Their leaders are evicted. The eviction is
+ * stored, and excludes them from later batches, hand-overs and moves.
+ * This class only remembers when to undo it, in case the caller has died.
+ * Invariant: it never undoes an eviction that a user or the node itself requested, before or during the reservation.
+ * A new leading manager knows no reservations, so a reserved node then leads nothing until it restarts or a user undoes the
+ * eviction.
  */
 
 import type { Clock } from "../../../node/base/clock.ts";
@@ -11,13 +13,13 @@ import type { NodeId } from "../../../node/meta/ids.ts";
 import type { ClusterState } from "../core/cluster-state.ts";
 import { relieveNode } from "../failover/core/hand-overs.ts";
 
-/** The default grace period of a pod. A node that is stopping has ended by then. */
+/** How long a reservation lasts. This is the pods' default termination grace period, so a stopping node has exited by then. */
 export const RESERVED_MS = 60_000;
 
 interface Reservation {
   readonly startId: string;
   readonly untilMs: number;
-  /** Only the batch has asked for the eviction, so it ends with the reservation. */
+  /** Whether only the batch requested the eviction of the node's leaders. If so, the eviction ends with the reservation. */
   ownsEviction: boolean;
 }
 
@@ -40,7 +42,10 @@ export class RestartReservations {
     return this.#reserved.has(node);
   }
 
-  /** Applies the request of a person or of the node itself. Call it inside the change, so that no expiry comes in between. */
+  /**
+   * Applies a hand-over request from a user or from the node itself.
+   * Call this inside the metadata change, so that the reservation cannot expire in between.
+   */
   applyRequest(state: ClusterState, node: NodeId, request: HandOverRequest): ClusterState {
     const reservation = this.#reserved.get(node);
     if (reservation && request.isRelieved && (request.startId ?? reservation.startId) === reservation.startId)
@@ -48,7 +53,7 @@ export class RestartReservations {
     return relieveNode(state, node, request);
   }
 
-  /** Evicts the leaders of the nodes. */
+  /** Reserves the nodes for a restart, and evicts their leaders. */
   reserve(state: ClusterState, nodes: readonly NodeId[]): ClusterState {
     const untilMs = this.#clock.monotonicMs() + RESERVED_MS;
     let next = state;
@@ -64,7 +69,7 @@ export class RestartReservations {
     return next;
   }
 
-  /** Gives nodes that were not restarted in time their leaders back. An entry is kept until that is committed. */
+  /** Undoes the leader eviction of nodes that were not restarted in time. The reservation is kept until that change is committed. */
   release(committed: ClusterState, planned: ClusterState): ClusterState {
     let next = planned;
     for (const [node, { startId, untilMs, ownsEviction }] of this.#reserved) {

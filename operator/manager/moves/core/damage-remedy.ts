@@ -1,4 +1,4 @@
-/** What a person can do for a node whose data is damaged, and that the manager refuses to replace. Pure. */
+/** Suggests a remedy for a node with damaged data that the manager refuses to replace. Pure. */
 
 import type { NodeId } from "../../../../node/meta/ids.ts";
 import type { TopologyNode } from "../../../../node/meta/topology/topology.ts";
@@ -7,9 +7,9 @@ import { leaderNodeOf, type PlacedSlot } from "../../core/slot-changes.ts";
 import { countByTable } from "./holdings.ts";
 
 /**
- * Names the next step, the one that loses least first.
+ * Describes the user's next step, preferring the remedy that loses the least data.
  * @param damaged.unsafe the node's slots that no other node is known to have in full.
- * @param copies counts other damaged nodes as down.
+ * @param copies observations in which other damaged nodes count as down.
  */
 export function suggestDamageRemedy(
   state: ClusterState,

@@ -1,4 +1,4 @@
-/** What the nodes' disks can still take once the copies that are on their way have ended. Pure. */
+/** Computes the disk space that each node will have left once the copies in flight have finished. Pure. */
 
 import type { NodeId, ReplicaId, TableId } from "../../../../node/meta/ids.ts";
 import type { ClusterState } from "../../core/cluster-state.ts";
@@ -6,14 +6,14 @@ import { findSlots, type PlacedSlot } from "../../core/slot-changes.ts";
 import type { MoveView, Overflow } from "./move-layout.ts";
 
 interface DiskReports {
-  /** What may be copied to the node as it is now; Infinity where that is not known. */
+  /** How many bytes may be copied to the node now. Infinity if unknown. */
   freeBytesOf(node: NodeId): number;
   missingBytesOf(placed: PlacedSlot, replica: ReplicaId): number;
 }
 
 /**
- * Gives each learner its room: first the targets of moves, then the others, beginning with those that lack least.
- * An added replica for which nothing is left overflows, and takes no room.
+ * Reserves disk space for each learner: first for the targets of moves, then for added replicas, smallest remaining copy first.
+ * An added replica that does not fit is reported as an overflow, and reserves nothing.
  */
 export function bookRooms(state: ClusterState, reports: DiskReports): Pick<MoveView, "roomOf" | "overflowsOf"> {
   const copies = findSlots(state, ({ replicas }) => replicas.some(({ isLearner }) => isLearner)).flatMap((placed) =>

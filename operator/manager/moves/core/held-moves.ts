@@ -1,4 +1,4 @@
-/** Which planned moves are due, and which wait for a person's word. Pure. */
+/** Decides which planned moves may start, and which wait for the user to allow them. Pure. */
 
 import type { Blocker } from "../../../../node/meta/api/moves-api.ts";
 import { type ClusterState, placementOf } from "../../core/cluster-state.ts";
@@ -34,7 +34,7 @@ function countSlots(moves: readonly PlannedMove[]): number {
   return moves.reduce((sum, { slotCount }) => sum + slotCount, 0);
 }
 
-/** The names of the nodes that keep replicas which the declared state wants elsewhere. */
+/** The names of the nodes that hold replicas which the desired state requires to move. */
 function keptBy(state: ClusterState, moves: readonly PlannedMove[]): string[] {
   const kept = new Set(moves.filter(({ isNeeded }) => isNeeded).map(({ from }) => from));
   return [...kept].flatMap((node) => state.nodes.get(node)?.node.name ?? []);

@@ -1,4 +1,4 @@
-/** What nodes hold, by table, and what of it is nowhere else. Pure. */
+/** Summarizes a node's replicas by table, and finds the slots that depend on that node. Pure. */
 
 import { REPLICA_COPYING, REPLICA_IN_SYNC, type TableHolding } from "../../../../node/meta/api/manager-api.ts";
 import type { NodeId } from "../../../../node/meta/ids.ts";
@@ -8,7 +8,7 @@ import { type ClusterState, isRetired, type Observations } from "../../core/clus
 import { chooseSuccessor, isAhead } from "../../core/plan.ts";
 import { findSlots, type PlacedSlot } from "../../core/slot-changes.ts";
 
-/** Each table of which the node holds something, the largest first. */
+/** The node's replica counts for each table that it holds, highest count first. */
 export function holdingsOf(state: ClusterState, node: NodeId): TableHolding[] {
   const holdings: TableHolding[] = [];
   for (const [id, slots] of state.assignments) {
@@ -25,8 +25,9 @@ export function holdingsOf(state: ClusterState, node: NodeId): TableHolding[] {
 }
 
 /**
- * Slots of the node that no other living member has in sync, or as far as the node itself was heard to be:
- * followers of a leader that is gone are in sync with nobody.
+ * The node's asynchronous slots that have no complete copy on another live member.
+ * A copy is complete if it is in sync, or has reached the node's last reported position.
+ * The second test is needed because no follower is in sync while its leader is down.
  */
 export function findUnsafeSlots(state: ClusterState, node: NodeId, observed: Observations): PlacedSlot[] {
   const isSafe = (slot: SlotAssignment) => {
@@ -47,7 +48,7 @@ export function slotsNeedingVote(state: ClusterState, node: NodeId, observed: Ob
   return countSlots(state, (slot) => slot.consensus !== undefined && !canSpare(slot, node, observed));
 }
 
-/** Slots that the node leads, by table, and that nobody would lead without it: another member of them is away. */
+/** Counts, by table, the slots that the node leads and that could get no successor, because another node that holds them is down. */
 export function slotsWithoutSuccessor(state: ClusterState, node: NodeId, observed: Observations): SlotsOfTable[] {
   const isMember = (other: NodeId) => other !== node && state.nodes.has(other) && !isRetired(state, other);
   const isStuck = (slot: SlotAssignment) =>

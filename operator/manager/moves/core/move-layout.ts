@@ -1,6 +1,7 @@
 /**
- * The planner's working copy of where replicas are, in flat arrays, since it may have millions of them. Running moves count as done.
- * Nodes are numbers here. A unit is what moves as one: a slot, or a whole table whose slots lead together.
+ * The move planner's working copy of the replica placement. It uses flat arrays, because there may be millions of replicas.
+ * Running moves count as finished.
+ * Nodes are identified by number. The planner moves units: a unit is a slot, or a whole `Together` table.
  */
 
 import { present } from "../../../../node/base/assert.ts";
@@ -12,7 +13,7 @@ import { diskBytesOf, type SlotSizes } from "../../core/room-ledger.ts";
 import { chooseHome, isAllowed } from "../../core/table-nodes.ts";
 import { haveSameNodes } from "../../core/together.ts";
 
-/** By slot number. */
+/** The sizes and command rates of a table's slots, indexed by slot number. */
 export interface SlotLoads extends SlotSizes {
   readonly opsPerSecond: Float64Array;
 }
@@ -25,25 +26,34 @@ export interface Overflow {
 
 export interface MoveView {
   isUp(node: NodeId): boolean;
-  /** What may still be copied to the node; Infinity where that is not known. */
+  /** How many more bytes may be copied to the node. Infinity if unknown. */
   roomOf(node: NodeId): number;
   overflowsOf(table: TableId): readonly Overflow[];
   loadsOf(table: TableId): SlotLoads | undefined;
   /** Whether a move of the slot to that node has failed. */
   isShunned(table: TableId, slot: number, to: NodeId): boolean;
-  /** Whether the slot's replica on that node does not move for evenness: a person has placed the slot, or its load has placed its leader there. */
+  /**
+   * Whether rebalancing must leave the slot's replica on that node. This is so if a user has moved the slot, or balancing by load
+   * has put its leader there.
+   */
   isPinned(table: TableId, slot: number, node: NodeId): boolean;
 }
 
 export const NO_NODE = -1;
-/** So many bytes, or commands a second, weigh as much as an empty slot. Evening out less would disturb clients for no gain. */
+/**
+ * UNIT_BYTES of data, or UNIT_OPS commands per second, weigh as much as one empty slot.
+ * Balancing smaller differences would disturb clients for no gain.
+ */
 const UNIT_BYTES = 256 * 1024 * 1024;
 const UNIT_OPS = 1000;
-/** A slot weighs more than the others of its table from this multiple of their mean on. */
+/** A slot gets extra weight once its size or load exceeds this multiple of its table's mean. */
 const HEAVY_FROM = 1.5;
-/** A slot's extra weight is taken to be uncertain by this share, so that its ups and downs move nothing back and forth. */
+/** The tolerance on a slot's extra weight, as a fraction. It keeps fluctuations from moving replicas back and forth. */
 const HEAVY_SLACK = 0.25;
-/** All of a large range's bytes count as extra weight, and bytes change more slowly than load. */
+/**
+ * The tolerance for a range that is heavy because of its size. It is lower than HEAVY_SLACK, because all of the range's bytes
+ * count as extra weight, and size changes more slowly than load.
+ */
 const RANGE_BYTES_SLACK = 0.05;
 
 export function at(values: Float64Array | Int32Array, index: number): number {
@@ -52,14 +62,14 @@ export function at(values: Float64Array | Int32Array, index: number): number {
 
 export class Fleet {
   readonly view: MoveView;
-  /** The nodes that take replicas come first, by name. */
+  /** All nodes. Active nodes come first, sorted by name. */
   readonly nodes: readonly TopologyNode[];
   readonly numbers: ReadonlyMap<NodeId, number>;
   readonly locations: readonly Location[];
   readonly domains: Domains;
   readonly isUp: readonly boolean[];
   readonly rooms: Float64Array;
-  /** What each holds of all tables, as the sum of `TableLayout.sizeOf`. */
+  /** Each node's total over all tables: the sum of `TableLayout.sizeOf` for its replicas. */
   readonly totals: Float64Array;
 
   constructor(state: ClusterState, view: MoveView) {
@@ -110,7 +120,7 @@ export class TableLayout {
     for (let unit = 0; unit < this.unitCount; unit++) this.#read(unit);
   }
 
-  /** By node number. */
+  /** Whether each node may hold replicas of the table, indexed by node number. */
   listAllowed(): boolean[] {
     const { nodes, locations, totals, numbers } = this.#fleet;
     const { record } = this;
@@ -124,7 +134,7 @@ export class TableLayout {
     return locations.map((node) => home.includes(node));
   }
 
-  /** Whether the table is to lead together, and its slots are not on the same nodes yet. */
+  /** Whether this is a `Together` table whose slots are not yet on the same nodes. */
   get isGathering(): boolean {
     return this.record.table.leaders === "Together" && this.unitCount > 1;
   }
@@ -137,12 +147,15 @@ export class TableLayout {
     return diskBytesOf(this.#loads, unit, this.slotsPerUnit);
   }
 
-  /** Whether its units are ranges of keys. Unlike hashed slots these differ widely, so their mean says nothing of one. */
+  /**
+   * Whether the table's units are key ranges. Unlike hashed slots, ranges vary widely, so they are not compared with the table's
+   * mean.
+   */
   get hasRanges(): boolean {
     return this.record.table.firstKeys !== undefined && this.unitCount > 1;
   }
 
-  /** Against the other units of the table; most hashed slots, and small ranges, weigh 1. */
+  /** The unit's weight for balancing within its table. Most hashed slots, and small ranges, weigh 1. */
   weightOf(unit: number): number {
     const { hasRanges } = this;
     const byBytes = this.bytesOf(unit) / Math.max(hasRanges ? 0 : this.#meanBytes, UNIT_BYTES);
@@ -150,13 +163,13 @@ export class TableLayout {
     return 1 + Math.max(0, Math.max(byBytes, byOps) - HEAVY_FROM);
   }
 
-  /** By how much `weightOf` is uncertain. */
+  /** The tolerance on `weightOf`, which absorbs fluctuations. */
   slackOf(unit: number): number {
     const isByBytes = this.hasRanges && this.bytesOf(unit) / UNIT_BYTES >= this.#opsOf(unit) / UNIT_OPS;
     return (isByBytes ? RANGE_BYTES_SLACK : HEAVY_SLACK) * (this.weightOf(unit) - 1);
   }
 
-  /** Against the units of all tables. */
+  /** The unit's weight for balancing across all tables. */
   sizeOf(unit: number): number {
     return this.slotsPerUnit + Math.floor(this.bytesOf(unit) / UNIT_BYTES + this.#opsOf(unit) / UNIT_OPS);
   }

@@ -1,6 +1,7 @@
 /**
- * What the steps of a move do to a slot (docs/decisions/0032-moves.md). Pure.
- * Invariant: a replica is dropped at once only while no reply has counted on it. Any other leaves by a removal.
+ * Applies the stages of a move to a slot's assignment (docs/decisions/0032-moves.md). Pure.
+ * Invariant: a replica is dropped at once only if no reply to a client has relied on it.
+ * Any other replica goes through the `removing` stage.
  */
 
 import { present } from "../../../../node/base/assert.ts";
@@ -27,7 +28,7 @@ export function findChanging(state: ClusterState): PlacedSlot[] {
   return findSlots(state, ({ move, replicas }) => move !== undefined || replicas.some(({ isLearner }) => isLearner));
 }
 
-/** The learners that belong to no move: they are there for a higher count, or for a replica that was lost. */
+/** The learners that are not part of a move. They were added to raise the replica count, or to replace a lost replica. */
 export function addedTo({ replicas, move }: SlotAssignment): Replica[] {
   return replicas.filter(({ id, isLearner }) => isLearner && id !== move?.from && id !== move?.to);
 }
@@ -37,7 +38,7 @@ export function slotsOf(state: ClusterState, { table, slot: first, slotCount }: 
   return slots.map((slot, i) => ({ table, index: first + i, slot }));
 }
 
-/** At most one of the moves may name a slot. */
+/** Starts the moves. No slot may appear in more than one of them. */
 export function beginMoves(state: ClusterState, moves: readonly PlannedMove[]): ClusterState {
   if (moves.length === 0) return state;
   const ids = new ReplicaIdSource(state.counters.nextReplicaId);
@@ -57,7 +58,7 @@ export function finishMove(slot: SlotAssignment): SlotAssignment {
   return without(slot, slot.move?.from);
 }
 
-/** The slot on its way back to the replicas that it had. No hand-over may be under way. */
+/** Starts to roll back the slot's move. The slot must have no hand-over in progress. */
 export function undoMove(slot: SlotAssignment): SlotAssignment {
   const { move, ...unmarked } = slot;
   if (move?.to === undefined) return unmarked;
@@ -68,7 +69,7 @@ export function canBeCancelled(slot: SlotAssignment): boolean {
   return slot.move?.to !== undefined && slot.successor === undefined && stageOf(slot) !== "removing";
 }
 
-/** Takes back the moves, or those off one node, that have not come to their hand-over. */
+/** Rolls back the moves that have not started their hand-over. With `from`, only moves off that node are rolled back. */
 export function cancelMoves(state: ClusterState, from?: NodeId): ClusterState {
   const slots = findMoving(state).filter(({ slot }) => from === undefined || nodeOf(slot, slot.move?.from) === from);
   return changeGroups(state, slots, (group) =>

@@ -17,12 +17,15 @@ import { addedTo, findChanging, findMoving, slotsOf, stageOf } from "./move-mark
 import { listNames } from "./plan-moves.ts";
 import type { PlannedMove } from "./table-balance.ts";
 
-/** A smaller move counts by its share of this, or a table of many small slots would spend its time on epochs. */
+/**
+ * A move smaller than this counts as only a fraction of a move towards `maxConcurrentMoves`.
+ * Otherwise, moving many small slots would mostly wait for topology updates.
+ */
 const WHOLE_MOVE_BYTES = 64 * 1024 * 1024;
 const LEAST_SHARE = 1 / 64;
-/** Removals copy nothing, so this is their only limit. */
+/** The most moves that one planning pass starts. This is the only limit on removals, which copy nothing. */
 const MAX_STARTS = 4096;
-/** DNS caches keep a pod's old address for up to 30 s. */
+/** How long peers may take to reach a node that has just become ready. DNS caches keep a pod's old address for up to 30 s. */
 const LINKING_MS = 60_000;
 
 function shareOf(bytes: number, slotCount: number): number {
@@ -36,7 +39,7 @@ export function chooseStarts(
 ): PlannedMove[] {
   if (moves.length === 0) return [];
   const takers = new Takers(state, view).nodes;
-  // A copy that waits for a node holds up no other.
+  // A copy whose source or target is down does not count towards `maxConcurrentMoves`.
   const isCopying = (slot: SlotAssignment) =>
     stageOf(slot) === "copying" &&
     [nodeOf(slot, slot.move?.to), leaderNodeOf(slot)].every((node) => node && view.isUp(node));
@@ -54,7 +57,8 @@ export function chooseStarts(
   const seen = new Set<string>();
   for (const [place, move] of moves.entries()) {
     if (starts.length === MAX_STARTS || (room <= 0 && !move.isNeeded)) break;
-    // Ahead of a move that waits, the next plan could take this one back, and so on for as long as the other waits.
+    // A move that balances totals must not overtake a waiting move. The next plan could reverse it, again and again while the
+    // other move waits.
     if (move.isForTotals && starts.length < place) break;
     const share = move.to === undefined ? 0 : shareOf(move.bytes, move.slotCount);
     const key = `${move.table}/${move.slot}`;
@@ -73,11 +77,15 @@ export function mayBegin(slot: SlotAssignment, { from, to }: PlannedMove, view: 
     return false;
   if (slot.consensus !== undefined && slot.consensus !== "on") return false;
   if (to !== undefined) return slot.replicas.length < MAX_REPLICAS && !replicaOn(slot, to);
-  // Replicas that are down or behind move first, so several of them must not wait for each other.
+  // A removal needs only one other replica in sync. Replicas that are down or lagging are removed first, and must not block each
+  // other.
   return slot.replicas.some((replica) => replica.node !== from && isInSyncNow(slot, replica, view));
 }
 
-/** A node that lost its disk passes through all three, and needs no command in any. */
+/**
+ * The messages for moves that wait for a node. A node that lost its disk passes through all three states without needing a `pika`
+ * command.
+ */
 const WAITS = {
   down: (names: string) =>
     `moves wait for nodes that are down (${names}): start them again, with an empty disk if theirs is lost. ` +
@@ -97,7 +105,10 @@ function isGivenUp(state: ClusterState, node: NodeId): boolean {
   return record !== undefined && (isBeingReplaced(record) || isRetired(state, node));
 }
 
-/** The moves and added replicas that wait for a node: the slot's leader, a replica that is to stay, or one that may have writes to set aside. */
+/**
+ * Reports the moves and added replicas that wait for an unavailable node.
+ * That node may be the slot's leader, hold a replica that stays, or still have lost writes to save.
+ */
 export function explainWaits(
   state: ClusterState,
   planned: readonly PlannedMove[],

@@ -1,8 +1,7 @@
 /**
- * Draining and retiring a node (docs/formats/metadata.md, "Nodes that go"). Pure.
- * Invariants: a step is done at the epoch that its caller decided on, or not at all; a step that was done already is
- * done again without a change, so an answer that was lost is asked for again; retired is for ever; no step takes the
- * last copy of a slot away, nor the majority of its voters.
+ * Drains and retires nodes (docs/formats/metadata.md, "Nodes that go"). Pure.
+ * Invariants: a step applies only at the epoch that its caller expects. Steps are idempotent, so a caller can retry after a lost
+ * reply. Retirement is permanent. No step removes the last copy of a slot, or the majority of its voters.
  */
 
 import type { DrainRequest, RetireRequest } from "../../../../node/meta/api/node-steps-api.ts";
@@ -39,7 +38,7 @@ export type StepResult =
   | { readonly ok: true; readonly state: ClusterState }
   | { readonly ok: false; readonly fault: StepFault };
 
-/** Tables named in one message. */
+/** The most tables that one message lists. */
 const MAX_NAMED = 5;
 
 export function refuse(code: StepFault["code"], message: string): StepResult {
@@ -57,8 +56,8 @@ export function epochFault(state: ClusterState, expectedEpoch: number): StepResu
 }
 
 /**
- * A draining node gets no new replicas, and the plan of moves takes away what it has.
- * A request for a node that the manager is replacing overrules the manager: the drain then belongs to the caller, or stays cancelled.
+ * Starts or cancels a drain. A draining node gets no new replicas, and the planner moves its replicas to other nodes.
+ * The request overrides an automatic replacement of the node: the drain then belongs to the caller, or stays cancelled.
  */
 export function drainNode(state: ClusterState, idOrName: string, request: DrainRequest): StepResult {
   const record = findNode(state, idOrName);
@@ -75,18 +74,18 @@ export function drainNode(state: ClusterState, idOrName: string, request: DrainR
   return epochFault(state, request.expectedEpoch) ?? change(moving, decided, { state: wanted, drainedBy });
 }
 
-/** A retired node is no member any more: when it comes back it sets its data aside and joins as a new one. */
+/** Removes a node from the cluster permanently. If it comes back, it quarantines its data and joins as a new node. */
 export function retireNode(
   state: ClusterState,
   idOrName: string,
   input: {
     readonly request: RetireRequest;
     readonly observed: Observations;
-    /** The same, but for nodes whose copies do not count. */
+    /** Like `observed`, but nodes whose data cannot be trusted count as down. */
     readonly copies?: Observations;
     /** Whether the followers of a slot that the node leads have all its acknowledged writes. Absent: not known. */
     readonly isCovered?: (placed: PlacedSlot) => boolean;
-    /** Alive, or the manager has not led for long enough to know. */
+    /** Whether the node is alive, or this manager has not led long enough to rule that out. */
     readonly mayBeAlive: (node: NodeId) => boolean;
   },
 ): StepResult {
@@ -103,7 +102,7 @@ export function retireNode(
   }
   const isDamaged = request.damage !== undefined;
   const fault = request.isForced ? lossFault(state, node, { copies, isCovered, isDamaged }) : drainFault(state, node);
-  // Who asks for itself may go on with what can be read, which is more than nobody.
+  // Do not retire a damaged node whose slots would get no successor. Serving its readable data is better than having no leader.
   const stuck = fault === undefined && isDamaged ? stuckFault(state, node, observed) : undefined;
   if (stuck) return stuck;
   return fault ?? change(state, record, { state: "retired", drainedBy: record.drainedBy });
@@ -162,7 +161,7 @@ function stuckFault(state: ClusterState, node: TopologyNode, observed: Observati
   return refuse("HoldsReplicas", message);
 }
 
-/** The first few of them. */
+/** Joins the first MAX_NAMED texts, and adds a count of the rest. */
 function listTables(texts: readonly string[]): string {
   const more = texts.length - MAX_NAMED;
   return [...texts.slice(0, MAX_NAMED), ...(more > 0 ? [`${more} more tables`] : [])].join(", ");

@@ -24,7 +24,7 @@ export function findPlacementFaults(state: ClusterState, record: TableRecord, no
     const text = `has the data that ${formerName} had before the metadata was restored from a backup (docs/operations/metadata.md)`;
     add("TableRenamed", `has the former data of ${formerName}`, text);
   }
-  // At later levels the plan of moves reports the following.
+  // From FAILOVER_LEVEL on, the move planner reports the problems below.
   if (placed === undefined || state.settings.featureLevel >= FAILOVER_LEVEL) return findings;
   const usable = usableNodes(state).length;
   if (replicas > usable)
@@ -41,7 +41,7 @@ export function findPlacementFaults(state: ClusterState, record: TableRecord, no
   return findings;
 }
 
-/** Nodes that hold nothing of a table that has enough slots for all. */
+/** Counts the nodes without a replica of the table. Returns 0 if the table has fewer slots than there are nodes. */
 function countUnusedNodes(state: ClusterState, slots: readonly SlotAssignment[]): number {
   const nodes = usableNodes(state);
   if (slots.length < nodes.length) return 0;

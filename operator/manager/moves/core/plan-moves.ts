@@ -1,6 +1,7 @@
 /**
- * The moves that make the declared placement true and the nodes even, and what is in their way (docs/decisions/0032-moves.md). Pure.
- * A node that is away takes nothing, and gives only what it must.
+ * Plans the moves that satisfy the declared placement and balance the nodes, and lists their blockers
+ * (docs/decisions/0032-moves.md). Pure.
+ * A node that is down gets no replicas, and loses replicas only if the desired state requires it.
  */
 
 import { present } from "../../../../node/base/assert.ts";
@@ -13,7 +14,7 @@ import { at, Fleet, type MoveView, TableLayout } from "./move-layout.ts";
 import { type PlannedMove, type Shortfall, TableBalance, TOTAL_SLACK } from "./table-balance.ts";
 
 export interface MovePlan {
-  /** In the order in which they are to begin. */
+  /** The moves, in the order in which they should start. */
   readonly moves: readonly PlannedMove[];
   readonly obstacles: readonly Blocker[];
 }
@@ -23,13 +24,14 @@ export function planMoves(state: ClusterState, view: MoveView): MovePlan {
   const layouts = [...state.assignments].map(
     ([id, slots]) => new TableLayout(fleet, present(state.tables.get(id), "a table"), slots),
   );
-  // Tables that move as one go first, so that the others fill in around them.
+  // Plan the tables that move as a whole first, so that single slots of other tables can fill the gaps.
   layouts.sort((a, b) => b.slotsPerUnit - a.slotsPerUnit || a.record.table.id - b.record.table.id);
   const moves: PlannedMove[] = [];
   const obstacles = layouts.flatMap((layout) => {
     const balance = new TableBalance(fleet, layout, moves);
     balance.comply();
-    // A move for evenness would lead away from the nodes on which a table gathers, and the next plan would undo it.
+    // Do not balance a `Together` table while its slots are being gathered on the same nodes.
+    // The next plan would undo those moves.
     if (!layout.isGathering) balance.even("table");
     return explain(fleet, layout.record, balance.shortfall);
   });
@@ -89,7 +91,7 @@ function explain(fleet: Fleet, record: TableRecord, { stuck, full, lackingCount 
   return obstacles;
 }
 
-/** Two digits keep the text the same while the disks change a little. */
+/** Describes a lack of disk space. Sizes are rounded to two digits, so that small changes of disk usage do not change the text. */
 export function explainRoom(node: string, roomBytes: number, neededBytes: number): string {
   const rough = (bytes: number) =>
     formatBytes(2 ** 20 * Number(Math.ceil(Math.max(0, bytes) / 2 ** 20).toPrecision(2)));

@@ -1,4 +1,7 @@
-/** Nodes of a plan in a binary heap, by what they hold of one table, then of all tables, then by number. */
+/**
+ * A binary heap of nodes for the move planner, ordered by their load from one table, then by their total load, then by node
+ * number.
+ */
 
 export interface Holdings {
   readonly loads: Float64Array;
@@ -11,7 +14,7 @@ export function compareHoldings({ loads, totals }: Holdings, a: number, b: numbe
 
 export class Ranking {
   readonly #heap: number[];
-  /** By node: its index in the heap plus one, or 0. */
+  /** For each node, its index in the heap plus one, or 0 if it is not in the heap. */
   readonly #places: Int32Array;
   readonly #holdings: Holdings;
   readonly #sign: number;
@@ -28,7 +31,7 @@ export class Ranking {
     return this.#heap[0];
   }
 
-  /** The first node that fits. `judge` says "stop" where neither the node nor any later one can. */
+  /** The highest-ranked node that `judge` accepts. `judge` returns "stop" to reject a node and all nodes ranked after it. */
   find(judge: (node: number) => boolean | "stop", from = 0): number | undefined {
     if (from >= this.#heap.length) return undefined;
     const node = this.#heap[from] as number;
@@ -39,7 +42,7 @@ export class Ranking {
     return left === undefined || (right !== undefined && this.#isBefore(right, left)) ? right : left;
   }
 
-  /** What the node holds has changed. Like `remove`, this ignores a node that is not ranked. */
+  /** Repositions a node after its load has changed. Like `remove`, this ignores a node that is not in the heap. */
   update(node: number): void {
     if (this.#places[node] !== 0) this.#settle(node, (this.#places[node] as number) - 1);
   }

@@ -12,19 +12,22 @@ const MAX_COLOCATIONS = 20;
 const BY_SEVERITY = ["TooFewMachines", "WaitingForFeatureLevel", "SharedMachine", "SharedZone"];
 const PENDING = "the managers move them apart once pods have stopped restarting, unless a move is blocked";
 
-/** Undefined if no active node reports a machine, as under `pika up`, unless one zone has most nodes. */
+/**
+ * Describes how replicas are spread over machines and zones. Undefined if no active node reports a machine (as under `pika up`)
+ * and no zone has a majority of the nodes.
+ */
 export function describeSpread(state: ClusterState): ReplicaSpread | undefined {
   const active = usableNodes(state).map((node) => locate(state, node));
   const members = [...state.nodes.values()].filter(({ node }) => node.state !== "retired");
   const locations = new Map(members.map(({ node }) => [node.id, locate(state, node)]));
   const all = [...locations.values()];
-  // Nodes that have yet to join may run anywhere.
+  // Include the nodes that have not joined yet, because they may run on other machines or in other zones.
   const nodeCount = Math.max(all.length, state.settings.desired?.spec.nodes ?? 0);
   const majorityMachine = findMajority(
     all.map(({ machine }) => machine),
     nodeCount,
   );
-  // A node whose zone is not known may be in the same one.
+  // Report a majority zone only if at least two zones are known. Otherwise, all nodes may be in the same zone.
   const majorityZone =
     countZones(all) > 1
       ? findMajority(
@@ -47,7 +50,10 @@ export function describeSpread(state: ClusterState): ReplicaSpread | undefined {
   };
 }
 
-/** The place of more than half of `nodeCount` nodes, but not of all that have joined. */
+/**
+ * The machine or zone that has more than half of `nodeCount` nodes.
+ * Undefined if there is none, or if all nodes that have joined are there.
+ */
 function findMajority(places: readonly (string | undefined)[], nodeCount: number): string | undefined {
   const groups = Map.groupBy(places, (place) => place);
   return [...groups].find(([, { length }]) => 2 * length > nodeCount && length < places.length)?.[0];
@@ -85,7 +91,10 @@ function findColocation(
   return report("TooFewMachines", onOneMachine, `${shared}, because ${cause}: ${remedy}`);
 }
 
-/** Counts slots. The target of a running move does not count, because it protects nothing yet. */
+/**
+ * Counts the slots whose replicas share a machine, or are all in one zone.
+ * The target of a running move is ignored, because it adds no redundancy yet.
+ */
 function survey(slots: readonly SlotAssignment[], locations: ReadonlyMap<NodeId, Location>) {
   const found = { sharedMachines: new Set<string>(), onOneMachine: 0, inOneZone: 0 };
   for (const { replicas, move } of slots) {

@@ -1,4 +1,4 @@
-/** A move that a person asks for. Pure. What the next plan would have to take back is refused. */
+/** Starts a move that a user has requested. Pure. It refuses a move that the planner would have to reverse. */
 
 import type { MoveSlotRequest } from "../../../../node/meta/api/moves-api.ts";
 import type { ClusterState } from "../../core/cluster-state.ts";
@@ -32,7 +32,7 @@ export function beginRequestedMove(
   const move = { ...request, bytes, isNeeded: false };
   const diskBytes = diskBytesOf(view.loadsOf(request.table), request.slot, request.slotCount);
   const slots = slotsOf(state, move).map(({ slot }) => slot);
-  // The caller may not have had its answer.
+  // Succeed if the same move is already running, because the caller may be retrying after a lost reply.
   if (slots.every((slot) => nodeOf(slot, slot.move?.from) === from.id && nodeOf(slot, slot.move?.to) === to.id))
     return { ok: true, state };
   const staying = slots[0]?.replicas.flatMap(({ node }) => (node === from.id ? [] : (state.nodes.get(node) ?? [])));

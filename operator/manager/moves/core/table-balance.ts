@@ -1,7 +1,7 @@
 /**
- * The moves of one table, made on the planner's working copy. Pure.
- * Invariant: a move for evenness makes the table more even, or leaves it as even and makes the whole more so, and never raises
- * a `colocationCost` (locations.ts). So planning ends, and a cluster that is even is left alone.
+ * Plans the moves of one table, on the planner's working copy. Pure.
+ * Invariant: a balancing move improves the table's balance, or improves the cluster's balance without worsening the table's.
+ * It never raises a `colocationCost` (locations.ts). So planning ends, and a balanced cluster is left alone.
  */
 
 import type { NodeId, TableId } from "../../../../node/meta/ids.ts";
@@ -11,34 +11,37 @@ import { compareHoldings, type Holdings, Ranking } from "./ranking.ts";
 
 export interface PlannedMove {
   readonly table: TableId;
-  /** So many slots from `slot` on: one, or all of a table that leads together. */
+  /** The first of the `slotCount` slots that move. A move covers one slot, or all slots of a `Together` table. */
   readonly slot: number;
   readonly slotCount: number;
   readonly from: NodeId;
-  /** Undefined: the replica is only removed. */
+  /** The target node. Undefined if the replica is only removed. */
   readonly to: NodeId | undefined;
   readonly bytes: number;
-  /** The declared state demands it. Other moves are for evenness. */
+  /** Whether the desired state requires the move. Other moves only improve the balance. */
   readonly isNeeded: boolean;
-  /** It is needed only because the replica shares a machine or a zone with another one. */
+  /** Whether the move is needed only because the replica shares a machine or a zone with another replica. */
   readonly isSeparating?: boolean;
-  /** It evens out all tables together, and is a gain only if every move before it in the plan is made. */
+  /**
+   * Whether the move balances the nodes' totals over all tables. Such a move helps only if all earlier moves of the plan are
+   * made.
+   */
   readonly isForTotals?: boolean;
 }
 
-/** What a table's plan had to leave out. */
+/** The required changes that could not be planned for a table. */
 export interface Shortfall {
-  /** Replicas that must go and have no target, by their nodes. */
+  /** For each node, the number of replicas that must move off it but have no target. */
   readonly stuck: Map<number, number>;
-  /** Nodes that were passed over, with the bytes that they had no room for. */
+  /** The nodes that were skipped as targets for lack of disk space, with the bytes that did not fit. */
   readonly full: Map<number, number>;
   /** Slots that lack a replica, because no node has room for it. */
   lackingCount: number;
 }
 
-/** A node's total is taken to be uncertain by this share, so that its ups and downs move nothing back and forth. */
+/** The tolerance on a node's total load, as a fraction. It keeps fluctuations from moving replicas back and forth. */
 export const TOTAL_SLACK = 0.1;
-/** A node that can give nothing to so many of a domain's emptiest nodes gives nothing to that domain. */
+/** How many of a failure domain's emptiest nodes are tried as targets before the whole domain is skipped. */
 const MAX_TRIES = 8;
 
 const ANY_COST = Number.POSITIVE_INFINITY;
@@ -56,11 +59,11 @@ interface Gift {
   readonly to: number;
 }
 
-/** The cells of each node as a ring, which turns while one is looked for. */
+/** A circular linked list of each node's cells (replicas). A search resumes where the previous search stopped. */
 interface Rings {
-  /** By node: the cell that was looked at last, or −1. */
+  /** For each node, the cell that was visited last, or −1. */
   readonly last: Int32Array;
-  /** By cell. */
+  /** For each cell, the next cell of the same node. */
   readonly next: Int32Array;
 }
 
@@ -74,12 +77,15 @@ export class TableBalance {
   readonly #slacks: Float64Array;
   /** The nodes that may take replicas. */
   readonly #takers: readonly number[];
-  /** For each cell that must move, where its move stands in the plan. Giving that another target costs no further move. */
+  /**
+   * For each cell that must move, the index of its move in the plan.
+   * Balancing can change that move's target without adding a move.
+   */
   readonly #needed = new Map<number, number>();
   readonly #holdings: Holdings;
   #ranked: (Ranking | undefined)[] | undefined;
 
-  /** @param moves takes what is planned. */
+  /** @param moves the list to which planned moves are appended. */
   constructor(fleet: Fleet, layout: TableLayout, moves: PlannedMove[]) {
     this.#fleet = fleet;
     this.#layout = layout;
@@ -111,14 +117,15 @@ export class TableBalance {
       if (count < record.table.replicas) short.push(unit);
     }
     const lacking = new Set(this.#moveOverflows());
-    // A missing replica is added wherever there is room (placement.ts), so one slot shows why they all still lack it.
+    // placement.ts adds a missing replica wherever there is room. So all slots that still lack a replica have the same blocker,
+    // and checking the first is enough.
     const [first] = short;
     if (first !== undefined && !this.#takers.some((node) => this.#takes(node, first)))
       for (const unit of short) lacking.add(unit);
     this.shortfall.lackingCount = lacking.size * this.#layout.slotsPerUnit;
   }
 
-  /** Gives the units for whose added replica no other node has room either. */
+  /** Moves added replicas that do not fit on their node's disk. Returns the units for which no other node has room either. */
   #moveOverflows(): number[] {
     const { cells, width, moved, record, slotsPerUnit } = this.#layout;
     const left = new Set<number>();
@@ -137,7 +144,10 @@ export class TableBalance {
     return [...left];
   }
 
-  /** The fullest node gives to the emptiest, for as long as that gains something within the table, or over all tables. */
+  /**
+   * Moves replicas from the fullest node to the emptiest while that improves the balance, either within the table or over all
+   * tables.
+   */
   even(within: Scope): void {
     const loads = this.#loads;
     const leastGap = within === "table" ? 2 : 1;
@@ -165,7 +175,7 @@ export class TableBalance {
     return compareHoldings(this.#holdings, a, b);
   }
 
-  /** The takers of each domain. */
+  /** For each failure domain, the nodes that may take replicas, emptiest first. */
   get #domains(): readonly (Ranking | undefined)[] {
     if (this.#ranked === undefined) {
       const domains: number[][] = [];
@@ -187,7 +197,7 @@ export class TableBalance {
     return best;
   }
 
-  /** Cells that must move anyway come first. */
+  /** Builds each node's circular list of cells. Cells that must move anyway come first. */
   #makeRings(): Rings {
     const { cells, moved } = this.#layout;
     const last = new Int32Array(this.#loads.length).fill(-1);
@@ -214,7 +224,7 @@ export class TableBalance {
     }
   }
 
-  /** The unit's replicas, in the order in which they should go. */
+  /** The cells of the unit's replicas, with the best candidate for a move or removal first. */
   #worstFirst(unit: number): number[] {
     const { cells, width, slots } = this.#layout;
     const { replicas = [], leader } = slots[unit] ?? {};
@@ -235,14 +245,20 @@ export class TableBalance {
     return this.#layout.costIn(cell, at(this.#fleet.domains.ofNode, at(this.#layout.cells, cell)));
   }
 
-  /** A quick test that spares most cells the search through all domains: it shares a machine, or another zone has fewer replicas. */
+  /**
+   * Whether moving the replica might lower its colocation cost: it shares a machine, or another zone has fewer replicas.
+   * This quick test avoids most searches through all domains.
+   */
   #mayGetCheaper(cell: number, zones: readonly number[]): boolean {
     const cost = this.#costOf(cell);
     if (cost === 0 || cost >= SHARED_MACHINE_COST) return cost > 0;
     return zones.some((domain) => this.#layout.costIn(cell, domain) % SHARED_MACHINE_COST < cost);
   }
 
-  /** The emptiest node of the domains with the lowest cost, which is at most `maxCost`. */
+  /**
+   * Finds a target for the replica: the emptiest node among those with the lowest colocation cost.
+   * Returns NO_NODE if none is within `maxCost`.
+   */
   #findTarget(cell: number, maxCost: number): number {
     let best = NO_NODE;
     let bestCost = maxCost;
@@ -259,7 +275,10 @@ export class TableBalance {
     return best;
   }
 
-  /** The most that a unit may weigh if its move is to gain something; undefined where none is light enough. */
+  /**
+   * The largest weight and size of a unit whose move from `from` to `to` would improve the balance.
+   * Undefined if no unit can be that light.
+   */
   #limitsOf(from: number, to: number, within: Scope): Limits | undefined {
     const { totals } = this.#fleet;
     const gap = at(this.#loads, from) - at(this.#loads, to) - at(this.#slacks, from) - (within === "table" ? 1 : 0);
@@ -282,7 +301,10 @@ export class TableBalance {
     return gift;
   }
 
-  /** The next cell that may move. Of ranges it is the one that gains most: the nearest to half the gap. */
+  /**
+   * Finds the next replica that may move to `to`. In a Range table, it picks the replica whose weight is closest to half the
+   * difference between the two nodes.
+   */
   #findCell({ last, next }: Rings, to: number, most: Limits): number | undefined {
     const layout = this.#layout;
     const idealWeight = (at(this.#loads, most.from) - at(this.#loads, to)) / 2;

@@ -1,20 +1,19 @@
 /**
- * What a node knows and the metadata do not, because an older copy of them was put back (docs/operations/metadata.md): the
- * state with all of it that is newer. Pure.
+ * Merges a node's newer topology into metadata that was restored from a backup (docs/operations/metadata.md). Pure.
+ * "Found" and "theirs" refer to the node's topology, and "ours" to the restored metadata.
  *
  * Invariants
- * 1. A table is its id and hashSeed, never its name. Data of one are never taken for those of another: where a table of
- *    the same name has got replicas meanwhile, the found one is there again beside it, under a name that says so.
- * 2. What was deleted, before the loss or after it, stays deleted.
- * 3. What was declared since the election is newer than anything that a node knows.
- * 4. A topology that is part of this history, or was taken before, changes nothing.
- * 5. Of a slot those replicas stay, the found ones or the known ones, of which one was heard to have most; the known ones only
- *    where they have data; of equal ones those that were placed last. Whoever leads a slot that was led otherwise here does so
- *    in a new term.
- * 6. The slots of a consistent table are taken as they were found, unless a majority of their voters has gone on with this
- *    history. They get no new term.
- * 7. The users of ACL SETUSER are those of the later change, even if the table's spec was declared again.
- * 8. A table is promoted if either history has promoted it. Otherwise a standby stays one.
+ * 1. A table is identified by its id and hashSeed, never by its name, so the data of two tables is never confused. If another
+ *    table of the same name has been placed meanwhile, the found table is added as `<name>-lost-<id>`.
+ * 2. Anything that was deleted, before or after the loss of the metadata, stays deleted.
+ * 3. A spec that was declared since this manager's election is newer than any node's topology.
+ * 4. A topology that is part of the metadata's history, or was already adopted, changes nothing.
+ * 5. A slot keeps the replica set, ours or theirs, with the highest reported log position. Ours wins only if it has data, and a
+ *    tie goes to the set that was placed last. If the two sets have different leaders, the slot gets a new term.
+ * 6. The slots of a consistent table are adopted as found, unless a majority of their voters has already stored a later
+ *    topology from the restored metadata. They get no new term.
+ * 7. The users of ACL SETUSER come from the side that changed them last, even if the table's spec was declared again.
+ * 8. A standby is promoted if either side has promoted it. Otherwise it stays a standby.
  */
 
 import { isSameData } from "../../../../node/base/plain-data.ts";
@@ -53,27 +52,27 @@ import { markStale } from "./stale-declarations.ts";
 
 export interface AdoptionInput {
   readonly nowMs: number;
-  /** Whether a node was heard of since the election: then it is there. */
+  /** Whether the node has reported since this manager's election, which proves that it still exists. */
   readonly isHeard: (node: NodeId) => boolean;
-  /** Whether somebody stated since the election what the table of this name should be; undefined: the cluster. */
+  /** Whether the table's spec was declared since this manager's election. Pass undefined to ask about the cluster's spec. */
   readonly wasDeclared: (table: string | undefined) => boolean;
   /** The last position that a replica's node sent. */
   readonly positionOf: Observations["positionOf"];
-  /** The epoch of the topology on a node's disk. Absent: none is known. */
+  /** Returns the epoch of the topology on a node's disk. If it is absent, no such epoch is known. */
   readonly keptEpochOf?: (node: NodeId) => number;
 }
 
-/** No process start has it: a node that is known by others' word alone registers anew. */
+/** A `startId` that no process has. It forces a node that is known only from another node's topology to register again. */
 const NO_START = "0".repeat(32);
-/** Nobody owns what was found: the first who wants it does. */
+/** A recovered record has no owner. The first caller that declares it becomes the owner. */
 const NOBODY = { owner: "", generation: 0 };
 
-/** Whether a topology of this epoch knows something that the metadata do not. */
+/** Whether the epoch `known` is missing from the metadata's history, so that its topology has changes which the metadata lacks. */
 export function isUnknownEpoch({ epoch, gaps }: Pick<ClusterState, "epoch" | "gaps">, known: number): boolean {
   return known > epoch || isInGap(gaps.epochs, known);
 }
 
-/** The state with what a node's topology has more. */
+/** Returns the state with the newer parts of a node's topology merged in. */
 export function adoptTopology(before: ClusterState, found: Topology, input: AdoptionInput): ClusterState {
   if (!isUnknownEpoch(before, found.epoch)) return before;
   let state = riseAboveKnown(before, highestNumbers(found), input.nowMs);
@@ -95,12 +94,12 @@ function highestNumbers({ epoch, tables, assignments }: Topology): KnownNumbers 
   return { epoch, table: Math.max(0, ...tables.keys()), replica };
 }
 
-/** The id that the next table got there. */
+/** The next unused table id according to this topology. */
 function nextTableOf({ history, tables }: Topology): number {
   return history?.nextTable ?? Math.max(0, ...tables.keys()) + 1;
 }
 
-/** Nodes that joined after the copy, and those that were retired after it. */
+/** Adds the nodes that joined after the metadata backup was taken, and retires the nodes that were retired after it. */
 function adoptNodes(state: ClusterState, found: Topology, { isHeard }: AdoptionInput): ClusterState {
   const nodes = new Map(state.nodes);
   const retire = (record: NodeRecord) =>
@@ -120,7 +119,10 @@ function adoptNodes(state: ClusterState, found: Topology, { isHeard }: AdoptionI
   return { ...state, nodes };
 }
 
-/** A node that has led in a term which the copy lacks may have restarted since. Its stop records must not count then. */
+/**
+ * Resets the `startId` of nodes that led in a term which the restored metadata lacks.
+ * They may have restarted since the backup, so their stop records must not count.
+ */
 function forgetStarts(state: ClusterState, found: Topology, { isHeard }: AdoptionInput): ClusterState {
   const nodes = new Map(state.nodes);
   for (const [table, slots] of found.assignments) {
@@ -137,10 +139,10 @@ function recordOf(node: TopologyNode): NodeRecord {
   return { node, startId: NO_START, programVersion: "", maxFeatureLevel: 1, drainedBy: undefined };
 }
 
-/** Tables of the copy that were deleted after it. */
+/** Drops the tables that were deleted after the metadata backup was taken. */
 function dropDeleted(state: ClusterState, found: Topology): ClusterState {
   const { history } = found;
-  // Without a history (of managers of 0.1.0) numbers may have been given twice: an id alone proves nothing then.
+  // Topologies from 0.1.0 managers have no history. Their ids may have been reused, so a missing id does not prove a deletion.
   if (history === undefined) return state;
   const isDeleted = (id: TableId) => !found.tables.has(id) && id < history.nextTable && !isInGap(history.tables, id);
   const deleted = [...state.tables.keys()].filter(isDeleted);
@@ -154,8 +156,8 @@ function dropDeleted(state: ClusterState, found: Topology): ClusterState {
 }
 
 /**
- * Tables that were declared since the copy was put back may have got ids that found ones have: where many were made at once, their
- * ids ran ahead of the time. No replica was placed of them, so they get others.
+ * Gives new ids to unplaced tables that were declared since the restore and whose ids collide with tables in the node's topology.
+ * Ids are derived from the clock, but can run ahead of it and collide when many tables are created at once.
  */
 function freeIds(state: ClusterState, found: Topology): ClusterState {
   let { nextTableId } = state.counters;
@@ -170,7 +172,7 @@ function freeIds(state: ClusterState, found: Topology): ClusterState {
     freed.push([id, id]);
   }
   if (freed.length === 0) return state;
-  // As if it had never been given here: `adoptTable` takes the found one for new.
+  // Record the freed ids as never assigned, so that `adoptTable` treats the found tables as new instead of deleted.
   const gaps = { ...state.gaps, tables: [...state.gaps.tables, ...freed] };
   return { ...state, tables, gaps, counters: { ...state.counters, nextTableId } };
 }
@@ -183,9 +185,10 @@ interface Finding {
 function adoptTable(state: ClusterState, table: TopologyTable, finding: Finding): ClusterState {
   const own = state.tables.get(table.id);
   if (own?.table.hashSeed === table.hashSeed) return renewTable(state, own, { table, finding });
-  // Another table has its id (both are of managers of 0.1.0): the nodes keep what they hold of this one, and say so.
+  // A different table has the same id, which happens if 0.1.0 managers created both.
+  // The nodes keep the found table's data, and report it as displaced.
   if (own !== undefined) return state;
-  // An id that was given here and is not there any more was deleted here.
+  // If the id is not in a gap, this metadata once assigned it, so the table has been deleted and must not come back.
   return isInGap(state.gaps.tables, table.id) ? addTable(state, table, finding) : state;
 }
 
@@ -207,14 +210,14 @@ function addTable(state: ClusterState, table: TopologyTable, { found, input }: F
   return { ...state, tables, assignments };
 }
 
-/** The record of a table that was declared before the nodes were heard, if it means the found one. */
+/** Returns the record of a table that was declared before the nodes reported, if it describes the same table as `found`. */
 function matchDeclared(declared: TableRecord, found: TopologyTable): TableRecord | undefined {
   const isOrdinary = !declared.table.standby && !found.standby;
   const isAlike = isOrdinary && hasSameLayout(declared.table, found);
   return matchFoundStandby(declared, found) ?? (isAlike ? declared : undefined);
 }
 
-/** Whether every key has the same slot in both. */
+/** Whether every key maps to the same slot in both tables. */
 function hasSameLayout(a: TopologyTable, b: TopologyTable): boolean {
   return a.slots === b.slots && isSameData(a.firstKeys, b.firstKeys);
 }
@@ -255,27 +258,34 @@ function withFoundUsers(own: TableRecord, table: TopologyTable, found: Topology)
   return { ...own, usersEpoch: found.epoch, table: { ...own.table, users } };
 }
 
-/** With the rest a name that a PikaTable may have, so that one can take it over: at most 40 characters. */
+/**
+ * How much of the old name is kept in `<name>-lost-<id>`. The result must fit the 40 characters of a PikaTable's name, so that a
+ * PikaTable can adopt the table.
+ */
 const MAX_KEPT_NAME = 24;
 
 function lostNameOf({ name, id }: TopologyTable): string {
   return `${name.slice(0, MAX_KEPT_NAME)}-lost-${id}`;
 }
 
-/** The name that a table had whose data were found when another one had that name; undefined: it has its own. */
+/**
+ * The original name of a recovered table that was renamed to `<name>-lost-<id>` because its name was taken.
+ * Undefined for any other table.
+ */
 export function nameBeforeLoss(name: string): string | undefined {
   return /^(.+)-lost-\d+$/.exec(name)?.[1];
 }
 
-/** A table that both know. */
+/** Merges a table that exists both in the metadata and in the node's topology. */
 function renewTable(
   state: ClusterState,
   stored: TableRecord,
   { table, finding }: { readonly table: TopologyTable; readonly finding: Finding },
 ): ClusterState {
   const { found, input } = finding;
-  // The table may have taken writes in the other history, or have other replicas there.
-  // A new table object makes ReadOnlyWatch begin again, because its epoch proves nothing about that history.
+  // A read-only table must be confirmed again, because it may have taken writes or changed replicas after the metadata backup.
+  // Copying the table object makes ReadOnlyWatch start over. The epoch that it was waiting for proves nothing about the lost
+  // history.
   const own = stored.table.readOnly ? { ...stored, table: { ...stored.table }, readOnlyConfirmed: undefined } : stored;
   const changedEpoch = Math.max(stored.credentialsEpoch ?? 0, stored.readOnlyConfirmed?.epoch ?? 0);
   const isDeclared = input.wasDeclared(own.table.name) || changedEpoch > found.epoch;
@@ -287,7 +297,8 @@ function renewTable(
   const ours = state.assignments.get(table.id);
   if ((ours?.[0]?.consensus ?? theirs[0]?.consensus) !== undefined) {
     const slots = chooseVoters(state, { ours: ours ?? [], theirs }, finding);
-    // How slots share elections goes with their voters, whatever was declared since.
+    // Take `leaders` from the same side as the voters, even if the spec has changed since, because it decides which slots share
+    // elections.
     const leaders = slots[0] === ours?.[0] ? own.table.leaders : table.leaders;
     const kept = { ...record, spec: { ...record.spec, leaders }, table: { ...record.table, leaders } };
     return {
@@ -301,14 +312,17 @@ function renewTable(
     (state.settings.leases?.bars[leaderNodeOf(slot) ?? ""]?.epoch ?? 0) > found.epoch;
   const slots = theirs.map((slot, i) => {
     const own = ours?.[i];
-    // A failover since the restore stands.
+    // Keep the result of a failover that happened after the restore.
     if (own !== undefined && own.term > slot.term && wasReplaced(slot)) return own;
     return newerSlot(own, slot, { positionOf: input.positionOf, isMember });
   });
   return { ...state, tables, assignments: withEntry(state.assignments, table.id, slots) };
 }
 
-/** The slots of a table that is consistent in one of the two histories. All get the same mark. */
+/**
+ * Chooses the slot assignments of a table that is consistent in the metadata or in the node's topology.
+ * All slots get the same consensus phase.
+ */
 function chooseVoters(
   state: ClusterState,
   { ours, theirs }: Record<"ours" | "theirs", readonly SlotAssignment[]>,
@@ -326,7 +340,7 @@ function chooseVoters(
   );
 }
 
-/** As the newest topology has the table; its owner states it again where that is not what they want. */
+/** Updates the table's spec from the node's newer topology. An owner that wants other values declares the spec again. */
 function withFoundSpec(own: TableRecord, table: TopologyTable, found: Topology): TableRecord {
   const { replicas } = table;
   const fields = specFieldsOf(table);
@@ -349,7 +363,10 @@ function newerSlot(ours: SlotAssignment | undefined, theirs: SlotAssignment, kno
   return kept.term === term ? kept : { ...kept, term };
 }
 
-/** Above `term` and what its replicas have seen: they raise their own terms while no manager is there, and lead in no older one. */
+/**
+ * Gives the slot a term above both `term` and its replicas' terms. Replicas raise their terms while no manager is running, and
+ * refuse to lead in an older term.
+ */
 function inNewTerm(slot: SlotAssignment, term: number, positionOf: Known["positionOf"]): SlotAssignment {
   return { ...slot, term: Math.max(term, ...slot.replicas.map(({ id }) => positionOf(id)?.term ?? 0)) + 1 };
 }
@@ -359,17 +376,17 @@ interface Known {
   readonly isMember: (node: NodeId) => boolean;
 }
 
-/** Whether a slot keeps the replicas that it has here. */
+/** Whether the slot keeps the replicas in the metadata (`ours`) instead of those in the node's topology (`theirs`). */
 function isKept(ours: SlotAssignment, theirs: SlotAssignment, { positionOf, isMember }: Known): boolean {
   const mostOf = ({ replicas }: SlotAssignment): ObservedPosition => {
     const positions = replicas.map(({ id }) => positionOf(id) ?? NOTHING);
-    // An empty one may have heard of a later term than those that have data.
+    // Ignore empty replicas, which may report a later term than the replicas that have data.
     return positions.reduce((a, b) => (b.index > 0 && isAhead(b, a) ? b : a), NOTHING);
   };
   const [ourMost, theirMost] = [mostOf(ours), mostOf(theirs)];
-  // Who holds the found ones may be heard next; nothing is lost by waiting for them.
+  // Our replicas have reported no data, so nothing is lost by choosing the found replicas, whose nodes may report soon.
   if (ourMost.index === 0 && theirs.replicas.some(({ node }) => isMember(node))) return false;
-  // The slot has moved since the copy, to a node that has not said yet what it has.
+  // The slot has moved since the metadata backup, to a node that has not reported its log position yet.
   if (theirs.replicas.some(({ id, node }) => id > newestReplica(ours) && isMember(node) && !positionOf(id)))
     return false;
   const isSame = !isAhead(ourMost, theirMost) && !isAhead(theirMost, ourMost);
@@ -400,7 +417,7 @@ function adoptSettings(state: ClusterState, found: Topology, { wasDeclared }: Ad
   return { ...state, settings: { ...settings, featureLevel, desired: { ...before, spec } } };
 }
 
-/** The later granters, and the later bar of each node. */
+/** Merges two sets of lease rules. It keeps the newer lease voters, and the newer revocation record of each node. */
 function joinLeases(ours: LeaseRules | undefined, theirs: LeaseRules | undefined): LeaseRules | undefined {
   if (ours === undefined || theirs === undefined) return ours ?? theirs;
   const bars = [...Object.entries(ours.bars), ...Object.entries(theirs.bars)].toSorted(
@@ -409,7 +426,7 @@ function joinLeases(ours: LeaseRules | undefined, theirs: LeaseRules | undefined
   return { ...(ours.sinceEpoch > theirs.sinceEpoch ? ours : theirs), bars: Object.fromEntries(bars) };
 }
 
-/** What that topology's history knows is known now. */
+/** Removes the epochs and table ids that the adopted topology covers from the gaps in the metadata's history. */
 function closeGaps(state: ClusterState, found: Topology): ClusterState {
   const beyond = (first: number): Gap => [first, Number.MAX_SAFE_INTEGER];
   const { epochs = [], tables = [] } = found.history ?? {};

@@ -1,21 +1,25 @@
 /**
- * Epochs, table ids and replica ids above all that were given before, also by managers whose metadata were lost: where an
- * older copy of them is put back, its numbers would be given twice. Pure.
- * The time says how far others can have come: numbers are given one by one, more slowly than it passes, and between
- * two elections lie seconds. Where the clock was set back, what nodes know says it.
+ * Keeps epochs, table ids and replica ids unique, even after the metadata was lost or restored from a backup with old counters.
+ * Pure.
+ * The counters are raised to values derived from the clock. Those exceed any earlier manager's numbers, because numbers are used
+ * up more slowly than time passes, and elections are seconds apart.
+ * If the clock was set back, the highest numbers that nodes report are the lower bound.
  */
 
 import { addGap } from "../../../../node/meta/topology/gaps.ts";
 import type { ClusterState } from "../../core/cluster-state.ts";
 
-/** Numbers are counted from here: 2026-01-01, UTC. */
+/** The origin of the epochs and ids that are derived from the clock: 2026-01-01, UTC. */
 export const NUMBERS_BEGIN_MS = Date.UTC(2026, 0, 1);
-/** 70 years: a clock that is wrong by more uses up no numbers; ids of tables fit 32 bits, those of replicas 48. */
+/**
+ * Caps the time since NUMBERS_BEGIN_MS at 70 years, so that a wrong clock cannot exhaust the ids.
+ * Table ids must fit in 32 bits, and replica ids in 48.
+ */
 const MAX_AGE_MS = 2 ** 41;
-/** Placements of one millisecond: a table of 16,384 slots with three replicas takes less than a second's. */
+/** Replica ids per millisecond of clock time. A table of 16,384 slots with three replicas uses less than one second's worth. */
 const REPLICAS_A_MS = 64;
 
-/** The highest numbers that somebody was seen to know. */
+/** The highest epoch, table id and replica id that a node has reported. */
 export interface KnownNumbers {
   readonly epoch: number;
   readonly table: number;
@@ -29,14 +33,17 @@ export function beginNumbers(state: ClusterState, nowMs: number): ClusterState {
   return riseAbove(state, NOTHING_KNOWN, nowMs);
 }
 
-/** The same state where its next numbers are above the known ones. */
+/** Raises the epoch and the id counters above `known`. Returns the same state if they are already high enough. */
 export function riseAboveKnown(state: ClusterState, known: KnownNumbers, nowMs: number): ClusterState {
   const { nextTableId, nextReplicaId } = state.counters;
   const isAbove = known.epoch <= state.epoch && known.table < nextTableId && known.replica < nextReplicaId;
   return isAbove ? state : riseAbove(state, known, nowMs);
 }
 
-/** The state whose next numbers were never given, with what was left out; the same one where nothing is. */
+/**
+ * Raises the epoch and the id counters to values that were never used, and records the skipped numbers as gaps.
+ * Returns the same state if nothing is skipped.
+ */
 function riseAbove(state: ClusterState, known: KnownNumbers, nowMs: number): ClusterState {
   const { counters, gaps } = state;
   const ageMs = Math.min(Math.max(0, Math.floor(nowMs - NUMBERS_BEGIN_MS)), MAX_AGE_MS);

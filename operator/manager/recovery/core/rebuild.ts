@@ -18,8 +18,8 @@ import { riseAboveKnown } from "./numbers.ts";
 const MAX_NAMES = 8;
 
 /**
- * What the rebuild waits for, with the remedy; undefined if `newest` can be adopted.
- * @param knownEpochOf the epoch of a node's topology, 0 if it has none. Undefined if this manager has not heard the node.
+ * What the rebuild waits for, with the remedy. Undefined if `newest` can be adopted.
+ * @param knownEpochOf returns the epoch of a node's topology: 0 if it has none, or undefined if the node has not reported.
  */
 export function findRebuildBlocker(
   state: ClusterState,
@@ -51,15 +51,15 @@ function nameAll(nodes: readonly TopologyNode[]): string {
   return `${names.slice(0, MAX_NAMES).join(", ")}${names.length > MAX_NAMES ? ", …" : ""}`;
 }
 
-/** The state with everything that the topology has. It can be repeated on a state that has stored a part of it. */
+/** Rebuilds the state from the topology. It is safe to repeat after only a part of the result was stored. */
 export function rebuildFrom(before: ClusterState, newest: Topology, input: AdoptionInput): ClusterState {
   const table = (newest.history?.nextTable ?? 1) - 1;
   const risen = riseAboveKnown(before, { epoch: newest.epoch, table, replica: 0 }, input.nowMs);
-  // No node has seen a number of this store, so any that a node knows is from the lost one.
+  // No node has seen an epoch or id from the new store, so every number that a node knows comes from the lost metadata.
   const gaps = { epochs: addGap([], 1, risen.epoch), tables: addGap([], 1, risen.counters.nextTableId - 1) };
   const state = adoptTopology({ ...risen, gaps }, newest, input);
   const { desired, featureLevel } = state.settings;
-  // The lost spec may have held the level, and a rise cannot be undone.
+  // Pin the feature level. The lost spec may have pinned it, and raising it cannot be undone.
   const held = desired && { ...desired, spec: { ...desired.spec, featureLevel } };
   return { ...state, settings: { ...state.settings, desired: held } };
 }

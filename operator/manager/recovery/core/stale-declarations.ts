@@ -1,7 +1,7 @@
 /**
- * Declarations that may be out of date, because the metadata were put back from an older copy (docs/operations/metadata.md). Pure.
- * A topology has neither `placement` nor who asked for a drain, so nodes cannot report these. No move begins on such a setting until
- * it was declared again, or a person asks for a rebalance.
+ * Tracks declarations that may be outdated because the metadata was restored from a backup (docs/operations/metadata.md). Pure.
+ * The nodes' topology contains neither `placement` nor the owner of a drain, so these settings cannot be recovered.
+ * Moves that depend on them wait until they are declared again, or a user requests a rebalance.
  */
 
 import type { TableId } from "../../../../node/meta/ids.ts";
@@ -10,8 +10,9 @@ import type { Topology } from "../../../../node/meta/topology/topology.ts";
 import { type ClusterState, type DeclarationId, isRetired, withMoves } from "../../core/cluster-state.ts";
 
 /**
- * Marks all that was not declared since the election, and the nodes whose drain the topology knows otherwise.
- * The cluster and these tables go back to generation 0, which makes the operator declare them again.
+ * Marks as stale every spec that was not declared since the election, and every node whose drain state differs in the found
+ * topology.
+ * Stale cluster and table specs go back to generation 0, which makes the operator declare them again.
  */
 export function markStale(
   state: ClusterState,
@@ -38,7 +39,7 @@ export function markStale(
   return withStale({ ...state, tables, settings: { ...state.settings, desired } }, [...stale]);
 }
 
-/** Somebody has declared the setting again. */
+/** Clears the stale mark of a setting that has been declared again. */
 export function confirmDeclaration(state: ClusterState, id: DeclarationId): ClusterState {
   const { stale = [] } = state.settings.moves ?? {};
   if (!stale.includes(id)) return state;
@@ -53,7 +54,10 @@ function withStale(state: ClusterState, ids: readonly DeclarationId[]): ClusterS
   return withMoves(state, { stale: stale.length > 0 ? stale : undefined });
 }
 
-/** Gives the stale declarations on which the moves of a table depend: the cluster's, all drains, and its own. */
+/**
+ * Returns a function that lists the stale declarations that block a table's moves: the cluster's spec, any drain, and the table's
+ * spec.
+ */
 export function findStale(state: ClusterState): (table: TableId) => readonly DeclarationId[] {
   const stale = new Set(state.settings.moves?.stale);
   const shared = [...stale].filter((id) => typeof id !== "number" && exists(state, id));

@@ -1,4 +1,4 @@
-/** Which members do not serve, and whether they are a single failure: one node, or the nodes of one machine. Pure. */
+/** Finds the members that are not serving, and whether a single failure explains that: of one node, or of one machine. Pure. */
 
 import type { NodeId } from "../../../../node/meta/ids.ts";
 import type { ClusterState, NodeRecord } from "../../core/cluster-state.ts";
@@ -12,7 +12,10 @@ export interface Outage {
   readonly down: ReadonlySet<NodeId>;
   /** The missing members that the cluster still relies on. A drained node is left out, or it would block all later replacements. */
   readonly needed: readonly NodeRecord[];
-  /** The needed members are on more than one machine. That suggests an outage of a zone or the network, or a start of everything. */
+  /**
+   * Whether the `needed` members are on more than one machine. That suggests a zone or network outage, or a start of the whole
+   * cluster.
+   */
   readonly isWide: boolean;
 }
 
@@ -39,7 +42,7 @@ function isReady(node: NodeId, view: FailoverView): boolean {
   return Number.isFinite(view.reportOf(node)?.readySinceMs);
 }
 
-/** The nodes that a live peer still hears, unless most peers have lost them. */
+/** The nodes that at least one live peer still reaches, except nodes that most peers have lost contact with. */
 function listReached(members: readonly NodeRecord[], view: FailoverView): Set<NodeId> {
   const reports = members.flatMap(({ node }) => (view.isAlive(node.id) && view.reportOf(node.id)?.peers) || []);
   return new Set(reports.filter((peer) => !isTroubled(peer) && !view.isAbsent(peer.node)).map(({ node }) => node));

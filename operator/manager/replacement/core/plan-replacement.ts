@@ -1,7 +1,8 @@
 /**
  * Starts and cancels the drains of nodes that stay down (docs/decisions/0064-replacing-nodes.md). Pure.
  * Invariants: a drain starts only while other nodes lead all the node's slots, and no other machine is missing. The manager
- * cancels only its own drains. Once a person has overruled one, it starts no other until the node has served again.
+ * cancels only its own drains. After a user has overridden such a drain, the manager does not drain that node again until it has
+ * been back in service.
  */
 
 import type { Blocker } from "../../../../node/meta/api/moves-api.ts";
@@ -27,7 +28,7 @@ export interface ReplacementView extends FailoverView {
   aloneMsOf(node: NodeId): number;
 }
 
-/** The blockers of moves that only a new node, or a new volume, removes. */
+/** The move blockers that can be fixed only by a new node or a new volume. */
 const LACKS_OF_TARGET: ReadonlySet<string> = new Set(["TooFewNodes", "NoRoom"]);
 
 export function planReplacements(before: ClusterState, view: ReplacementView): ClusterState {
@@ -93,8 +94,9 @@ function findUnled(state: ClusterState, node: NodeId, view: FailoverView): Place
 }
 
 /**
- * Whether the disk of a node that is being replaced may be given up: other nodes have all its data, and the drain has copied all
- * that it can. Without a spare node that is nothing, and the replicas are rebuilt on the node's next disk.
+ * Whether the disk of a node that is being replaced may be discarded: other nodes have all its data, and the drain has copied as
+ * much as it can.
+ * Without a spare node, the drain copies nothing, and the replicas are rebuilt on the node's new disk.
  */
 export function isDiskDispensable(
   state: ClusterState,

@@ -1,4 +1,4 @@
-/** What the metadata record of a node's replacement. Pure. */
+/** Reads the setting and the state of automatic node replacement from the metadata. Pure. */
 
 import { REPLACEMENT_OWNER } from "../../../../node/meta/api/replacement-api.ts";
 import type { ClusterState, NodeRecord } from "../../core/cluster-state.ts";

@@ -1,9 +1,9 @@
 /**
- * Chooses the nodes that may restart together with one that restarts anyway (docs/decisions/0066-restart-batches.md). Pure.
+ * Chooses the nodes that may restart at the same time as a given first node (docs/decisions/0066-restart-batches.md). Pure.
  * Invariants of a batch with more than one node:
- * 1. None of its nodes shares a slot with another, or with a node that is down. Learners and both ends of a move count.
- * 2. No restart in it interrupts a slot.
- * 3. So many members and lease voters stay that they are a majority, and can still replace a leader that fails among them.
+ * 1. No node shares a slot with another node of the batch, or with a node that is down. Learners and both ends of a move count.
+ * 2. No restart in the batch interrupts a slot.
+ * 3. The remaining members and lease voters are a majority, and are enough for a failover if one of them fails.
  * A node whose leaders are evicted counts as down, since it may stop at any moment.
  */
 
@@ -20,7 +20,7 @@ import { wantsTogether } from "../../core/together.ts";
 
 export interface BatchRequest {
   readonly first: NodeId;
-  /** The preferred ones first. */
+  /** The nodes that could join the batch, in order of preference. */
   readonly candidates: readonly NodeId[];
   readonly maxUnavailable: number;
 }
@@ -34,7 +34,7 @@ export interface BatchView extends Observations {
 export type BatchLimit = "FirstNode" | "NotInSync" | "SharedSlot" | "MaxUnavailable" | "Majority" | "Interruption";
 
 export interface RestartBatch {
-  /** Without the first node. */
+  /** The nodes of the batch, excluding the request's `first` node. */
   readonly nodes: readonly NodeId[];
   /** The members that keep serving. */
   readonly stayingCount: number;
@@ -76,14 +76,15 @@ export function chooseBatch(state: ClusterState, request: BatchRequest, view: Ba
   return { nodes, stayingCount: up.size, waiting };
 }
 
-/** One voter that may fail, and those that must then revoke its lease. This is always more than half. */
+/** How many lease voters must stay up: one that may fail, plus enough others to revoke its lease. This is always a majority. */
 function countNeededToStay(voterCount: number): number {
   return 1 + countNeededPromises(voterCount - 1);
 }
 
 /**
- * Nodes whose leaders are evicted come first, so a repeated request gets the same batch. Nodes near the first one come next:
- * placement keeps a slot's replicas apart, and one node of another zone could exclude all the others.
+ * Orders the candidates. Nodes whose leaders are evicted come first, so that a repeated request gets the same batch.
+ * Nodes on the machine or in the zone of `first` come next, because placement keeps them from sharing slots.
+ * A single node from another zone could share slots with all of them, and so exclude them.
  */
 function orderCandidates(state: ClusterState, { first, candidates }: BatchRequest): NodeId[] {
   const placeOf = (id: NodeId) => {
@@ -102,7 +103,10 @@ function orderCandidates(state: ClusterState, { first, candidates }: BatchReques
   return known.toSorted((a, b) => rankOf(a) - rankOf(b));
 }
 
-/** For each node, the nodes that it shares a slot with, and itself. A Together table changes leaders as one slot. */
+/**
+ * For each node, the nodes that it shares a slot with, including itself.
+ * A `Together` table counts as one slot, because it changes leaders as a whole.
+ */
 function findNeighbours(state: ClusterState): ReadonlyMap<NodeId, ReadonlySet<NodeId>> {
   const neighbours = new Map<NodeId, Set<NodeId>>();
   for (const [table, slots] of state.assignments) {
@@ -118,7 +122,10 @@ function findNeighbours(state: ClusterState): ReadonlyMap<NodeId, ReadonlySet<No
   return neighbours;
 }
 
-/** The holders of slots that lack a leader, or have a replica that could not take over. A learner may still be copying. */
+/**
+ * The nodes of slots that have no leader, or have a replica that could not take over.
+ * Learners are ignored, because they may still be copying.
+ */
 function findWeakNodes(state: ClusterState, observed: Observations): ReadonlySet<NodeId> {
   const isSound = (replica: Replica) =>
     replica.isLearner === true ||
