@@ -193,7 +193,7 @@ function eventsOfMajority(before: ReportedStatus | undefined, after: ReportedSta
   return wasLost
     ? [
         {
-          ...events,
+          ...common,
           type: "Normal",
           reason: "MajorityRestored",
           message: "every slot has a majority of its replicas again",
@@ -219,7 +219,7 @@ export function eventsOfProgress(before: ReportedStatus | undefined, after: Repo
   if (find(before, "Stalled") === undefined) return [{ ...common, type: "Normal", reason: reportedReason(is.reason) }];
   return [
     {
-      ...events,
+      ...common,
       type: "Normal",
       reason: "Healed",
       message: `${was?.reason ?? "the stall"} is over: ${is.message}`,
