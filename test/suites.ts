@@ -22,7 +22,7 @@ const SLOW = [
   "node/quota/{ceiling,evictor,victim-search}",
   "node/shard/{hash/slot-hash,long-runs/long-write,long-runs/stepped-run,write-buffers}",
   "node/storage/{lost-files,space/real-files}",
-  "operator/manager/{consensus/keeper,manager,moves/move-writes,moves/mover,moves/node-steps}",
+  "operator/manager/{consensus/reconciler,manager,moves/move-writes,moves/mover,moves/node-steps}",
   "packaging/tagged-version",
   "releases/{archives,released-forms,released-nodes}",
   "sim/{large,ordered-keys,restored-metadata,stories}",

@@ -23,7 +23,7 @@ import { type ApiReply, answer, fault, faultOf } from "./api/api-reply.ts";
 import { BackupBook } from "./backup/backup-book.ts";
 import { MomentRecorder } from "./backup/moment-recorder.ts";
 import { DiskForecaster } from "./capacity/disk-forecaster.ts";
-import { ConsensusKeeper } from "./consensus/keeper.ts";
+import { ConsensusReconciler } from "./consensus/reconciler.ts";
 import {
   type ClusterState,
   findTable,
@@ -41,7 +41,7 @@ import { HandOverGrace } from "./failover/hand-over-grace.ts";
 import { Incidents } from "./failover/incidents.ts";
 import { LeadPauses } from "./failover/lead-pauses.ts";
 import { type Failover, Leadership } from "./failover/leadership.ts";
-import type { FindStall, TakePulse } from "./failover/node-pulse.ts";
+import type { FindStall, ProbeLiveness } from "./failover/liveness-probe.ts";
 import { Setbacks } from "./failover/setbacks.ts";
 import { HeartbeatBook } from "./heartbeats.ts";
 import type { EventStep } from "./insight/core/event-log.ts";
@@ -101,7 +101,7 @@ export interface SessionDeps {
   readonly managerLevels: () => readonly number[];
   /** Called with the length of the outage when a restarted node serves its slots again. */
   readonly onPause?: (pause: LeadPause) => void;
-  readonly takePulse: TakePulse;
+  readonly probeLiveness: ProbeLiveness;
   /** See BusyWatchDeps. */
   readonly findStall?: FindStall;
   readonly onFailover?: (failover: Failover) => void;
@@ -127,7 +127,7 @@ export class LeaderSession {
   readonly found: FoundTopologies;
   readonly rebuilder: Rebuilder;
   readonly leadership: Leadership;
-  readonly consensus: ConsensusKeeper;
+  readonly consensus: ConsensusReconciler;
   readonly mover: Mover;
   readonly replacer: NodeReplacer;
   readonly pressure = new PressureWatch({
@@ -217,7 +217,7 @@ export class LeaderSession {
       },
     });
     const viewOf = (state: ClusterState) => this.leadership.viewOf(state);
-    this.consensus = new ConsensusKeeper({
+    this.consensus = new ConsensusReconciler({
       ...deps,
       incidents: this.incidents,
       observed: this.observed,

@@ -26,7 +26,7 @@ import { observeDiskForecasts } from "./capacity/disk-forecaster.ts";
 import { metadataLostText, wrongClusterText } from "./core/store-refusal.ts";
 import { Election } from "./election.ts";
 import { observeFailovers } from "./failover/failover-metrics.ts";
-import { findStall, takePulse } from "./failover/node-pulse.ts";
+import { findStall, probeLiveness } from "./failover/liveness-probe.ts";
 import { LeaderSession } from "./leader-session.ts";
 import { SpaceReclaimer } from "./member/space-reclaimer.ts";
 import { observeStandbys } from "./standby/standby-metrics.ts";
@@ -302,7 +302,7 @@ export class Manager implements Service {
         clock,
         logger,
         randomHex,
-        takePulse: (node) => takePulse(this.#probeClient, node),
+        probeLiveness: (node) => probeLiveness(this.#probeClient, node),
         findStall: (node) => findStall(this.#probeClient, node),
         isLeading: () => this.#election?.isLeading === true && this.#session === session,
         managerUrls: () => (this.#election?.managers ?? []).map(({ url }) => url),

@@ -11,7 +11,7 @@ import type {
   RegisterRequest,
 } from "../../node/meta/api/manager-api.ts";
 import { type ApiReply, answer, fault } from "./api/api-reply.ts";
-import type { ConsensusKeeper } from "./consensus/keeper.ts";
+import type { ConsensusReconciler } from "./consensus/reconciler.ts";
 import type { ClusterState, Observations } from "./core/cluster-state.ts";
 import { describeMachine } from "./core/locations.ts";
 import {
@@ -22,7 +22,7 @@ import {
   replaceUsedTerms,
 } from "./core/registration.ts";
 import { judgeLeading } from "./core/status.ts";
-import { isTroubled } from "./failover/core/witnesses.ts";
+import { isUnresponsive } from "./failover/core/witnesses.ts";
 import type { HandOverGrace } from "./failover/hand-over-grace.ts";
 import type { Incidents } from "./failover/incidents.ts";
 import type { LeadPauses } from "./failover/lead-pauses.ts";
@@ -38,7 +38,7 @@ import type { Rebuilder } from "./recovery/rebuilder.ts";
 interface SessionParts {
   readonly options: { readonly selfUrl: string; readonly heartbeatMs: number; readonly grantMs: number };
   readonly observed: Observations;
-  readonly consensus: ConsensusKeeper;
+  readonly consensus: ConsensusReconciler;
   readonly found: FoundTopologies;
   readonly heartbeats: HeartbeatBook;
   readonly incidents: Incidents;
@@ -100,7 +100,7 @@ export class NodeReports {
     if (verdict.kind === "refused") return fault(verdict.code, verdict.message);
     if (verdict.kind === "accepted") {
       const isNewStart = this.#deps.loaded().nodes.get(request.nodeId)?.startId !== request.startId;
-      await found.heed(request);
+      await found.raiseCounters(request);
       await this.#parts.change((state) => raiseTerms(state, request));
       await this.#parts.change((state) => {
         verdict = judgeRegistration(state, request, (node) => liveness.mayBeAlive(node));
@@ -147,14 +147,14 @@ export class NodeReports {
     const record = state.nodes.get(request.nodeId);
     const isCurrent = record !== undefined && record.startId === request.startId;
     const isMember = isCurrent && record.node.state !== "retired";
-    const hasElections = isMember && consensus.hasNews(request);
+    const hasElections = isMember && consensus.hasElectionUpdate(request);
     const isComplete = isMember && heartbeats.heartbeat(request, nowMs);
     if (isMember) incidents.noteHeartbeat(record.node.name, request);
     const hasCopied = isMember && mover.noteHeartbeat(request, nowMs);
     if ((hasCopied || hasElections) && this.#deps.isPlanningCheap()) void this.#deps.requestPlan();
     if (isMember) this.#replaceUsedTerms(request);
     if (isMember && request.isReady) this.#noteServed(request, nowMs);
-    if (isMember && (request.peers.some(isTroubled) || request.promises?.length)) leadership.lookSoon();
+    if (isMember && (request.peers.some(isUnresponsive) || request.promises?.length)) leadership.scheduleCheck();
     const hasGrants = state.settings.leases === undefined && !rebuilder.isRunning;
     const grantMs = isMember && hasGrants && this.#deps.isLeading() ? options.grantMs : 0;
     if (grantMs > 0) heartbeats.grant(request.nodeId, grantMs, nowMs);

@@ -18,7 +18,7 @@ import { findSlots, leaderNodeOf, type PlacedSlot } from "../core/slot-changes.t
 import { replicaOn } from "../core/together.ts";
 import { canReplaceFormerLeader, type FailoverView, isMeant, type Replacement } from "../failover/core/failover.ts";
 import { nameSuccessors } from "../failover/core/hand-overs.ts";
-import { isTroubled } from "../failover/core/witnesses.ts";
+import { isUnresponsive } from "../failover/core/witnesses.ts";
 import type { LeaderSession } from "../leader-session.ts";
 
 export type FailoverOutcome = Pick<FailoverReply, "moved" | "left" | "reason" | "majorities">;
@@ -82,7 +82,7 @@ export class ElectedFailover {
         (!view.isAlive(node) || view.isAbsent(node)) && canReplaceFormerLeader(state, this.#replacement, view);
       if (isFailingOver) {
         session.leadership.requested.add(this.#replacement);
-        session.leadership.lookSoon();
+        session.leadership.scheduleCheck();
       }
       const isHopeless = !isFailingOver && left.every(({ slot }) => cannotElect(slot, view));
       if (isHopeless || session.clock.monotonicMs() >= untilMs) {
@@ -151,6 +151,6 @@ export class ElectedFailover {
  */
 function withPeerLiveness(state: ClusterState, view: FailoverView): Observations {
   const peers = [...state.nodes.keys()].filter(view.isAlive).flatMap((node) => view.reportOf(node)?.peers ?? []);
-  const reached = new Set<NodeId>(peers.filter((peer) => !isTroubled(peer)).map(({ node }) => node));
+  const reached = new Set<NodeId>(peers.filter((peer) => !isUnresponsive(peer)).map(({ node }) => node));
   return { ...view, isAlive: (node) => view.isAlive(node) || reached.has(node) };
 }

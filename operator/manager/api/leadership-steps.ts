@@ -199,7 +199,7 @@ async function waitForChange(session: LeaderSession, replacement: Replacement): 
         leadership.viewOf(current),
       );
     if (isAsked && name(state) !== state) await session.step((current) => ({ ok: true, state: name(current) }));
-    leadership.lookSoon();
+    leadership.scheduleCheck();
     await delay(clock, POLL_MS);
   }
 }

@@ -79,7 +79,7 @@ export function describeMoves(
     if (held) Object.assign(held, { replicas: held.replicas + replicas, bytes: held.bytes + bytes });
   };
   const moves: ShownMove[] = [];
-  const view = { ...mover.viewOf(state), isShunned: () => false, isPinned: () => false };
+  const view = { ...mover.viewOf(state), isExcludedTarget: () => false, isPinned: () => false };
   for (const placed of findSlots(state, () => true)) {
     const { slot } = placed;
     const bytes = mover.progress.bytesOf(placed);

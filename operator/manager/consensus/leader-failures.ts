@@ -9,7 +9,7 @@ import type { NodeId } from "../../../node/meta/ids.ts";
 import { type ClusterState, isRetired } from "../core/cluster-state.ts";
 import { leaderNodeOf, type PlacedSlot } from "../core/slot-changes.ts";
 import type { NodeReports } from "../failover/core/leases.ts";
-import { isTroubled } from "../failover/core/witnesses.ts";
+import { isUnresponsive } from "../failover/core/witnesses.ts";
 
 /** The last heartbeat time of a node's previous process, and the assignments when its new process registered. */
 interface Restart {
@@ -54,7 +54,7 @@ export class LeaderFailures {
       if (restart !== undefined && restart.assignments.get(table)?.[index]?.term === slot.term)
         return report !== undefined && report.readySinceMs <= restart.lastHeardMs;
       const peer = report?.peers.find(({ node }) => node === former);
-      return peer?.heardAgoMs !== undefined && isTroubled(peer);
+      return peer?.heardAgoMs !== undefined && isUnresponsive(peer);
     };
   }
 }

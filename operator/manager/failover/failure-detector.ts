@@ -11,42 +11,42 @@ import type { TopologyNode } from "../../../node/meta/topology/topology.ts";
 import type { ClusterState } from "../core/cluster-state.ts";
 import { slotsAssignedTo } from "../core/slot-changes.ts";
 import type { Absence } from "./core/witnesses.ts";
-import type { Pulse, TakePulse } from "./node-pulse.ts";
+import type { Liveness, ProbeLiveness } from "./liveness-probe.ts";
 
 export interface FailureDetectorDeps {
   readonly clock: Clock;
-  readonly takePulse: TakePulse;
+  readonly probeLiveness: ProbeLiveness;
   /** Called when the result of a node's liveness probe changes. */
-  readonly onNews: () => void;
+  readonly onLivenessChange: () => void;
 }
 
 /** The minimum interval between two liveness probes of a node. */
-const PULSE_AGE_MS = 200;
+const PROBE_INTERVAL_MS = 200;
 /**
  * The grace period after a node has started or blocked its event loop.
  * It lets the node reconnect, and its peers report the new links.
  */
-const EXCUSE_MS = 3000;
+const GRACE_MS = 3000;
 
 interface Watched {
-  pulse: Pulse | undefined;
+  liveness: Liveness | undefined;
   /** When the last liveness probe finished. Infinity while a probe is in flight. */
-  takenMs: number;
+  probedMs: number;
   goneSinceMs?: number | undefined;
 }
 
 export class FailureDetector {
   readonly #deps: FailureDetectorDeps;
   readonly #watched = new Map<NodeId, Watched>();
-  readonly #excusedUntilMs = new Map<NodeId, number>();
+  readonly #graceUntilMs = new Map<NodeId, number>();
 
   constructor(deps: FailureDetectorDeps) {
     this.#deps = deps;
   }
 
   /** Starts a grace period in which the node's silence does not count as a failure. */
-  excuse(node: NodeId): void {
-    this.#excusedUntilMs.set(node, this.#deps.clock.monotonicMs() + EXCUSE_MS);
+  startGrace(node: NodeId): void {
+    this.#graceUntilMs.set(node, this.#deps.clock.monotonicMs() + GRACE_MS);
   }
 
   /** Since when every probe has found the node's process gone. */
@@ -60,28 +60,28 @@ export class FailureDetector {
     const leaders = [...absences.keys()].filter((node) => slotsAssignedTo(state, node).length > 0);
     for (const node of this.#watched.keys()) if (!leaders.includes(node)) this.#watched.delete(node);
     return leaders.filter((node) => {
-      const pulse = this.#pulseOf(present(state.nodes.get(node), "a member").node, nowMs);
+      const liveness = this.#livenessOf(present(state.nodes.get(node), "a member").node, nowMs);
       const absence = absences.get(node);
-      if (pulse === undefined || absence === "quiet") return false;
-      return pulse === "gone" || (absence === "missed" && nowMs >= (this.#excusedUntilMs.get(node) ?? nowMs));
+      if (liveness === undefined || absence === "quiet") return false;
+      return liveness === "gone" || (absence === "missed" && nowMs >= (this.#graceUntilMs.get(node) ?? nowMs));
     });
   }
 
   /** The latest probe result since the node became absent. Starts the next probe if it is due. */
-  #pulseOf(node: TopologyNode, nowMs: number): Pulse | undefined {
-    const watched = this.#watched.get(node.id) ?? { pulse: undefined, takenMs: Number.NEGATIVE_INFINITY };
+  #livenessOf(node: TopologyNode, nowMs: number): Liveness | undefined {
+    const watched = this.#watched.get(node.id) ?? { liveness: undefined, probedMs: Number.NEGATIVE_INFINITY };
     this.#watched.set(node.id, watched);
-    if (nowMs - watched.takenMs >= PULSE_AGE_MS) void this.#take(node, watched);
-    return watched.pulse;
+    if (nowMs - watched.probedMs >= PROBE_INTERVAL_MS) void this.#probe(node, watched);
+    return watched.liveness;
   }
 
-  async #take(node: TopologyNode, watched: Watched): Promise<void> {
-    const before = watched.pulse;
-    watched.takenMs = Number.POSITIVE_INFINITY;
-    watched.pulse = await this.#deps.takePulse(node);
-    watched.takenMs = this.#deps.clock.monotonicMs();
-    watched.goneSinceMs = watched.pulse === "gone" ? (watched.goneSinceMs ?? watched.takenMs) : undefined;
-    if (watched.pulse === "busy") this.excuse(node.id);
-    if (watched.pulse !== before) this.#deps.onNews();
+  async #probe(node: TopologyNode, watched: Watched): Promise<void> {
+    const before = watched.liveness;
+    watched.probedMs = Number.POSITIVE_INFINITY;
+    watched.liveness = await this.#deps.probeLiveness(node);
+    watched.probedMs = this.#deps.clock.monotonicMs();
+    watched.goneSinceMs = watched.liveness === "gone" ? (watched.goneSinceMs ?? watched.probedMs) : undefined;
+    if (watched.liveness === "busy") this.startGrace(node.id);
+    if (watched.liveness !== before) this.#deps.onLivenessChange();
   }
 }

@@ -14,7 +14,7 @@ import { isReplicaInSync } from "../core/plan.ts";
 
 const GRACE_MS = 5000;
 
-interface Excuse {
+interface Grace {
   readonly node: NodeId;
   readonly term: number;
   /** Whether the replica is the recorded leader of a consistent table's slot. */
@@ -27,7 +27,7 @@ export class HandOverGrace implements Observations {
   handedCount = 0;
   readonly #observed: Observations;
   readonly #clock: Clock;
-  readonly #excused = new Map<ReplicaId, Excuse>();
+  readonly #graces = new Map<ReplicaId, Grace>();
   #assignments: ClusterState["assignments"] = new Map();
 
   constructor(observed: Observations, clock: Clock) {
@@ -45,17 +45,17 @@ export class HandOverGrace implements Observations {
 
   positionOf(replica: ReplicaId): ObservedPosition | undefined {
     const position = this.#observed.positionOf(replica);
-    const excuse = this.#excused.get(replica);
-    if (position === undefined || excuse === undefined) return position;
-    if (position.state !== REPLICA_COPYING && this.#clock.monotonicMs() < excuse.untilMs) {
+    const grace = this.#graces.get(replica);
+    if (position === undefined || grace === undefined) return position;
+    if (position.state !== REPLICA_COPYING && this.#clock.monotonicMs() < grace.untilMs) {
       return {
         ...position,
-        term: excuse.term,
+        term: grace.term,
         state: REPLICA_IN_SYNC,
-        ...(excuse.isElected && { elected: REPLICA_ELECTED }),
+        ...(grace.isElected && { elected: REPLICA_ELECTED }),
       };
     }
-    this.#excused.delete(replica);
+    this.#graces.delete(replica);
     return position;
   }
 
@@ -71,7 +71,7 @@ export class HandOverGrace implements Observations {
 
   /** Ends the grace period of a restarted node's replicas, which must report again that they are in sync. */
   forget(node: NodeId): void {
-    for (const [replica, excuse] of this.#excused) if (excuse.node === node) this.#excused.delete(replica);
+    for (const [replica, grace] of this.#graces) if (grace.node === node) this.#graces.delete(replica);
   }
 
   #compare(before: SlotAssignment | undefined, slot: SlotAssignment): void {
@@ -80,14 +80,14 @@ export class HandOverGrace implements Observations {
     const isHanded = successor !== undefined && slot.replicas[slot.leader]?.id === successor;
     const isGivenUp = successor !== undefined && slot.successor === undefined && slot.leader === before?.leader;
     if (isHanded) this.handedCount++;
-    if (before?.move !== undefined && slot.move === undefined) this.#excused.delete(before.move.from);
+    if (before?.move !== undefined && slot.move === undefined) this.#graces.delete(before.move.from);
     const untilMs = this.#clock.monotonicMs() + GRACE_MS;
     for (const replica of slot.replicas) {
       if ((isBegun || isHanded || isGivenUp) && isReplicaInSync(replica, this)) {
         const isElected = slot.consensus !== undefined && replica === slot.replicas[slot.leader];
-        this.#excused.set(replica.id, { node: replica.node, term: slot.term, isElected, untilMs });
+        this.#graces.set(replica.id, { node: replica.node, term: slot.term, isElected, untilMs });
       } else if (slot.term !== before?.term) {
-        this.#excused.delete(replica.id);
+        this.#graces.delete(replica.id);
       }
     }
   }

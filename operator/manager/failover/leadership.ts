@@ -37,14 +37,14 @@ import type { LossView } from "./core/loss-window.ts";
 import { explainWaitingLeaders } from "./core/waiting-leaders.ts";
 import { type Absence, findAbsences } from "./core/witnesses.ts";
 import { FailureDetector } from "./failure-detector.ts";
-import type { TakePulse } from "./node-pulse.ts";
+import type { ProbeLiveness } from "./liveness-probe.ts";
 
 export interface LeadershipDeps {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly executor: Executor;
   readonly heartbeats: HeartbeatBook;
-  readonly takePulse: TakePulse;
+  readonly probeLiveness: ProbeLiveness;
   readonly observed: Observations;
   /** Whether this manager is still the leader, according to its own clock. */
   readonly isLeading: () => boolean;
@@ -67,8 +67,8 @@ export interface Failover {
 }
 
 /** The interval of failover checks while a node's lease is revoked. The checks never take more than a fifth of the manager's time. */
-const LOOK_MS = 20;
-const LOOK_SHARE = 5;
+const CHECK_MS = 20;
+const CHECK_SHARE = 5;
 /**
  * A hand-over is cancelled when no hand-over in the cluster has finished for this long.
  * Leader balancing then skips its successor for AFTER_FAILED_MS.
@@ -97,14 +97,14 @@ export class Leadership {
   /** Since when the lease of each node has been revoked. */
   #revokedMs = new Map<NodeId, number>();
   #timer: Timer | undefined;
-  #nextLookMs = 0;
+  #nextCheckMs = 0;
   #isSettled = false;
   #isClosed = false;
 
   constructor(deps: LeadershipDeps) {
     this.#deps = deps;
     this.#electedMs = deps.clock.monotonicMs();
-    this.#detector = new FailureDetector({ ...deps, onNews: () => this.lookSoon() });
+    this.#detector = new FailureDetector({ ...deps, onLivenessChange: () => this.scheduleCheck() });
   }
 
   close(): void {
@@ -152,10 +152,10 @@ export class Leadership {
 
   /** A new process of a node has registered. Unless it has begun to lead without a manager, its followers take over. */
   async noteStart({ nodeId, replicas }: RegisterRequest): Promise<void> {
-    this.#detector.excuse(nodeId);
+    this.#detector.startGrace(nodeId);
     if (replicas.some(([, , , state]) => state === REPLICA_IN_SYNC)) return;
     this.#restartedMs.set(nodeId, this.#deps.clock.monotonicMs());
-    await this.#look();
+    await this.#check();
     // If its lease has not been revoked by now, the node starts to serve, and needs no failover.
     if (!isBarred(this.#deps.executor.state?.settings.leases, nodeId)) this.#restartedMs.delete(nodeId);
   }
@@ -167,7 +167,7 @@ export class Leadership {
   plan(before: ClusterState, isSettled: boolean): ClusterState {
     if (before.settings.featureLevel < FAILOVER_LEVEL || this.#deps.isOutdated(before)) return before;
     this.#isSettled = isSettled;
-    this.lookSoon();
+    this.scheduleCheck();
     const view = this.viewOf(before);
     const state = settleMarks(planLeases(before, view), view);
     if (!isSettled) return planRelief(state, view);
@@ -228,17 +228,17 @@ export class Leadership {
   }
 
   /** Schedules a failover check. Called when there is an update about a node that is unreachable or whose lease is revoked. */
-  lookSoon(afterMs = 0): void {
+  scheduleCheck(afterMs = 0): void {
     if (this.#isClosed) return;
     const { clock } = this.#deps;
-    this.#timer ??= clock.after(Math.max(afterMs, this.#nextLookMs - clock.monotonicMs()), () => {
+    this.#timer ??= clock.after(Math.max(afterMs, this.#nextCheckMs - clock.monotonicMs()), () => {
       this.#timer = undefined;
       // Only log the error. The session's regular planning pass hits the same store errors, and handles them.
-      this.#look().catch((error) => this.#deps.logger.debug({ error: messageOf(error) }, "a failover has to wait"));
+      this.#check().catch((error) => this.#deps.logger.debug({ error: messageOf(error) }, "a failover has to wait"));
     });
   }
 
-  async #look(): Promise<void> {
+  async #check(): Promise<void> {
     const { executor, clock, isLeading, isOutdated } = this.#deps;
     let before: ClusterState | undefined;
     const after = await executor.mutate((state) => {
@@ -249,7 +249,7 @@ export class Leadership {
       const stranding = reached.filter((node) => isStranding(state, node, view));
       this.#failed = [...this.#detector.findFailed(state, view.absences), ...stranding];
       const next = planFailover(state, this.#replacements(state, view.nowMs), view);
-      this.#nextLookMs = view.nowMs + LOOK_SHARE * (clock.monotonicMs() - view.nowMs);
+      this.#nextCheckMs = view.nowMs + CHECK_SHARE * (clock.monotonicMs() - view.nowMs);
       return next;
     });
     if (before !== undefined && before.assignments !== after.assignments) this.#report(before, after);
@@ -259,7 +259,7 @@ export class Leadership {
     }
     const revoked = memberIds(after).filter((node) => isBarred(after.settings.leases, node));
     this.#revokedMs = new Map(revoked.map((node) => [node, this.#revokedMs.get(node) ?? clock.monotonicMs()]));
-    if (revoked.length > 0) this.lookSoon(LOOK_MS);
+    if (revoked.length > 0) this.scheduleCheck(CHECK_MS);
   }
 
   #replacements(state: ClusterState, nowMs: number): Replacement[] {

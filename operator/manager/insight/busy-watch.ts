@@ -10,7 +10,7 @@ import type { NodeBusy } from "../../../node/meta/reports/node-busy.ts";
 import type { TopologyNode } from "../../../node/meta/topology/topology.ts";
 import type { ClusterState } from "../core/cluster-state.ts";
 import type { FailoverView } from "../failover/core/failover.ts";
-import type { FindStall, Stall } from "../failover/node-pulse.ts";
+import type { FindStall, Stall } from "../failover/liveness-probe.ts";
 
 /** A node is probed after this long without a heartbeat. That is before it counts as down, so the cause is known by then. */
 const OVERDUE_MS = 750;

@@ -33,7 +33,7 @@ export class NodeWatch {
   readonly #upStarts = new Map<NodeId, string>();
   readonly #downSinceMs = new Map<NodeId, number>();
   /** The end of the grace period for each node that was first found silent after this manager stalled. */
-  readonly #excusedUntilMs = new Map<NodeId, number>();
+  readonly #graceUntilMs = new Map<NodeId, number>();
   #watchedMs = Number.POSITIVE_INFINITY;
   /** The names of the nodes whose last event says that they are down. */
   #down: Set<string> | undefined;
@@ -79,11 +79,11 @@ export class NodeWatch {
 
   #isSilent(node: NodeId, { isAlive, nowMs }: FailoverView): boolean {
     if (isAlive(node)) {
-      this.#excusedUntilMs.delete(node);
+      this.#graceUntilMs.delete(node);
       return false;
     }
     const hasStalled = nowMs - this.#watchedMs >= STALL_MS;
-    const untilMs = this.#excusedUntilMs.getOrInsertComputed(node, () => (hasStalled ? nowMs + CATCH_UP_MS : nowMs));
+    const untilMs = this.#graceUntilMs.getOrInsertComputed(node, () => (hasStalled ? nowMs + CATCH_UP_MS : nowMs));
     return nowMs >= untilMs;
   }
 

@@ -192,9 +192,9 @@ export class QuestionRelay {
     const ageMs = nowMs - (exchange.answer?.atMs ?? Number.NEGATIVE_INFINITY);
     if (ageMs < freshMs) return undefined;
     if (exchange.open !== undefined && nowMs - exchange.open.askedMs < STALE_MS) return exchange.open;
-    const patienceMs =
+    const timeoutMs =
       exchange.open !== undefined ? 0 : ageMs + waitMs + RECHECK_MS < STALE_MS ? waitMs : FIRST_WAIT_MS;
-    exchange.open = { id: this.#nextId++, askedMs: nowMs, dueMs: nowMs + patienceMs, isSent: false };
+    exchange.open = { id: this.#nextId++, askedMs: nowMs, dueMs: nowMs + timeoutMs, isSent: false };
     this.#polls.get(node)?.abort("question");
     return exchange.open;
   }

@@ -62,7 +62,7 @@ export class FailedMoves {
     }
   }
 
-  isShunned(table: TableId, slot: number, to: NodeId): boolean {
+  isExcludedTarget(table: TableId, slot: number, to: NodeId): boolean {
     const moves = this.#byTarget.get(to)?.moves;
     return (
       moves !== undefined &&

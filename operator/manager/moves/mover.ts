@@ -112,8 +112,8 @@ export class Mover {
       isUp: (node) => view.isAlive(node) && !view.isAbsent(node),
       ...this.#bookRooms(state),
       loadsOf: (table) => this.#loads.of(table),
-      isShunned: (table, slot, to) =>
-        this.failed.isShunned(table, slot, to) || view.nowMs - (this.#unfitMs.get(to) ?? view.nowMs) >= UNFIT_MS,
+      isExcludedTarget: (table, slot, to) =>
+        this.failed.isExcludedTarget(table, slot, to) || view.nowMs - (this.#unfitMs.get(to) ?? view.nowMs) >= UNFIT_MS,
       isPinned: (table, slot, node) =>
         (this.#pinnedMs.size > 0 && this.#pinnedMs.has(`${table}/${slot}`)) || isPlacedLeader(table, slot, node),
     };
@@ -178,9 +178,9 @@ export class Mover {
     const plan = planMoves(state, view);
     const { due, obstacles: holds } = holdMoves(state, plan.moves);
     const isPaused = this.#relocation.isPaused(state, plan.moves, view);
-    const isPatient = (this.#expectsNodes(state, view) || isPaused) && state.settings.moves?.wish !== "rebalance";
+    const isDeferring = (this.#expectsNodes(state, view) || isPaused) && state.settings.moves?.wish !== "rebalance";
     const isUrgent = ({ isNeeded, isSeparating }: PlannedMove) => isNeeded && !(isSeparating && isPaused);
-    const starts = new Set(chooseStarts(state, isPatient ? due.filter(isUrgent) : due, view));
+    const starts = new Set(chooseStarts(state, isDeferring ? due.filter(isUrgent) : due, view));
     const pending = due.filter((move) => !starts.has(move));
     return this.#summarize(beginMoves(state, [...starts]), { ...plan, pending, holds }, view);
   }

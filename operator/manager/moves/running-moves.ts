@@ -28,7 +28,7 @@ export interface RunningMovesDeps {
 }
 
 /** How long a move waits for a node that is down, or for any progress. */
-const AWAY_MS = 5 * 60 * 1000;
+const MAX_WAIT_MS = 5 * 60 * 1000;
 /** The minimum delay before the old replica is removed. It lets the new replica sync its log under `fsync: everysec`. */
 const LINGER_MS = 1200;
 /** A removal is reported as blocked once it has waited this long for replicas to catch up. */
@@ -137,9 +137,9 @@ export class RunningMoves {
     if (this.#deps.progress.idleMs < RELIEF_MS) return [];
     const waiting = findMoving(state)
       .map(({ slot }) => slot)
-      .filter((slot) => lacksWillingHeir(state, slot));
+      .filter((slot) => lacksEligibleSuccessor(state, slot));
     if (waiting.length === 0) return [];
-    const relieved = namesOf(state, waiting.flatMap(heirsOf));
+    const relieved = namesOf(state, waiting.flatMap(stayingNodesOf));
     const text = `${waiting.length} replicas stay because they lead and ${listNames(relieved)} may not: run \`pika handover ${relieved[0]} --undo\``;
     return [{ reason: "NodeAway", text, nodes: namesOf(state, waiting.map(leaderNodeOf)) }];
   }
@@ -165,14 +165,14 @@ export class RunningMoves {
         stageOf(slot) !== "copying" &&
         view.isAbsent(to) &&
         record.table.replicas - 1 === record.table.minInSyncReplicas;
-      if (reason !== undefined || isMissed || isUnwanted || this.#isLongAway(to, view)) return undoMove;
+      if (reason !== undefined || isMissed || isUnwanted || this.#isLongDown(to, view)) return undoMove;
     }
     return group.every((placed) => this.#mayRemove(state, placed, view)) ? finishMove : undefined;
   }
 
   #failureOf(state: ClusterState, slot: SlotAssignment, view: FailoverView): string | undefined {
-    if (lacksWillingHeir(state, slot)) return undefined;
-    const isStalled = stageOf(slot) !== "removing" && this.#deps.progress.idleMs >= AWAY_MS;
+    if (lacksEligibleSuccessor(state, slot)) return undefined;
+    const isStalled = stageOf(slot) !== "removing" && this.#deps.progress.idleMs >= MAX_WAIT_MS;
     const areAlive = [leaderNodeOf(slot), nodeOf(slot, slot.move?.to)].every((node) => node && view.isAlive(node));
     const learner = slot.replicas.find(({ id, isLearner }) => isLearner && id === slot.move?.to);
     if (isStalled && areAlive) {
@@ -208,7 +208,7 @@ export class RunningMoves {
     const isWorthWaiting = slot.replicas.some(({ id, node }) => id === slot.move?.from && view.isAlive(node));
     const others = slot.replicas.filter(
       ({ id, node, isLearner }) =>
-        isWorthWaiting && id !== slot.move?.from && !isLearner && !this.#isLongAway(node, view),
+        isWorthWaiting && id !== slot.move?.from && !isLearner && !this.#isLongDown(node, view),
     );
     const needed = [slot.replicas[slot.leader]?.id, slot.move?.to, ...others.map(({ id }) => id)].filter(
       (id) => id !== undefined,
@@ -230,21 +230,21 @@ export class RunningMoves {
     if (state.settings.leases?.bars[from.node] === undefined || from.isLearner || isInSyncNow(slot, from, view))
       return false;
     const waitedMs = view.nowMs - (this.#departures.get(from.id)?.sinceMs ?? view.nowMs);
-    return waitedMs < AWAY_MS && !this.#isLongAway(from.node, view);
+    return waitedMs < MAX_WAIT_MS && !this.#isLongDown(from.node, view);
   }
 
-  #isLongAway(node: NodeId, view: FailoverView): boolean {
-    return view.nowMs - (view.reportOf(node)?.lastHeardMs ?? this.#deps.electedMs) >= AWAY_MS;
+  #isLongDown(node: NodeId, view: FailoverView): boolean {
+    return view.nowMs - (view.reportOf(node)?.lastHeardMs ?? this.#deps.electedMs) >= MAX_WAIT_MS;
   }
 }
 
 /** The nodes of the replicas that stay. */
-function heirsOf({ replicas, move }: SlotAssignment): NodeId[] {
+function stayingNodesOf({ replicas, move }: SlotAssignment): NodeId[] {
   return replicas.filter(({ id }) => id !== move?.from).map(({ node }) => node);
 }
 
-function lacksWillingHeir(state: ClusterState, slot: SlotAssignment): boolean {
-  return stageOf(slot) === "handingOver" && heirsOf(slot).every((node) => state.nodes.get(node)?.isRelieved);
+function lacksEligibleSuccessor(state: ClusterState, slot: SlotAssignment): boolean {
+  return stageOf(slot) === "handingOver" && stayingNodesOf(slot).every((node) => state.nodes.get(node)?.isRelieved);
 }
 
 function namesOf(state: ClusterState, nodes: readonly (NodeId | undefined)[]): string[] {

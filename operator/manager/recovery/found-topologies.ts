@@ -110,7 +110,7 @@ export class FoundTopologies {
   }
 
   /** Raises the epoch and the id counters above the numbers that a registering node has seen, so that none is reused. */
-  async heed({ knownEpoch, knownTable = 0, replicas }: RegisterRequest): Promise<void> {
+  async raiseCounters({ knownEpoch, knownTable = 0, replicas }: RegisterRequest): Promise<void> {
     const replica = replicas.reduce((highest, [id]) => Math.max(highest, id), 0);
     const known = { epoch: knownEpoch, table: knownTable, replica };
     const { executor, clock } = this.#deps;

@@ -47,7 +47,7 @@ function setUp() {
         randomHex: (sizeBytes) => "0".repeat(2 * sizeBytes),
         isLeading: () => true,
         managerUrls: () => [url],
-        takePulse: async () => "silent",
+        probeLiveness: async () => "silent",
         managerLevels: () => managerLevels,
         onFailed: (reason) => {
           throw new Error(reason);

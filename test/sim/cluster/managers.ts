@@ -7,7 +7,7 @@ import { MAX_FEATURE_LEVEL } from "../../../node/meta/protocol-version.ts";
 import type { TopologyNode } from "../../../node/meta/topology/topology.ts";
 import { type ApiReply, fault } from "../../../operator/manager/api/api-reply.ts";
 import { matchRoute } from "../../../operator/manager/api/routes.ts";
-import type { Pulse } from "../../../operator/manager/failover/node-pulse.ts";
+import type { Liveness } from "../../../operator/manager/failover/liveness-probe.ts";
 import type { LeaderSession } from "../../../operator/manager/leader-session.ts";
 import { SimulatedManager } from "../../support/managers/simulated-managers.ts";
 import type { Network } from "./network.ts";
@@ -46,9 +46,9 @@ export class Managers {
   readonly #heartbeats: { readonly nodeId: string; readonly atMs: number; readonly session: LeaderSession }[] = [];
   readonly #world: SimulatedWorld;
   readonly #network: Network;
-  readonly #pulseOf: (node: TopologyNode) => Pulse;
+  readonly #pulseOf: (node: TopologyNode) => Liveness;
 
-  constructor(world: SimulatedWorld, network: Network, pulseOf: (node: TopologyNode) => Pulse) {
+  constructor(world: SimulatedWorld, network: Network, pulseOf: (node: TopologyNode) => Liveness) {
     this.#world = world;
     this.#network = network;
     this.#pulseOf = pulseOf;
@@ -74,7 +74,7 @@ export class Managers {
         logger: world.loggerOf(host),
         managerLevels: () => [MAX_FEATURE_LEVEL],
         onFailover: () => world.count("failovers"),
-        takePulse: (node) =>
+        probeLiveness: (node) =>
           new Promise((resolve) => {
             manager.clock.after(PULSE_TIMEOUT_MS, () => resolve("silent"));
             this.#network.carry(host, node.host, () => {

@@ -241,7 +241,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     edits: [["changeCount > 1 || ", ""]],
     also: {
       file: "operator/manager/consensus/core/voter-changes.ts",
-      edits: [["withVote(node, true)", "(slot) => grown.reduce((next, one) => withVote(one, true)(next), slot)"]],
+      edits: [["withVote(node, true)", "(slot) => promotable.reduce((next, one) => withVote(one, true)(next), slot)"]],
     },
     foundBy: /^voters/,
     story: "consistent/unawareVoters",

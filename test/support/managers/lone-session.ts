@@ -12,7 +12,7 @@ const URL = "http://127.0.0.1:9230";
 /** It takes the leader's key, and has loaded nothing yet. */
 export async function createLoneSession(
   store: MetadataStore,
-  deps: Pick<SessionDeps, "clock" | "managerLevels" | "takePulse"> & Partial<SessionDeps>,
+  deps: Pick<SessionDeps, "clock" | "managerLevels" | "probeLiveness"> & Partial<SessionDeps>,
   options: Partial<SessionOptions> = {},
 ): Promise<LeaderSession> {
   await store.commit({ compares: [], writes: [{ kind: "delete", key: KEYS.leader }] });

@@ -16,7 +16,7 @@ export const ALL_WELL: MoveView = {
   roomOf: () => Number.POSITIVE_INFINITY,
   overflowsOf: () => [],
   loadsOf: () => undefined,
-  isShunned: () => false,
+  isExcludedTarget: () => false,
   isPinned: () => false,
 };
 

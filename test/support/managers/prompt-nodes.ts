@@ -46,7 +46,7 @@ export class PromptNodes {
     this.#session = await createLoneSession(this.store, {
       clock: this.#clock,
       managerLevels: () => [2],
-      takePulse: async () => "running",
+      probeLiveness: async () => "running",
     });
     await this.session.load(CLUSTER);
     await this.scale(3);

@@ -68,7 +68,7 @@ export class RestoredHistory {
       {
         clock: this.clock,
         randomHex: (sizeBytes) => this.hex(sizeBytes),
-        takePulse: async () => "silent",
+        probeLiveness: async () => "silent",
         managerLevels: () => [1],
       },
       { selfId: this.hex(16), heartbeatMs: 200, grantMs: 1000, aliveMs: 1000 },

@@ -20,7 +20,7 @@ import { encodeTopology } from "../../../node/meta/topology/codec.ts";
 import { matchRoute } from "../../../operator/manager/api/routes.ts";
 import { type ClusterState, toTopology } from "../../../operator/manager/core/cluster-state.ts";
 import { findSlots, leaderNodeOf, slotsLedBy } from "../../../operator/manager/core/slot-changes.ts";
-import type { Pulse, Stall } from "../../../operator/manager/failover/node-pulse.ts";
+import type { Liveness, Stall } from "../../../operator/manager/failover/liveness-probe.ts";
 import type { LeaderSession } from "../../../operator/manager/leader-session.ts";
 import { VirtualClock } from "../clocks/virtual-clock.ts";
 import { CLUSTER, nodeIdOf } from "../topology-arbitrary.ts";
@@ -35,7 +35,7 @@ class ScriptedNode {
   readonly nodeId: NodeId;
   startId = "5".repeat(32);
   /** It says nothing unless this is `running`. */
-  pulse: Pulse = "running";
+  pulse: Liveness = "running";
   /** What the probe answers while `pulse` is `busy`. */
   stall: Stall = { busyMs: 1000 };
   reachesManager = true;
@@ -173,7 +173,7 @@ export class ScriptedNodes {
     this.#session = await createLoneSession(this.#store, {
       clock: this.clock,
       managerLevels: () => [this.#level],
-      takePulse: async ({ id }) => this.#nodes.find(({ nodeId }) => nodeId === id)?.pulse ?? "gone",
+      probeLiveness: async ({ id }) => this.#nodes.find(({ nodeId }) => nodeId === id)?.pulse ?? "gone",
       findStall: async ({ id }) => this.#nodes.find(({ nodeId, pulse }) => nodeId === id && pulse === "busy")?.stall,
     });
     await this.#session.load(CLUSTER);

@@ -137,7 +137,7 @@ export class SimulatedManager {
         randomHex: (sizeBytes) => randomHexOf(this.#world.random, sizeBytes),
         isLeading: () => this.#election.isLeading && this.session === session,
         managerUrls: () => this.#election.managers.map((manager) => manager.url),
-        takePulse: async () => "silent",
+        probeLiveness: async () => "silent",
         managerLevels: () => [1],
         onFailed: (reason) => {
           if (this.session === session) this.#election.resign(reason);

@@ -101,9 +101,9 @@ function join(slots: Slots, observed: Observations): Slots {
 
 /** Whether the leader serves, and every voter is alive and has promised no later term. */
 function isUnchallenged(slot: SlotAssignment, observed: Observations): boolean {
-  const isLoyal = (voter: Replica) =>
+  const isInSameTerm = (voter: Replica) =>
     observed.isAlive(voter.node) && !observed.isSuspect?.(voter) && observed.positionOf(voter.id)?.term === slot.term;
-  return hasElectedLeader(slot, observed) && votersOf(slot).every(isLoyal);
+  return hasElectedLeader(slot, observed) && votersOf(slot).every(isInSameTerm);
 }
 
 /** Describes, for the user, the condition that a table waits for before it can start to change its consistency mode. */

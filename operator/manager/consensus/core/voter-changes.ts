@@ -37,7 +37,7 @@ function listChanges(state: ClusterState, group: Group, view: FailoverView): Slo
   const nodesOf = (isWanted: (voter: Replica) => boolean) => [
     ...new Set(voters.filter(isWanted).map(({ node }) => node)),
   ];
-  const grown = commonNodes(group, ({ slot }) =>
+  const promotable = commonNodes(group, ({ slot }) =>
     slot.replicas.filter(
       (one) => one.isLearner && one.id !== slot.move?.from && isCurrent(slot, one, view) && !view.isAbsent(one.node),
     ),
@@ -45,7 +45,7 @@ function listChanges(state: ClusterState, group: Group, view: FailoverView): Slo
   return [
     ...nodesOf(({ node }) => isRetired(state, node)).map(removing),
     ...nodesOf((voter) => isSuspect(voter, view)).map((node) => withVote(node, false)),
-    ...grown.map((node) => withVote(node, true)),
+    ...promotable.map((node) => withVote(node, true)),
   ];
 }
 

@@ -27,7 +27,7 @@ import { isLed } from "../../core/status.ts";
 import { changeGroups, commonNodes, handingTo, nodeOf } from "../../core/together.ts";
 import type { FailoverView } from "./failover.ts";
 import type { NodeReports } from "./leases.ts";
-import { isTroubled } from "./witnesses.ts";
+import { isUnresponsive } from "./witnesses.ts";
 
 /** How long a newly started node needs to find out whether its clock is wrong. */
 const JUDGED_MS = 2000;
@@ -44,7 +44,7 @@ export class Takers {
     const alive = memberIds(state).filter((node) => view.isAlive(node) && !view.isAbsent(node));
     // Exclude nodes that some peer cannot reach. That peer's clients would lose access to a slot that is handed to such a node.
     const unreached = new Set(
-      alive.flatMap((node) => view.reportOf(node)?.peers.filter(isTroubled) ?? []).map(({ node }) => node),
+      alive.flatMap((node) => view.reportOf(node)?.peers.filter(isUnresponsive) ?? []).map(({ node }) => node),
     );
     const isReady = (node: NodeId) => Number.isFinite(view.reportOf(node)?.readySinceMs);
     this.willing = alive.filter((node) => mayTake(state, node, view) && isReady(node));
@@ -237,11 +237,11 @@ export function settleMarks(state: ClusterState, observed: Observations): Cluste
   return changeGroups(state, marked, (group) => {
     if (!group.every(({ slot }) => isLed(slot, observed))) return undefined;
     const inSync = commonNodes(group, ({ slot }) => slot.replicas.filter((one) => isInSyncNow(slot, one, observed)));
-    const isGrown = ({ node, isLearner }: Replica) => isLearner === true && inSync.includes(node);
+    const isPromotable = ({ node, isLearner }: Replica) => isLearner === true && inSync.includes(node);
     return (slot) => {
       const { acceptsLoss, ...kept } = slot;
-      if (!acceptsLoss && !slot.replicas.some(isGrown)) return slot;
-      return { ...kept, replicas: slot.replicas.map((one) => (isGrown(one) ? { id: one.id, node: one.node } : one)) };
+      if (!acceptsLoss && !slot.replicas.some(isPromotable)) return slot;
+      return { ...kept, replicas: slot.replicas.map((one) => (isPromotable(one) ? { id: one.id, node: one.node } : one)) };
     };
   });
 }

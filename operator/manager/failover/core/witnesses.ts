@@ -17,10 +17,10 @@ export type Absence = "quiet" | "unlinked" | "missed";
 const SIGNS: readonly (readonly [Absence, (peer: PeerReport) => boolean])[] = [
   ["missed", (peer) => peer.isMissed === true],
   ["unlinked", (peer) => peer.isMissed === true || !peer.isReachable],
-  ["quiet", isTroubled],
+  ["quiet", isUnresponsive],
 ];
 
-export function isTroubled({ isReachable, isMissed = false, heardAgoMs = 0 }: PeerReport): boolean {
+export function isUnresponsive({ isReachable, isMissed = false, heardAgoMs = 0 }: PeerReport): boolean {
   return !isReachable || isMissed || heardAgoMs > GRANT_MS;
 }
 
@@ -35,9 +35,9 @@ export function findAbsences(members: readonly NodeId[], reports: NodeReports): 
 }
 
 function judge(heard: readonly NodeId[], witnesses: readonly NodeId[], reports: NodeReports): Map<NodeId, Absence> {
-  const troubles = heard.flatMap((witness) => reports.reportOf(witness)?.peers.filter(isTroubled) ?? []);
+  const unresponsive = heard.flatMap((witness) => reports.reportOf(witness)?.peers.filter(isUnresponsive) ?? []);
   const absences = new Map<NodeId, Absence>();
-  for (const [node, said] of Map.groupBy(troubles, (peer) => peer.node)) {
+  for (const [node, said] of Map.groupBy(unresponsive, (peer) => peer.node)) {
     const count = witnesses.length - Number(witnesses.includes(node));
     const sign = SIGNS.find(([, shows]) => 2 * said.filter(shows).length > count);
     if (sign !== undefined) absences.set(node, sign[0]);

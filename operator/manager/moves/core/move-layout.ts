@@ -31,7 +31,7 @@ export interface MoveView {
   overflowsOf(table: TableId): readonly Overflow[];
   loadsOf(table: TableId): SlotLoads | undefined;
   /** Whether a move of the slot to that node has failed. */
-  isShunned(table: TableId, slot: number, to: NodeId): boolean;
+  isExcludedTarget(table: TableId, slot: number, to: NodeId): boolean;
   /**
    * Whether rebalancing must leave the slot's replica on that node. This is so if a user has moved the slot, or balancing by load
    * has put its leader there.
@@ -199,7 +199,7 @@ export class TableLayout {
     return this.slots.every(
       ({ replicas, move }, slot) =>
         replicas.some((one) => one.node === node && one.id !== move?.from) ||
-        !view.isShunned(this.record.table.id, slot, node),
+        !view.isExcludedTarget(this.record.table.id, slot, node),
     );
   }
 

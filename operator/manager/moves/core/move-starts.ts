@@ -114,48 +114,48 @@ export function explainWaits(
   planned: readonly PlannedMove[],
   view: FailoverView & MoveView,
 ): Blocker[] {
-  const away = new Set<NodeId | undefined>();
+  const blocking = new Set<NodeId | undefined>();
   const kept = new Set<NodeId | undefined>();
   const down = new Set<NodeId | undefined>(
     state.nodes.keys().filter((node) => !view.isUp(node) && !isLinking(node, view)),
   );
-  const look = (from: NodeId | undefined, needed: NodeId | undefined): void => {
+  const noteWait = (from: NodeId | undefined, needed: NodeId | undefined): void => {
     if (!down.has(needed)) return;
-    away.add(needed);
+    blocking.add(needed);
     kept.add(from);
   };
   const unled = new Set<SlotAssignment>();
   const keptByUnled = new Set<NodeId | undefined>();
-  const lookAtLeader = (from: NodeId | undefined, slot: SlotAssignment): void => {
-    look(from, leaderNodeOf(slot));
+  const noteLeaderWait = (from: NodeId | undefined, slot: SlotAssignment): void => {
+    noteWait(from, leaderNodeOf(slot));
     if (slot.leader >= 0) return;
     unled.add(slot);
     keptByUnled.add(from);
   };
   for (const move of planned) {
     const slots = state.assignments.get(move.table) ?? [];
-    for (let i = move.slot; i < move.slot + move.slotCount; i++) lookAtLeader(move.from, present(slots[i], "a slot"));
+    for (let i = move.slot; i < move.slot + move.slotCount; i++) noteLeaderWait(move.from, present(slots[i], "a slot"));
   }
   for (const { slot } of findChanging(state)) {
     const from = nodeOf(slot, slot.move?.from);
     const isRemoving = from !== undefined && stageOf(slot) === "removing";
     const mayHaveTail = isRemoving && state.settings.leases?.bars[from] !== undefined;
     const staying = isRemoving ? slot.replicas.map(({ node }) => node).filter((node) => node !== from) : [];
-    lookAtLeader(from, slot);
-    for (const { node } of addedTo(slot)) look(undefined, node);
+    noteLeaderWait(from, slot);
+    for (const { node } of addedTo(slot)) noteWait(undefined, node);
     const awaited = [...(mayHaveTail ? [from] : []), ...staying].filter((node) => !isGivenUp(state, node));
-    for (const needed of [nodeOf(slot, slot.move?.to), ...awaited]) if (needed) look(from, needed);
+    for (const needed of [nodeOf(slot, slot.move?.to), ...awaited]) if (needed) noteWait(from, needed);
   }
-  const namesOf = (nodes: typeof away) =>
+  const namesOf = (nodes: typeof blocking) =>
     [...nodes].flatMap((node) => (node && state.nodes.get(node)?.node.name) ?? []).sort();
-  const groups = Map.groupBy(away, (node) => {
+  const groups = Map.groupBy(blocking, (node) => {
     if (node === undefined || isRetired(state, node)) return "retired";
     return view.isAlive(node) ? "unreached" : "down";
   });
   const text = [...groups].map(([kind, nodes]) => WAITS[kind](listNames(namesOf(new Set(nodes))))).join("; ");
   const unledText = `moves wait for ${unled.size} slots that have no leader: \`pika status\` says what these need`;
   return [
-    ...(away.size === 0 ? [] : [{ reason: "NodeAway", text, nodes: namesOf(kept) }]),
+    ...(blocking.size === 0 ? [] : [{ reason: "NodeAway", text, nodes: namesOf(kept) }]),
     ...(unled.size === 0 ? [] : [{ reason: "NodeAway", text: unledText, nodes: namesOf(keptByUnled) }]),
   ];
 }

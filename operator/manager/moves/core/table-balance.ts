@@ -54,7 +54,7 @@ interface Limits {
   readonly size: number;
 }
 
-interface Gift {
+interface Transfer {
   readonly cell: number;
   readonly to: number;
 }
@@ -113,7 +113,7 @@ export class TableBalance {
         count++;
         isWrong ||= !this.#allowed[at(cells, cell)] || (hasChoice && this.#mayGetCheaper(cell, zones));
       }
-      if (isWrong || count > record.table.replicas) this.#mend(unit, count - record.table.replicas);
+      if (isWrong || count > record.table.replicas) this.#fixUnit(unit, count - record.table.replicas);
       if (count < record.table.replicas) short.push(unit);
     }
     const lacking = new Set(this.#moveOverflows());
@@ -161,10 +161,10 @@ export class TableBalance {
       const domain = this.#emptiestDomain(refused.get(from));
       const isHopeless = domain === undefined || this.#limitsOf(from, domain.first as number, within) === undefined;
       if (isHopeless && !refused.has(from) && this.#slacks[from] === 0 && within === "table") return;
-      const gift = isHopeless ? undefined : this.#findGift(from, domain, { rings, within });
-      if (gift !== undefined) {
-        fullest.remove(gift.to);
-        this.#move(gift.cell, gift.to, within);
+      const transfer = isHopeless ? undefined : this.#findTransfer(from, domain, { rings, within });
+      if (transfer !== undefined) {
+        fullest.remove(transfer.to);
+        this.#move(transfer.cell, transfer.to, within);
         fullest.update(from);
       } else if (isHopeless) fullest.remove(from);
       else refused.set(from, [domain, ...(refused.get(from) ?? [])]);
@@ -213,7 +213,7 @@ export class TableBalance {
     return { last, next };
   }
 
-  #mend(unit: number, surplusCount: number): void {
+  #fixUnit(unit: number, surplusCount: number): void {
     const { stuck } = this.shortfall;
     for (let left = surplusCount; left > 0; left--) this.#move(this.#worstFirst(unit)[0] as number, NO_NODE, "need");
     for (const cell of this.#worstFirst(unit)) {
@@ -287,18 +287,18 @@ export class TableBalance {
     return gap < 1 || size < 1 ? undefined : { from, weight: gap - at(this.#slacks, to), size };
   }
 
-  #findGift(from: number, domain: Ranking, { rings, within }: { rings: Rings; within: Scope }): Gift | undefined {
-    let gift: Gift | undefined;
+  #findTransfer(from: number, domain: Ranking, { rings, within }: { rings: Rings; within: Scope }): Transfer | undefined {
+    let transfer: Transfer | undefined;
     let tries = 0;
     domain.find((to) => {
       const limits = this.#limitsOf(from, to, within);
-      if (limits === undefined || tries >= MAX_TRIES || (gift && this.#compare(gift.to, to) < 0)) return "stop";
+      if (limits === undefined || tries >= MAX_TRIES || (transfer && this.#compare(transfer.to, to) < 0)) return "stop";
       const cell = this.#findCell(rings, to, limits);
-      if (cell !== undefined) gift = { cell, to };
+      if (cell !== undefined) transfer = { cell, to };
       else if (at(this.#fleet.rooms, to) > 0) tries++;
       return cell !== undefined;
     });
-    return gift;
+    return transfer;
   }
 
   /**
@@ -337,7 +337,7 @@ export class TableBalance {
   #takes(node: number, unit: number): boolean {
     const fleet = this.#fleet;
     const layout = this.#layout;
-    if (layout.holds(unit, node) || fleet.view.isShunned(layout.record.table.id, unit, fleet.node(node).id))
+    if (layout.holds(unit, node) || fleet.view.isExcludedTarget(layout.record.table.id, unit, fleet.node(node).id))
       return false;
     if (layout.diskBytesOf(unit) < at(fleet.rooms, node)) return true;
     this.shortfall.full.set(node, layout.diskBytesOf(unit));

@@ -166,9 +166,9 @@ function freeIds(state: ClusterState, found: Topology): ClusterState {
   for (const [id, record] of state.tables) {
     const other = found.tables.get(id);
     if (other === undefined || other.hashSeed === record.table.hashSeed || state.assignments.has(id)) continue;
-    const renewed = tableId(nextTableId++);
+    const newId = tableId(nextTableId++);
     tables.delete(id);
-    tables.set(renewed, { ...record, table: { ...record.table, id: renewed } });
+    tables.set(newId, { ...record, table: { ...record.table, id: newId } });
     freed.push([id, id]);
   }
   if (freed.length === 0) return state;
@@ -184,7 +184,7 @@ interface Finding {
 
 function adoptTable(state: ClusterState, table: TopologyTable, finding: Finding): ClusterState {
   const own = state.tables.get(table.id);
-  if (own?.table.hashSeed === table.hashSeed) return renewTable(state, own, { table, finding });
+  if (own?.table.hashSeed === table.hashSeed) return mergeTable(state, own, { table, finding });
   // A different table has the same id, which happens if 0.1.0 managers created both.
   // The nodes keep the found table's data, and report it as displaced.
   if (own !== undefined) return state;
@@ -277,7 +277,7 @@ export function nameBeforeLoss(name: string): string | undefined {
 }
 
 /** Merges a table that exists both in the metadata and in the node's topology. */
-function renewTable(
+function mergeTable(
   state: ClusterState,
   stored: TableRecord,
   { table, finding }: { readonly table: TopologyTable; readonly finding: Finding },

@@ -3,7 +3,7 @@
 import type { NodeId } from "../../../../node/meta/ids.ts";
 import type { ClusterState, NodeRecord } from "../../core/cluster-state.ts";
 import type { FailoverView } from "../../failover/core/failover.ts";
-import { isTroubled } from "../../failover/core/witnesses.ts";
+import { isUnresponsive } from "../../failover/core/witnesses.ts";
 
 export interface Outage {
   /** Members that do not serve. Some may be starting, or only be cut off from the manager. */
@@ -45,7 +45,7 @@ function isReady(node: NodeId, view: FailoverView): boolean {
 /** The nodes that at least one live peer still reaches, except nodes that most peers have lost contact with. */
 function listReached(members: readonly NodeRecord[], view: FailoverView): Set<NodeId> {
   const reports = members.flatMap(({ node }) => (view.isAlive(node.id) && view.reportOf(node.id)?.peers) || []);
-  return new Set(reports.filter((peer) => !isTroubled(peer) && !view.isAbsent(peer.node)).map(({ node }) => node));
+  return new Set(reports.filter((peer) => !isUnresponsive(peer) && !view.isAbsent(peer.node)).map(({ node }) => node));
 }
 
 function listHolders({ assignments }: ClusterState): Set<NodeId> {

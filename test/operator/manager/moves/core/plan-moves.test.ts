@@ -138,7 +138,7 @@ test.each([2, 4, 8].flatMap((slots) => [2, 3].map((replicas) => [slots, replicas
   (slots, replicas) => {
     for (const refusing of [0, 1, 2, 3, 4].map(nodeIdOf)) {
       const waiting = movedExceptTo(gathering(slots, replicas), refusing, ALL_WELL);
-      const done = movedExceptTo(waiting, refusing, { ...ALL_WELL, isShunned: (_, __, to) => to === refusing });
+      const done = movedExceptTo(waiting, refusing, { ...ALL_WELL, isExcludedTarget: (_, __, to) => to === refusing });
       expect([...done.assignments.values()].map(haveSameNodes)).toEqual([true]);
     }
   },

@@ -14,8 +14,8 @@ import type { TopologyNode } from "../../../node/meta/topology/topology.ts";
  * The result of a liveness probe. `gone`: this node does not listen on the port. `silent`: the probe timed out.
  * `busy`: the node's event loop is blocked.
  */
-export type Pulse = "gone" | "silent" | "busy" | "running";
-export type TakePulse = (node: TopologyNode) => Promise<Pulse>;
+export type Liveness = "gone" | "silent" | "busy" | "running";
+export type ProbeLiveness = (node: TopologyNode) => Promise<Liveness>;
 export type Stall = Omit<z.infer<typeof pulseSchema>, "node">;
 export type FindStall = (node: TopologyNode) => Promise<Stall | undefined>;
 
@@ -24,7 +24,7 @@ const TIMEOUT_MS = 400;
 const BUSY_FROM_MS = 300;
 const BUSY_LIMIT_MS = 30_000;
 
-export async function takePulse(http: HttpClient, node: TopologyNode): Promise<Pulse> {
+export async function probeLiveness(http: HttpClient, node: TopologyNode): Promise<Liveness> {
   const reply = await probe(http, node);
   if (typeof reply === "string") return reply;
   return reply.busyMs >= BUSY_FROM_MS && reply.busyMs < BUSY_LIMIT_MS ? "busy" : "running";

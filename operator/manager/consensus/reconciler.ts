@@ -20,7 +20,7 @@ import { planVoters } from "./core/voter-changes.ts";
 import { type Ages, trackAges, VoterGate } from "./core/voter-gate.ts";
 import { LeaderFailures } from "./leader-failures.ts";
 
-export interface ConsensusKeeperDeps {
+export interface ConsensusReconcilerDeps {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly incidents: Incidents;
@@ -35,15 +35,15 @@ export interface ConsensusKeeperDeps {
 /** The term of a new table. Its first leaders are elected in a higher term. */
 const FIRST_TERM = 1;
 
-export class ConsensusKeeper {
+export class ConsensusReconciler {
   /** How many times a slot has replaced its leader by an election, excluding hand-overs. */
   electionCount = 0;
-  readonly #deps: ConsensusKeeperDeps;
+  readonly #deps: ConsensusReconcilerDeps;
   readonly #failures: LeaderFailures;
   #ages: Ages = new Map();
   #withoutMajority = new Set<TableId>();
 
-  constructor(deps: ConsensusKeeperDeps) {
+  constructor(deps: ConsensusReconcilerDeps) {
     this.#deps = deps;
     this.#failures = new LeaderFailures(deps.viewOf);
   }
@@ -59,7 +59,7 @@ export class ConsensusKeeper {
   }
 
   /** Whether the heartbeat reports a new election or newly established voters. Call this before the heartbeat is recorded. */
-  hasNews({ positions }: HeartbeatRequest): boolean {
+  hasElectionUpdate({ positions }: HeartbeatRequest): boolean {
     return positions.some(([replica, term, , , elected]) => {
       if (elected === undefined) return false;
       const known = this.#deps.observed.positionOf(replica);

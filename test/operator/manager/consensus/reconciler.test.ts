@@ -7,7 +7,7 @@ import { votersOf } from "../../../../node/meta/topology/voters.ts";
 import { describeFinding } from "../../../../operator/diagnosis/finding.ts";
 import { answerTable } from "../../../../operator/manager/api/answers.ts";
 import { LEAVING_LIMIT_MS } from "../../../../operator/manager/consensus/core/mode-change.ts";
-import { ConsensusKeeper } from "../../../../operator/manager/consensus/keeper.ts";
+import { ConsensusReconciler } from "../../../../operator/manager/consensus/reconciler.ts";
 import type { ClusterState } from "../../../../operator/manager/core/cluster-state.ts";
 import { changeSlots, findSlots, leaderNodeOf } from "../../../../operator/manager/core/slot-changes.ts";
 import { judgeRestart } from "../../../../operator/manager/core/status.ts";
@@ -58,9 +58,9 @@ async function wipe(play: ScriptedNodes, numbers: readonly number[]): Promise<vo
 /** Checks every epoch against what the scripted leaders have really established, and that the guard never had to step in. */
 function watchEpochs(play: ScriptedNodes): { readonly faults: string[]; changeCount: number } {
   const seen = { faults: [] as string[], changeCount: 0 };
-  const { follow, guard } = ConsensusKeeper.prototype;
+  const { follow, guard } = ConsensusReconciler.prototype;
   let last = play.state;
-  vi.spyOn(ConsensusKeeper.prototype, "follow").mockImplementation(function (this: ConsensusKeeper, state) {
+  vi.spyOn(ConsensusReconciler.prototype, "follow").mockImplementation(function (this: ConsensusReconciler, state) {
     for (const { table, index, slot: before } of findSlots(last, ({ consensus }) => consensus !== undefined)) {
       const slot = present(state.assignments.get(table)?.[index], "a slot");
       const fail = (what: string) => seen.faults.push(`epoch ${state.epoch}, slot ${index}: ${what}`);
@@ -76,7 +76,7 @@ function watchEpochs(play: ScriptedNodes): { readonly faults: string[]; changeCo
     last = state;
     follow.call(this, state);
   });
-  vi.spyOn(ConsensusKeeper.prototype, "guard").mockImplementation(function (this: ConsensusKeeper, committed, next) {
+  vi.spyOn(ConsensusReconciler.prototype, "guard").mockImplementation(function (this: ConsensusReconciler, committed, next) {
     const allowed = guard.call(this, committed, next);
     if (allowed !== next) seen.faults.push(`epoch ${committed.epoch}: a plan did not ask the gate`);
     return allowed;
@@ -391,9 +391,9 @@ test("the executor commits no change of voters that the gate forbids", async () 
 describe.each(LAYOUTS)("a change of mode with leaders: %s", (leaders) => {
   /** Records each new mark with the counts of voters that the table has then. */
   function trace(play: ScriptedNodes): string[] {
-    const { follow } = ConsensusKeeper.prototype;
+    const { follow } = ConsensusReconciler.prototype;
     const all: string[] = [];
-    vi.spyOn(ConsensusKeeper.prototype, "follow").mockImplementation(function (this: ConsensusKeeper, state) {
+    vi.spyOn(ConsensusReconciler.prototype, "follow").mockImplementation(function (this: ConsensusReconciler, state) {
       const step = `${marksOf(play).map((mark) => mark ?? "off")} ${Math.min(...voterCounts(play))}`;
       if (all.at(-1) !== step) all.push(step);
       follow.call(this, state);
