@@ -19,7 +19,10 @@ export type StructuralSchema = { readonly [key: string]: unknown };
 
 type JsonNode = Record<string, unknown>;
 
-/** A string can carry this too, if one of its rules refuses integers with a better message than the type would. */
+/**
+ * A string schema can carry this keyword too, if one of its CEL rules refuses integers with a better message than the type check
+ * gives.
+ */
 const INT_OR_STRING = "x-kubernetes-int-or-string";
 
 /** The keywords that are copied unchanged. */

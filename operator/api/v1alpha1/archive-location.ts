@@ -66,10 +66,10 @@ export const accessFields = {
 };
 
 const location = z.object({ url: archiveUrl.optional(), ...accessFields });
-/** Where an archive is, and how to get in. */
+/** The URL of an archive, and the settings and credentials for accessing it. */
 export type ArchiveLocation = z.infer<typeof location> & { readonly url: string };
 
-/** A field that is allowed only with a URL of one scheme. */
+/** The URL scheme that each access field requires. */
 const SCHEME_OF_FIELD = {
   endpoint: "s3",
   region: "s3",
@@ -100,7 +100,10 @@ export function checkLocation(value: z.infer<typeof location>, context: z.Refine
   if (value.url?.split("/").includes("..")) context.addIssue({ code: "custom", path: ["url"], message: LEAVES_VOLUME });
 }
 
-/** The API server's own message for a pattern names no cause, so these rules add one. */
+/**
+ * CEL rules that refuse `field` if it matches one of `faults`. They name the cause, which the API server's own message for a
+ * failed `pattern` does not.
+ */
 export function faultRules(
   field: string,
   faults: readonly { readonly pattern: RegExp; readonly problem: string }[],
@@ -115,7 +118,7 @@ export const LOCATION_RULES: readonly ValidationRule[] = [
   ...Object.entries(SCHEME_OF_FIELD).map(([field, scheme]) => schemeRule(field, scheme)),
   { rule: "!has(self.url) || !(self.url + '/').contains('/../')", message: `url ${LEAVES_VOLUME}` },
   ...faultRules("url", URL_FAULTS),
-  // Not for a local cluster, where the path is a directory of the machine.
+  // `checkLocation` has no such check, because in a local cluster the path is a directory of the machine.
   {
     rule: "!has(self.url) || !self.url.startsWith('file://') || has(self.volumeClaimName)",
     message: "a file:// url needs volumeClaimName, the PersistentVolumeClaim that holds the directory",
@@ -125,7 +128,7 @@ export const LOCATION_RULES: readonly ValidationRule[] = [
 /** The flags, without their dashes, that every verb which reads an archive has. */
 export const STORE_FLAGS = ["url", "endpoint", "region", "addressing-style", "ca-file"] as const;
 
-/** The fields that reach a process as they are. */
+/** The fields of an archive location that are passed to a process unchanged, as flags. */
 export type StoreSettings = Pick<ArchiveLocation, "url" | "endpoint" | "region" | "addressingStyle">;
 
 /** @param caFile where the process finds the value of `caSecretRef`, if that is set. */

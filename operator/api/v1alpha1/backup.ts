@@ -74,7 +74,7 @@ const serverSideEncryption = z
     withRules([{ rule: "!has(self.kmsKeyID) || self.algorithm != 'AES256'", message: `kmsKeyID ${KEY_NEEDS_KMS}` }]),
   );
 
-/** Names of tables in the cluster, which are not always those of the PikaTables. */
+/** A list of tables by their names in the cluster, which can differ from the names of their PikaTables. */
 export const tableNames = z.array(resourceName).min(1).max(MAX_TABLES).meta(ATOMIC_LIST);
 
 export const backupSpec = z
@@ -134,7 +134,7 @@ export function encryptionFlagsOf({
   return { "sse-algorithm": encryption?.algorithm, "sse-kms-key-id": encryption?.kmsKeyID };
 }
 
-/** The first setting that programs before `STORE_SETTINGS_SINCE` would refuse to start with, as a message names it. */
+/** Names the first setting in `spec` that versions before `STORE_SETTINGS_SINCE` refuse at startup, for an error message. */
 export function findNewStoreSetting(
   spec: Pick<BackupSpec, "addressingStyle" | "serverSideEncryption" | "schedule">,
 ): string | undefined {
@@ -180,7 +180,10 @@ export const scratchVolume = z.strictObject({
     .describe("StorageClass of the volume. Defaults to the default StorageClass of Kubernetes."),
 });
 
-/** Without `env` and the like, which would let the author of a PikaTable run code with any Secret of the namespace. */
+/**
+ * The pod settings that a PikaTable may have. `env` and similar fields are excluded, because they would let the author of a
+ * PikaTable run code with any Secret of the namespace.
+ */
 export const tablePodTemplate = podTemplate.pick({
   resources: true,
   nodeSelector: true,
@@ -257,8 +260,8 @@ export function timeMsOfRestore({ time }: Pick<RestoreSpec, "time">): number | u
 }
 
 /**
- * The values of `--time`, `--clock` and `--expiries`. Version 0.3.0 takes only RFC 3339, so other forms are converted. A time in that
- * form stays as it is, because other arguments would replace a running Job.
+ * The values of `--time`, `--clock` and `--expiries`. Version 0.3.0 accepts only RFC 3339 times, so other forms are converted.
+ * An RFC 3339 time is not normalized, because a change of the arguments would replace a running Job.
  */
 export function flagsOfRestore(restore: RestoreSpec): {
   time: string | undefined;

@@ -45,7 +45,7 @@ export const slotCounts = z
   })
   .describe("Counts of slots.");
 
-/** Beside the figures of what is stored. */
+/** The status field that dates the storage usage figures. */
 export const usageTime = z.iso
   .datetime()
   .meta({ format: "date-time" })

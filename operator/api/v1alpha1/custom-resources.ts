@@ -1,6 +1,7 @@
 /**
- * The CustomResourceDefinitions of the project, made from the schemas: `pika crds` prints them, the chart holds them.
- * Pure. What is in them is API: columns, short names and the scale subresource are used by people's scripts.
+ * The project's CustomResourceDefinitions, generated from the schemas. `pika crds` prints them, and the chart includes them.
+ * Pure.
+ * Their columns, short names and scale subresource are public API, because users' scripts depend on them.
  */
 
 import type { z } from "zod";
@@ -22,7 +23,7 @@ interface Column {
   readonly type: "string" | "integer" | "date";
   readonly jsonPath: string;
   readonly description: string;
-  /** Above 0: only with `-o wide`. */
+  /** A column with a priority above 0 is shown only with `-o wide`. */
   readonly priority?: number;
 }
 
@@ -148,7 +149,7 @@ const PIKA_TABLE: Resource = {
     { name: "Keys", type: "integer", jsonPath: ".status.keys", description: "Keys, rounded." },
     { name: "Size", type: "string", jsonPath: ".status.size", description: "Keys and values, rounded." },
     AGE,
-    // Behind the others: scripts count the columns that were there before.
+    // These columns come after Age, because scripts rely on the positions of the older columns.
     { name: "Status", type: "string", jsonPath: ready("reason"), description: "Reason of the Ready condition." },
     {
       name: "Restored",

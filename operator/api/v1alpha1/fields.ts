@@ -11,23 +11,23 @@ import { parseSize, SIZE_PATTERN, suggestSize, toWholeSize } from "../../../node
 export interface ValidationRule {
   readonly rule: string;
   readonly message: string;
-  /** Computes the message instead, where that names a value. */
+  /** A CEL expression that replaces `message`, for a message that includes a value. */
   readonly messageExpression?: string;
-  /** Where the message points to. */
+  /** The field that the validation error is reported for. */
   readonly fieldPath?: string;
 }
 
-/** What a schema carries beyond its type into the CRD. */
+/** The schema metadata that adds CEL validation rules to the CRD. */
 export function withRules(rules: readonly ValidationRule[]): Record<string, unknown> {
   return { "x-kubernetes-validations": rules };
 }
 
-/** A list whose entries are told apart by these fields, so that several writers can own one each. */
+/** Marks a list as a map with these key fields, so that each entry can have its own field manager. */
 export function listMap(...keys: readonly string[]): Record<string, unknown> {
   return { "x-kubernetes-list-type": "map", "x-kubernetes-list-map-keys": keys };
 }
 
-/** A list that belongs to one writer as a whole. */
+/** Marks a list as atomic: one field manager owns the whole list. */
 export const ATOMIC_LIST = { "x-kubernetes-list-type": "atomic" };
 
 /** A map of at most `max` entries. */
@@ -47,7 +47,7 @@ export const resourceName = z
     "must be lower-case letters, digits and '-', starting with a letter (RFC 1035)",
   );
 
-/** The same rule for the CRD, whose schema may not describe `metadata`. */
+/** `resourceName` as a CEL rule, because a CRD's schema may not describe `metadata`. */
 export const RESOURCE_NAME_RULE: ValidationRule = {
   rule: "self.metadata.name.size() <= 40 && self.metadata.name.matches('^[a-z]([-a-z0-9]*[a-z0-9])?$')",
   message:
@@ -67,9 +67,10 @@ const SIZE_RULE: ValidationRule = {
 };
 
 /**
- * A Kubernetes quantity of bytes: `10Gi`, `1.5Gi`, `500M`, `"1024"`. Parsing removes the fraction (`1536Mi`), so child objects
- * never have one. The CRD's type admits an integer only so that its rule can ask for a unit: the API server's own message
- * asks for a string, and a 20 in quotes means 20 bytes.
+ * A Kubernetes quantity of bytes: `10Gi`, `1.5Gi`, `500M`, `"1024"`.
+ * Parsing removes the fraction (`1536Mi`), so child objects never have one.
+ * The CRD's type admits integers only so that the CEL rule can refuse them and ask for a unit.
+ * The API server's own message would ask for a string, and a user who then wrote "20" would get 20 bytes.
  */
 export const quantity = z
   .string({ error: describeSizeFault })
@@ -91,7 +92,7 @@ export const nameRef = z.strictObject({
   name: z.string().min(1).max(253).describe("Name of the object, in the same namespace."),
 });
 
-/** What of `metadata` the program reads; the rest belongs to Kubernetes. */
+/** The fields of `metadata` that this program reads. Other fields are accepted unchecked. */
 export const objectMeta = z.looseObject({ name: resourceName, namespace: z.string().max(63).optional() });
 
 export const API_GROUP = "pika.io";

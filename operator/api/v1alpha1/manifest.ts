@@ -12,25 +12,25 @@ import { nameOfTable, type PikaTable, pikaTable } from "./pika-table.ts";
 import { type Secret, secret } from "./secret.ts";
 
 export interface ManifestFile {
-  /** As the user named it, for messages. */
+  /** The file name as the user gave it, for error messages. */
   readonly name: string;
   readonly text: string;
 }
 
 export interface ManifestProblem {
   readonly file: string;
-  /** From 1. */
+  /** Line numbers start at 1. */
   readonly line: number;
   readonly column: number;
-  /** `spec.nodes.replicas`; "" for the whole document. */
+  /** The field's path, such as `spec.nodes.replicas`, or "" for the whole document. */
   readonly field: string;
   readonly message: string;
 }
 
-/** Where an object stands, to point at its fields later. */
+/** A decoded object that remembers its position in the manifest, so that later checks can report the line of a field. */
 export interface Located<T> {
   readonly object: T;
-  /** The problem of a field of this object, at its line. */
+  /** Creates a problem that points at the line of the field at `path`. */
   readonly problem: (path: readonly (string | number)[], message: string) => ManifestProblem;
 }
 
@@ -42,7 +42,7 @@ export interface Manifest {
   readonly problems: readonly ManifestProblem[];
 }
 
-/** `quickstart.yaml:12:5: spec.nodes.replicas: must be …` */
+/** Formats a problem like `quickstart.yaml:12:5: spec.nodes.replicas: must be …`. */
 export function formatProblem(problem: ManifestProblem): string {
   const field = problem.field === "" ? "" : `${problem.field}: `;
   return `${problem.file}:${problem.line}:${problem.column}: ${field}${problem.message}`;
@@ -95,7 +95,7 @@ interface Place {
   readonly lines: LineCounter;
 }
 
-/** The values of a document; undefined where its aliases name nothing or too much, which is a problem then. */
+/** Converts a YAML document to plain values. If an alias is undefined or expands too far, adds a problem and returns undefined. */
 function toPlain(place: Place, problems: ManifestProblem[]): unknown {
   try {
     return place.document.toJS();
@@ -151,14 +151,14 @@ function fieldsAt(schema: unknown, path: readonly PropertyKey[]): readonly strin
   return step === undefined ? Object.keys(schema.shape) : fieldsAt(schema.shape[String(step)], rest);
 }
 
-/** What is wrong with the value, which is shown unless it is a Secret's. */
+/** Describes a validation issue. The text includes the invalid value, unless that is a Secret's data. */
 function describe(issue: z.core.$ZodIssue, plain: unknown): string {
   const value = issue.path.reduce<unknown>(
     (at, step) => (typeof at === "object" && at !== null ? (at as Record<PropertyKey, unknown>)[step] : undefined),
     plain,
   );
   if (kindOf(plain) === "Secret" && (issue.path[0] === "data" || issue.path[0] === "stringData")) {
-    // 0123 and true are no texts for YAML, and digits alone make common passwords.
+    // YAML does not parse 0123 or true as strings, and all-digit passwords are common.
     if (issue.code === "invalid_type" && issue.path.length > 1) return "is no text: put the value into quotes";
     return issue.code === "invalid_format" ? "is not base64; a plain value goes into stringData" : issue.message;
   }
@@ -166,7 +166,7 @@ function describe(issue: z.core.$ZodIssue, plain: unknown): string {
   return `${given}; ${issue.message.replace(/^Invalid (input|option): /, "")}`;
 }
 
-/** A list may have a thousand entries, and the reason must not get lost behind them. */
+/** Longer values are truncated in a message. Otherwise a list of a thousand entries would bury the reason that follows it. */
 const MAX_SHOWN_LENGTH = 200;
 
 function shorten(text: string): string {

@@ -18,7 +18,7 @@ export type Passwords = readonly [string, ...string[]];
 
 export interface SecretFault {
   readonly reason: "SecretNotFound" | "SecretInvalid";
-  /** It names the Secret and the key, and never shows a value. */
+  /** The message names the Secret and the key, and never shows a value. */
   readonly message: string;
 }
 
@@ -26,7 +26,7 @@ export type PasswordsResult =
   | { readonly passwords: Passwords; readonly fault?: undefined }
   | { readonly passwords?: undefined; readonly fault: SecretFault };
 
-/** The values of a Secret of the API server, which are base64, as text. */
+/** Decodes the base64 values in a Secret's `data` to text. */
 export function decodeValues(data: Readonly<Record<string, string>> | undefined): ReturnType<SecretLookup> {
   const decode = ([key, value]: [string, string]) => [key, Buffer.from(value, "base64").toString("utf8")];
   return data && Object.fromEntries(Object.entries(data).map(decode));
@@ -36,7 +36,10 @@ export function previousKeyOf(key: string): string {
   return `${key}-previous`;
 }
 
-/** An empty previous password counts as none. An invalid one is a fault, because clients may still depend on it. */
+/**
+ * Reads the current and the previous password. An empty previous password is ignored.
+ * An invalid previous password is a fault, because clients may still depend on it.
+ */
 export function readPasswords({ name, key }: SecretKeyRef, lookup: SecretLookup): PasswordsResult {
   const values = lookup(name);
   if (values === undefined) return { fault: { reason: "SecretNotFound", message: `there is no Secret ${name}` } };

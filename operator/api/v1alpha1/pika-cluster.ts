@@ -1,6 +1,6 @@
 /**
- * PikaCluster (pkc): what a user says of a cluster. The schema is the source of the type, of the static defaults
- * and of the CRD; field descriptions go into it. What it says beyond types is in cluster/rules.ts.
+ * The schema of PikaCluster (pkc), the desired state of a cluster. The TypeScript type, the static defaults and the CRD with its
+ * field descriptions all derive from it. The CEL validation rules are in cluster/rules.ts.
  */
 
 import { z } from "zod";

@@ -1,6 +1,6 @@
 /**
- * PikaTable (pkt): a named, isolated keyspace of a cluster. The schema is the source of the type, of the static defaults
- * and of the CRD; field descriptions go into it. What it says beyond types is in table/rules.ts.
+ * The schema of PikaTable (pkt), a named, isolated keyspace of a cluster. The TypeScript type, the static defaults and the CRD
+ * with its field descriptions all derive from it. The CEL validation rules are in table/rules.ts.
  */
 
 import { z } from "zod";
@@ -41,7 +41,7 @@ const tableName = resourceName.refine((name) => name !== "admin", {
   message: "may not be 'admin': AUTH admin is the administrator",
 });
 
-/** Half of a table's limit, which leaves room for the users of ACL SETUSER. */
+/** Half of the maximum number of users of a table, which leaves room for users created by ACL SETUSER. */
 const MAX_DECLARED_USERS = 128;
 
 const connectionSecret = z
@@ -112,7 +112,7 @@ const quota = z
   .meta(withRules(QUOTA_RULES))
   .describe("Limits of the table. Needs feature level 3.");
 
-/** The limits are only for the CRD: the list's own check has better messages, and counts bytes. */
+/** The limits in `meta` apply only to the CRD. `splitKeysSchema` has its own check, which gives better messages and counts bytes. */
 const splitKeys = splitKeysSchema
   .meta({
     ...ATOMIC_LIST,
@@ -151,7 +151,8 @@ export const tableSpec = z
       .describe(
         "Number of replicas of each slot, including the leader. Defaults to 2, or to 1 in a cluster with one node. A consistent table defaults to 3 and cannot have 2.",
       ),
-    // A default would appear in every stored table, and an operator that is rolled back to 0.1.0 would refuse them all.
+    // No default: the API server would add it to every stored table, and an operator that is rolled back to 0.1.0 would refuse
+    // them all.
     minInSyncReplicas: z
       .int()
       .min(0)

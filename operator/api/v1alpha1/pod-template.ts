@@ -1,14 +1,14 @@
 /**
- * What a user may say of the pods of a role. Parts that are Kubernetes' own are handed on as they are: the API server
- * checks them when the StatefulSet is written.
+ * The schema of `podTemplate`, the user's settings for the pods of a role. Fields with Kubernetes types are passed through
+ * unchanged, and the API server validates them when the StatefulSet is written.
  */
 
 import { z } from "zod";
 import { ATOMIC_LIST, boundedMap, listMap, nameRef } from "./fields.ts";
 
-/** A part of a pod's specification in Kubernetes' own words. */
+/** A part of a Kubernetes PodSpec, passed through without validation. */
 const passedOn = z.record(z.string().max(253), z.unknown());
-/** Entries with a name, which several writers can own one by one. */
+/** A list keyed by `name`, so that each entry can have its own field manager. */
 const namedList = z
   .array(z.looseObject({ name: z.string().min(1).max(253) }))
   .max(64)

@@ -1,4 +1,4 @@
-/** A Kubernetes Secret as far as manifests for local clusters give one: named values, plain or base64. */
+/** The subset of a Kubernetes Secret that manifests of local clusters use: named values, in plain text or base64. */
 
 import { z } from "zod";
 import { objectMeta } from "./fields.ts";
@@ -24,8 +24,8 @@ export function secretValue(object: Secret, key: string): string | undefined {
 }
 
 /**
- * What is wrong with a password that a Secret has; undefined where nothing is. A line break at its end, which `echo` makes,
- * would have to be sent by every client; bytes that are no text can be sent by none.
+ * Describes why a password from a Secret is unusable, or returns undefined if it is valid. Every client would have to send a
+ * trailing line break, such as `echo` adds. No client could send a password that is not UTF-8.
  */
 export function findPasswordFault(password: string): string | undefined {
   if (password === "") return "is empty";

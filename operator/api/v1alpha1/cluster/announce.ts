@@ -69,7 +69,7 @@ export type TemplateValues = Readonly<Record<Exclude<(typeof PLACEHOLDERS)[numbe
   readonly machine?: string | undefined;
 };
 
-/** Other text in braces stays, so an annotation may hold JSON. */
+/** Replaces the known placeholders. Other text in braces is left alone, so an annotation may hold JSON. */
 export function expandTemplate(template: string, values: TemplateValues): string {
   return template.replace(PLACEHOLDER, (whole, name: keyof TemplateValues) => values[name] ?? whole);
 }
@@ -79,8 +79,8 @@ export function isHostName(host: string): boolean {
 }
 
 /**
- * The first field that cannot work, with the reason.
- * @param nodes the values of the nodes that the spec asks for, and of at least two in each zone.
+ * Describes the first field of `announce` that cannot work.
+ * @param nodes the placeholder values of the desired nodes, with at least two nodes in each zone.
  */
 export function findAnnounceFault(announce: Announce, nodes: readonly TemplateValues[]): string | undefined {
   const { type, annotations = {} } = announce;
@@ -111,7 +111,7 @@ function findTemplateFault({ type, hostTemplate }: Announce, nodes: readonly Tem
   if (wrong !== undefined) {
     return `gives ${wrong}, which is no host name: each part between dots must have 1 to 63 letters, digits and inner '-'`;
   }
-  // Node ports tell the nodes apart, so they may share a host.
+  // With NodePort, each node has its own port, so nodes may share a host name.
   const shared = type === "LoadBalancer" ? hosts.find((host, index) => hosts.indexOf(host) !== index) : undefined;
   return shared && `gives ${shared} for several nodes, but each has its own load balancer: use {pod}`;
 }

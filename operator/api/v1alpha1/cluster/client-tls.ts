@@ -1,8 +1,8 @@
-/** What `spec.tls` means to the operator and to `pika up` alike. Pure. */
+/** Constants and helpers for `spec.tls`, shared by the operator and `pika up`. Pure. */
 
 import type { PikaCluster } from "../pika-cluster.ts";
 
-/** Nodes of earlier versions do not start with `--tls-client-ca-file`. */
+/** The first version whose nodes have `--tls-client-ca-file`. Earlier nodes fail to start with that flag. */
 export const CLIENT_CERTIFICATES_SINCE = "0.3.0";
 
 /** The file beside the nodes' certificate that holds the CAs of client certificates. */

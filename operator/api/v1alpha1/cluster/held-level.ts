@@ -1,16 +1,16 @@
-/** `spec.featureLevel`: the level that the cluster's own does not rise above, as managers take it. Pure. */
+/** Checks `spec.featureLevel`, which caps the cluster's feature level, and converts it for the managers. Pure. */
 
 import { MAX_FEATURE_LEVEL } from "../../../../node/meta/protocol-version.ts";
 
-/** Managers of earlier versions drop the field. They know the first level alone. */
+/** The first version whose managers know `featureLevel`. Earlier managers drop the field, and support only level 1. */
 export const HELD_LEVEL_SINCE = "0.2.0";
 
-/** The field of a manager's cluster spec; nothing where the level rises by itself. */
+/** The `featureLevel` field of the managers' ClusterSpec. It is omitted if the level is not held, and so rises automatically. */
 export function heldLevelOf({ featureLevel }: { readonly featureLevel: string }): { readonly featureLevel?: number } {
   return featureLevel === "" ? {} : { featureLevel: Number(featureLevel) };
 }
 
-/** Whether there is such a level; managers refuse numbers that are none. */
+/** Whether this release knows the feature level. Managers refuse unknown levels. */
 export function isKnownLevel(featureLevel: string): boolean {
   return /^[1-9]\d*$/.test(featureLevel) && Number(featureLevel) <= MAX_FEATURE_LEVEL;
 }

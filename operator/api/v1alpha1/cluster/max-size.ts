@@ -4,7 +4,7 @@ import type { ValidationRule } from "../fields.ts";
 
 export const MAX_SIZE_TOO_SMALL = "must be at least spec.nodes.storage.size: raise it, or remove it";
 
-/** A value that is no quantity passes here, because its own rule has the better message. */
+/** An invalid quantity passes this rule, because the field's own rule refuses it with a better message. */
 export const NODE_STORAGE_RULES: readonly ValidationRule[] = [
   {
     rule:

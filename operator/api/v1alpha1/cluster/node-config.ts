@@ -1,8 +1,8 @@
 /**
- * `spec.nodes.config`: which of its options nodes take over while they run, and which are flags of their start, by the
- * table of options that the program has. Pure.
- * An option that becomes live in a later release leaves the flags, and with them the inputs of pods: that release must
- * leave it there for clusters of earlier versions, or their nodes are renewed.
+ * Splits `spec.nodes.config` into live options, which nodes apply while they run, and startup flags.
+ * The node's option table decides which is which. Pure.
+ * If a later release makes an option live, it must still pass the option as a flag to clusters of earlier versions.
+ * Otherwise the inputs of their pods would change, and their nodes would be restarted.
  */
 
 import { messageOf } from "../../../../node/base/errors.ts";
@@ -50,7 +50,7 @@ const ADDED_IN: Readonly<Record<string, string>> = {
   compression: "0.6.0",
 };
 
-/** The options in `config` that not all versions have, each with its first one. */
+/** The options in `config` that older versions lack, each with the version that introduced it. */
 export function addedOptions(config: NodeConfig): { readonly option: string; readonly since: string }[] {
   return Object.keys(config).flatMap((option) => {
     const since = ADDED_IN[option];
@@ -60,7 +60,7 @@ export function addedOptions(config: NodeConfig): { readonly option: string; rea
 
 export interface ConfigFault {
   readonly option: string;
-  /** With what is allowed. */
+  /** Describes the problem and the allowed values. */
   readonly message: string;
 }
 
@@ -78,7 +78,7 @@ export function findConfigFault(config: NodeConfig, table: OptionTable): ConfigF
   return undefined;
 }
 
-/** What nodes take over while they run, by option. */
+/** The values of the live options, which nodes apply without a restart, by option name. */
 export function liveConfigOf(config: NodeConfig, table: OptionTable): Readonly<Record<string, string>> {
   return Object.fromEntries(
     sorted(config)
@@ -87,7 +87,7 @@ export function liveConfigOf(config: NodeConfig, table: OptionTable): Readonly<R
   );
 }
 
-/** What nodes are started with, by flag, in the order of the options' names. */
+/** The values of the options that need a restart, keyed by flag and sorted by option name. */
 export function startFlagsOf(config: NodeConfig, table: OptionTable): Readonly<Record<string, string>> {
   return Object.fromEntries(
     sorted(config)
@@ -96,7 +96,7 @@ export function startFlagsOf(config: NodeConfig, table: OptionTable): Readonly<R
   );
 }
 
-/** Nodes before 0.4.0 refuse a size with a fraction. */
+/** Formats an option's value. A size is written without a fraction, which nodes before 0.4.0 refuse. */
 function formatValue(value: string | number, spec: OptionSpec | undefined): string {
   return spec?.kind === "bytes" ? toWholeSize(String(value)) : String(value);
 }

@@ -1,15 +1,15 @@
 /**
- * The rules of a PikaCluster that types cannot say, in CEL, as the API server checks them.
+ * The CEL validation rules of a PikaCluster: constraints that types cannot express, checked by the API server.
  *
- * - Transition rules stand on `spec` and the root and test `has()` on both sides: a rule on an optional field is walked
- *   around by removing the field and adding it again.
- * - Objects get no defaults (see structural-schema.ts), so an absent part counts as its default here.
- * - No rule fails to evaluate on an object that could be stored; the root rules keep to `has()` for their cost.
+ * - Transition rules are attached to `spec` or the root, and test `has()` on the old and the new value.
+ *   A rule on an optional field could be bypassed by removing the field and adding it again.
+ * - Objects get no defaults (see structural-schema.ts), so the rules treat an absent object as having its default values.
+ * - Every rule evaluates without an error on any object that can be stored. The root rules use `has()` to limit their cost.
  */
 
 import { RESOURCE_NAME_RULE, type ValidationRule } from "../fields.ts";
 
-/** The same expression over `self` and over `oldSelf`, compared. */
+/** A CEL test that `expression` has the same value for `self` and `oldSelf`. */
 function isUnchanged(expression: string): string {
   return `(${expression}) == (${expression.replaceAll("self", "oldSelf")})`;
 }
@@ -30,7 +30,7 @@ function growsOnly(size: string): string {
   return `quantity(${size}).compareTo(quantity(${size.replaceAll("self", "oldSelf")})) >= 0`;
 }
 
-/** What to do about a field that stays as it was when the cluster was created. */
+/** The remedy in messages about an immutable field. */
 const PUT_BACK = "restore the previous value, or create a new cluster and copy the data with pika import";
 const KEEP_SIZE = "can only grow, because volumes cannot shrink: set the current size or a larger one";
 
@@ -81,8 +81,9 @@ export const TLS_RULES: readonly ValidationRule[] = [
 ];
 
 /**
- * A class may change while the status says that no claim was ever bound. It may also go back to the class in the status.
- * @param className an expression over the spec.
+ * The rule that a StorageClass may change only while the status says that no claim was ever bound.
+ * Changing it back to the class in the status is always allowed.
+ * @param className a CEL expression for the class, in which `self` is the spec.
  */
 function keepsClassOnceBound(field: string, className: string, role: "nodes" | "etcd"): ValidationRule {
   const wanted = className.replaceAll("self.", "self.spec.");

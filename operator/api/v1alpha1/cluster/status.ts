@@ -1,4 +1,7 @@
-/** `status` of a PikaCluster: what the operator saw last. Holds what changes by events; rates are metrics. */
+/**
+ * `status` of a PikaCluster: the state that the operator last observed. It holds values that change on events.
+ * Rates are left to metrics.
+ */
 
 import { z } from "zod";
 import { conditions, dateTime, reported, slotCounts, usageTime } from "../conditions.ts";
@@ -6,7 +9,7 @@ import { listMap } from "../fields.ts";
 import { monitoringStatus } from "./monitoring.ts";
 
 export const MAX_ZONES = 16;
-/** While zones are replaced, a cluster has up to twice its nodes. */
+/** Twice the maximum number of nodes, because old and new nodes coexist while zones are replaced. */
 const MAX_LISTED_NODES = 512;
 export const MAX_EXTERNAL_ADDRESSES = MAX_LISTED_NODES;
 export const MAX_ACCEPTED_SPEC_LENGTH = 256 * 1024;

@@ -16,8 +16,8 @@ interface StoredCluster {
 }
 
 /**
- * Releases up to 0.2.0 stored any map as `service.announce`. One that does not fit must not stop the renewal of certificates,
- * so it is read as an empty one, which the operator refuses.
+ * Parses a stored cluster spec. Releases up to 0.2.0 accepted any map as `service.announce`. An invalid map must not fail the
+ * whole spec, which would stop the renewal of certificates. It is parsed as an empty `announce`, which the operator then refuses.
  */
 export const storedClusterSpec = z.preprocess((spec) => {
   if (findStoredAnnounceFault(spec) === undefined) return spec;
@@ -30,14 +30,15 @@ export function findStoredAnnounceFault(spec: unknown): string | undefined {
   return issue && `${[ANNOUNCE_FIELD, ...issue.path].join(".")}: ${issue.message}; correct or remove this field`;
 }
 
-/** `status.acceptedSpec`, without defaults. Undefined if there is none, or if it is no JSON. */
+/** Parses `status.acceptedSpec`, without filling in defaults. Undefined if the field is absent or is not valid JSON. */
 export function readAcceptedSpec({ status }: StoredCluster): unknown {
   return parseJson(status?.acceptedSpec ?? "");
 }
 
 /**
- * The spec that a cluster's tables and backups go by: the accepted one, or a newer one that the operator has not judged yet.
- * Fields that do not fit the schema are left out, so no mistake in a cluster's spec stops its tables.
+ * The cluster spec that applies to the cluster's tables and backups: `status.acceptedSpec`, or `spec` if the operator has not yet
+ * validated its generation. Fields that do not fit the schema are left out, so that a mistake in a cluster's spec never blocks
+ * its tables.
  */
 export function specInForce(cluster: StoredCluster | undefined): PikaCluster["spec"] | undefined {
   if (!cluster) return undefined;
@@ -48,7 +49,7 @@ export function specInForce(cluster: StoredCluster | undefined): PikaCluster["sp
     const [issue] = error?.issues ?? [];
     if (!issue) return data;
     const path = [...issue.path, ...(issue.code === "unrecognized_keys" ? issue.keys.slice(0, 1) : [])];
-    // A list goes as a whole, and so does an object that lacks a required field.
+    // For an invalid list entry, remove the whole list. For a missing required field, remove the object that lacks it.
     const isUnremovable = () => path.some((step) => typeof step !== "string") || valueAt(spec, path) === undefined;
     while (path.length > 0 && isUnremovable()) path.pop();
     if (path.length === 0) return undefined;
@@ -62,7 +63,7 @@ export function valueAt(spec: unknown, path: readonly PropertyKey[]): unknown {
   return path.reduce((value, step) => (value as Fields)?.[step], spec);
 }
 
-/** A copy of `spec`. An undefined `value` removes the field. */
+/** A copy of `spec` with `value` at the given path. An undefined `value` removes the field. */
 export function withValueAt(spec: unknown, [step, ...rest]: readonly PropertyKey[], value: unknown): unknown {
   if (step === undefined) return value;
   const { [step]: before, ...others } = (spec as Fields) ?? {};

@@ -4,22 +4,25 @@ export const BINDING_TYPE = "redis";
 
 /** The keys that hold the CA: Kubernetes' customary name, and the specification's. */
 const CA_KEYS: readonly string[] = ["ca.crt", "certificates"];
-/** The keys that a Secret can lose. */
+/** The keys that may have to be removed from an existing connection Secret. */
 export const OPTIONAL_KEYS: readonly string[] = [...CA_KEYS, "ssl"];
 
 export interface BindingInput {
   readonly host: string;
   readonly port: number;
   readonly table: string;
-  /** "" for none. */
+  /** Empty if there is no password. */
   readonly password: string;
-  /** Undefined where clients connect in plain text. `ca` is PEM, and "" where they have to know the authority themselves. */
+  /** Undefined if clients connect in plain text. `ca` is the CA certificate in PEM, or "" if clients must already trust the CA. */
   readonly tls: { readonly ca: string } | undefined;
   /** Leaves out the key `ssl`. */
   readonly omitsSsl?: boolean | undefined;
 }
 
-/** A table without a password takes any. Without one, clients would not log in, and would be in the table `default`. */
+/**
+ * The placeholder password for a table that has none, and so accepts any.
+ * With an empty password, clients would skip AUTH and end up in the table `default`.
+ */
 const ANY_PASSWORD = "any";
 
 export function bindingEntries({ host, port, table, tls, ...input }: BindingInput): Readonly<Record<string, string>> {
@@ -41,7 +44,7 @@ export function bindingEntries({ host, port, table, tls, ...input }: BindingInpu
   };
 }
 
-/** Leaves only the unreserved characters of RFC 3986, which no parser and no shell takes for something else. */
+/** Percent-encodes all but the unreserved characters of RFC 3986, so that no URI parser or shell misreads the result. */
 function escapeInUri(text: string): string {
   const escapeMark = (mark: string) => `%${mark.charCodeAt(0).toString(16).toUpperCase()}`;
   return encodeURIComponent(text.toWellFormed()).replaceAll(/[!'()*]/g, escapeMark);

@@ -9,7 +9,7 @@ import type { ClientRouting } from "../../../../node/meta/topology/topology.ts";
 
 export interface DistributionSpec {
   readonly slots: number;
-  /** Absent: Range if there are `splitKeys`. */
+  /** Defaults to Range if there are `splitKeys`, and otherwise to Hash. */
   readonly distribution?: "Hash" | "Range" | undefined;
   readonly splitKeys?: readonly string[] | undefined;
   readonly orderedKeys?: boolean | undefined;
@@ -18,7 +18,7 @@ export interface DistributionSpec {
 
 export interface DistributionFault {
   readonly field: keyof DistributionSpec;
-  /** Follows the field's name. */
+  /** The error text, worded to follow the field's name. */
   readonly message: string;
 }
 
@@ -44,7 +44,10 @@ export function findDistributionFault(spec: DistributionSpec): DistributionFault
   return spec.clientRouting === "Redirect" ? { field: "clientRouting", message: RANGE_CANNOT_REDIRECT } : undefined;
 }
 
-/** The real number of slots and the fields that are in use. Unused ones are left out, since earlier managers drop them. */
+/**
+ * The table's actual slot count, with `orderedKeys` and `splitKeys` if it uses them.
+ * Unused fields are omitted, since earlier managers drop them.
+ */
 export function keyLayoutOf({ slots, splitKeys, orderedKeys }: DistributionSpec): KeyLayout {
   if (splitKeys !== undefined) return { slots: splitKeys.length + 1, orderedKeys: true, splitKeys: [...splitKeys] };
   return { slots, ...(orderedKeys && { orderedKeys }) };

@@ -18,7 +18,7 @@ export interface QuotaChange {
   /** The table as the managers have it, whoever owns it. */
   readonly table: SizedTable;
   readonly nodes: readonly Pick<NodeReply, "isAlive" | "leads" | "load">[];
-  /** The value of the annotation. */
+  /** The value of the annotation `pika.io/confirm-eviction`. */
   readonly confirmation: string | undefined;
 }
 
@@ -30,7 +30,7 @@ export interface QuotaHold {
   readonly bytes: number;
 }
 
-/** Undefined if the wanted quota may be applied. */
+/** Returns a hold if the wanted quota must wait for a confirmation, or undefined if it may be applied. */
 export function findQuotaHold({ wanted, table, nodes, confirmation }: QuotaChange): QuotaHold | undefined {
   const { maxBytes, evictionPolicy } = wanted ?? {};
   const stored = table.spec.quota;
@@ -43,7 +43,7 @@ export function findQuotaHold({ wanted, table, nodes, confirmation }: QuotaChang
 }
 
 /**
- * Whether the manager knows what the nodes know. Every node has the whole topology, so one is enough.
+ * Whether the manager has caught up with the nodes' topology. Every node has the whole topology, so one live node is enough.
  * Until then, restored metadata may lack a table or have an old quota, so no quota with an eviction policy may be sent.
  */
 export function hasHeardNodes({ isSettling, nodes }: StatusReply): boolean {
@@ -61,7 +61,7 @@ export function evictsMost(bytes: number, maxBytes: number): boolean {
   return bytes > 2 * maxBytes;
 }
 
-/** The annotation's value. Local manifests can have a number there. */
+/** Reads the annotation `pika.io/confirm-eviction` as a string. In a local manifest, its value can be a number. */
 export function readConfirmation({
   annotations,
 }: {
@@ -72,13 +72,16 @@ export function readConfirmation({
   return value === undefined ? undefined : String(value);
 }
 
-/** 0: no key can be evicted. 1: keys with an expiry. 2: all keys. */
+/** Ranks an eviction policy by the keys that it can evict: 0 for none, 1 for keys with an expiry, 2 for all keys. */
 function reachOf({ evictionPolicy = "noeviction" }: TableQuota = {}): number {
   if (evictionPolicy === "noeviction") return 0;
   return evictionPolicy.startsWith("volatile-") ? 1 : 2;
 }
 
-/** The two replies can be from different moments, so the larger figure counts. */
+/**
+ * Estimates a table's size. The table's status and the nodes' load reports can be from different moments, so the larger figure is
+ * used.
+ */
 function measureTable(
   { id, bytes, slots, isSettling }: SizedTable,
   nodes: QuotaChange["nodes"],

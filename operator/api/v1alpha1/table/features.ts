@@ -31,20 +31,20 @@ export interface FieldFault {
 export interface FeatureSources {
   readonly lookup: SecretLookup;
   readonly hashPassword: (password: string) => string;
-  /** What the managers have now; absent for a new table. */
+  /** The features that the managers have stored; absent for a new table. */
   readonly stored?: TableFeatures | undefined;
 }
 
 export interface ConvertedFeatures {
   readonly features: TableFeatures;
   readonly faults: readonly FieldFault[];
-  /** By user name, for the users in `features` whose Secret is valid. */
+  /** The passwords by user name, for the users in `features` whose Secret is valid. */
   readonly passwords: ReadonlyMap<string, Passwords>;
 }
 
 export function convertFeatures(spec: Spec, sources: FeatureSources): ConvertedFeatures {
   const converted = (spec.users ?? []).map((user, index) => convertUser(user, index, sources));
-  // The order of the list means nothing, so a reordered list changes nothing.
+  // Sort the users, so that reordering `spec.users` does not count as a change.
   const users = converted.flatMap(({ user }) => user ?? []).toSorted((a, b) => (a.name < b.name ? -1 : 1));
   const { quota, fault } = convertQuota(spec.quota);
   return {
@@ -61,7 +61,7 @@ export function convertFeatures(spec: Spec, sources: FeatureSources): ConvertedF
   };
 }
 
-/** `spec.users[2].rules: …` */
+/** Formats a fault like `spec.users[2].rules: …`. */
 export function describeFieldFault({ path, message }: FieldFault): string {
   return `spec${path.map((step) => (typeof step === "number" ? `[${step}]` : `.${step}`)).join("")}: ${message}`;
 }

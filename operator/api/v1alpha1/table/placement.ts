@@ -1,5 +1,5 @@
 /**
- * `placement` and `leaders` as managers take them. Pure.
+ * Converts `placement` and `leaders` to the fields of the managers' specs. Pure.
  * Defaults are left out, since managers of 0.1.0 drop these fields.
  */
 

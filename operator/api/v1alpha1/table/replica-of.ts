@@ -98,7 +98,10 @@ export const STANDBY_SPEC_RULES: readonly ValidationRule[] = [
   },
 ];
 
-/** What `STANDBY_SPEC_RULES` refuse. A path is below `spec`, and its message follows it. */
+/**
+ * The checks of `STANDBY_SPEC_RULES`, without CEL. Each fault has a path relative to `spec`, and a message worded to follow that
+ * path.
+ */
 export function findStandbyFaults(spec: {
   readonly replicaOf?: ReplicaOfSpec | undefined;
   readonly restore?: unknown;
@@ -115,7 +118,8 @@ export function findStandbyFaults(spec: {
 }
 
 /**
- * Why a new standby would follow itself, which the API server cannot know. The message follows `spec.replicaOf`.
+ * Returns an error text if a new standby names itself as its source, which the API server cannot check.
+ * The text is worded to follow `spec.replicaOf`.
  * @param own the table's name, and the id and archive of its cluster.
  */
 export function findSelfReference(
@@ -142,7 +146,7 @@ interface ReplicatorPlace {
   readonly scratchDirectory: string;
 }
 
-/** The flags of `pika replicate`, without their dashes, that say which table follows which. */
+/** The flags of `pika replicate`, without their dashes, that name the standby, its source and the scratch directory. */
 export function sourceFlagsOf(
   { table, clusterID }: Pick<ReplicaOfSpec, "table" | "clusterID">,
   { tableName, scratchDirectory }: ReplicatorPlace,
@@ -156,7 +160,8 @@ export function sourceFlagsOf(
 }
 
 /**
- * The same with the store's flags. The delay and the promotion reach the process through the managers.
+ * The flags of `sourceFlagsOf`, plus the flags that locate the archive.
+ * The replicator gets the delay and the promotion from the managers.
  * @param place `caFile` is where the process finds the value of `caSecretRef`, if that is set.
  */
 export function replicatorFlagsOf(

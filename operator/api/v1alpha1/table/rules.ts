@@ -1,4 +1,4 @@
-/** The rules of a PikaTable that types cannot say, in CEL; see cluster/rules.ts for how they are written. */
+/** The CEL validation rules of a PikaTable: constraints that types cannot express. See cluster/rules.ts for the conventions. */
 
 import { MAX_SPLIT_KEY_BYTES, MAX_SPLIT_KEYS, SORT_REMEDY } from "../../../../node/meta/tables/split-keys.ts";
 import { RESOURCE_NAME_RULE, type ValidationRule } from "../fields.ts";
@@ -11,7 +11,10 @@ import {
   RANGES_ARE_FIXED,
 } from "./distribution.ts";
 
-/** The name in the cluster. On the root, where the object's own name is known, which it is by default. */
+/**
+ * The CEL expression for the table's name in the cluster. The name defaults to `metadata.name`, so only rules on the root can use
+ * it.
+ */
 const TABLE_NAME = "has(self.spec.tableName) && self.spec.tableName != '' ? self.spec.tableName : self.metadata.name";
 
 const IS_CONSISTENT = "(has(self.consistency) && self.consistency == 'Consistent')";
@@ -35,7 +38,10 @@ export const QUOTA_RULES: readonly ValidationRule[] = [
   },
 ];
 
-/** The operator checks the other rules. A password is refused at once, so that it is never stored in the resource. */
+/**
+ * The API server refuses a password in a user's ACL rules, so that it is never stored in the resource.
+ * The operator validates the rest of the ACL rules.
+ */
 export const USER_RULES: readonly ValidationRule[] = [
   {
     rule: "!self.rules.matches('(^|[[:space:]])[<>#!]')",
@@ -45,7 +51,7 @@ export const USER_RULES: readonly ValidationRule[] = [
   },
 ];
 
-/** `maxLength` counts characters. */
+/** The limit in bytes needs a CEL rule, because `maxLength` counts characters. */
 export const SPLIT_KEY_RULES: readonly ValidationRule[] = [
   {
     rule: `size(bytes(self)) <= ${MAX_SPLIT_KEY_BYTES}`,
@@ -72,7 +78,10 @@ function ofNeighbours(isFault: (key: string, previous: string) => string, reason
 
 const BLOCK = Math.ceil(Math.sqrt(MAX_SPLIT_KEYS));
 
-/** Kubernetes 1.31 takes an indexed element for a string of any length, so `==` and `<` would exceed its cost budget. */
+/**
+ * These rules use `in` and `isSorted` instead of `==` and `<`. Kubernetes 1.31 assumes that an indexed element is a string of any
+ * length, so the operators would exceed its CEL cost budget.
+ */
 export const SPLIT_KEYS_RULES: readonly ValidationRule[] = [
   ofNeighbours((key, previous) => `${key} in [${previous}]`, "repeats the key before it: list each key once"),
   ofNeighbours((key, previous) => `![dyn(${previous}), dyn(${key})].isSorted()`, `is out of order: ${SORT_REMEDY}`),
@@ -99,7 +108,7 @@ const DISTRIBUTION_RULES: readonly ValidationRule[] = [
 export const TABLE_SPEC_RULES: readonly ValidationRule[] = [
   {
     rule: "self.clusterRef.name == oldSelf.clusterRef.name",
-    // With two clusters in a namespace, each with a table `default`, the second PikaTable is applied over the first.
+    // The typical cause: two clusters in a namespace each have a PikaTable `default`, and the second is applied over the first.
     message:
       "spec.clusterRef cannot be changed: this PikaTable belongs to another cluster. For a table of the same name in " +
       "each cluster, give this object another metadata.name and put the table's name in spec.tableName, such as tableName: default",
@@ -130,7 +139,10 @@ export const TABLE_SPEC_RULES: readonly ValidationRule[] = [
   },
 ];
 
-/** The fields that say what is restored. The others say how, and can always be corrected. */
+/**
+ * The fields of `spec.restore` that select the data to restore. Its other fields only configure the restore, and can always be
+ * changed.
+ */
 const RESTORED_FIELDS = ["url", "table", "time", "clock", "backup", "expiries", "clusterID"];
 const HAS_RESTORE_STATUS = "has(oldSelf.status) && has(oldSelf.status.restore)";
 const KEEPS_SOURCE = keepsFields("restore", RESTORED_FIELDS);

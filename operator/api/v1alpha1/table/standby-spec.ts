@@ -1,8 +1,9 @@
 /**
  * Turns `spec.replicaOf` into the managers' TableSpec, for the operator and for `pika up`. Pure.
  *
- * A standby takes its shape (slots, split keys, leaders) and its ordered keys from its source. What the manifest omits is adopted, also after
- * `replicaOf` has been removed, and what it states is checked. The CRD's default of 64 slots counts as omitted.
+ * A standby takes its shape (slots, split keys, leaders) and `orderedKeys` from its source. A field that the manifest omits gets
+ * the source's value, even after `replicaOf` has been removed. A field that the manifest sets is checked.
+ * The CRD's default of 64 slots counts as omitted.
  */
 
 import { dropAbsent, isSameData } from "../../../../node/base/plain-data.ts";
@@ -46,8 +47,9 @@ export function standbyPlanOf(spec: Spec, tableName: string): StandbyPlan {
 }
 
 /**
- * The spec to put. It is `ordinary` itself for a table that never was a standby.
- * With `replicaOf` it has 0 slots and no split keys, which managers that would drop that field refuse.
+ * The spec to send to the managers. For a table that never was a standby, this is `ordinary` unchanged.
+ * A spec with `replicaOf` has 0 slots and no split keys, so that older managers refuse it instead of silently dropping
+ * `replicaOf`.
  * @param ordinary the spec as an ordinary table would have it.
  */
 export function declareStandby(ordinary: TableSpec, plan: StandbyPlan, known: KnownTable | undefined): TableSpec {
@@ -57,13 +59,13 @@ export function declareStandby(ordinary: TableSpec, plan: StandbyPlan, known: Kn
   const { splitKeys: _splitKeys, leaders: _leaders, ...rest } = wanted;
   const spec = { ...rest, slots: 0, replicaOf: plan.replicaOf };
   if (known?.standby?.state === "Promoted") return withStoredLoss(spec, known.spec);
-  // These wait for the promotion.
+  // The size quota, the eviction policy and `consistency` apply only after the promotion.
   const { maxBytes: _maxBytes, evictionPolicy: _policy, ...limits } = spec.quota ?? {};
   const quota = Object.keys(limits).length > 0 ? limits : undefined;
   return dropAbsent({ ...spec, consistency: "Asynchronous", quota }) as TableSpec;
 }
 
-/** `acceptLoss` means nothing after the promotion, and the managers would refuse a change of it. */
+/** Keeps the stored `acceptsLoss`. The field has no effect after the promotion, and the managers would refuse a change of it. */
 function withStoredLoss(spec: TableSpec, stored: TableSpec): TableSpec {
   const { replicaOf } = spec;
   if (!replicaOf?.promote || !stored.replicaOf?.promote) return spec;
