@@ -1,6 +1,6 @@
 /**
- * What the API server answers when it does not do what was asked: a Status object, or a status code alone.
- * A request without any answer is an OperatingError `ApiUnreachable`, whose outcome is unknown if it was a write.
+ * Error responses of the API server, which have a Status object or only a status code.
+ * A request that gets no response fails with the OperatingError `ApiUnreachable` instead. The outcome of such a write is unknown.
  */
 
 import { OperatingError } from "../../node/base/errors.ts";
@@ -9,7 +9,7 @@ import { isFields, parseJson } from "../../node/base/plain-data.ts";
 export interface ApiErrorFields {
   /** The HTTP status, or the code of a Status in a watch's stream. */
   readonly status: number;
-  /** CamelCase, from the Status: `NotFound`, `AlreadyExists`, `Conflict`, `Expired`, …; empty where there is none. */
+  /** The reason in the Status, such as `NotFound`, `AlreadyExists`, `Conflict` or `Expired`. Empty if there is none. */
   readonly reason: string;
   readonly retryAfterMs?: number;
   /** Paths of the fields that were refused: `metadata.uid`. */
@@ -21,7 +21,7 @@ export class ApiError extends OperatingError {
   override readonly name = "ApiError";
   readonly status: number;
   readonly reason: string;
-  /** As the server asked for; undefined where it did not. */
+  /** The retry delay that the server asked for, if any. */
   readonly retryAfterMs: number | undefined;
   readonly fields: readonly string[];
 
@@ -34,12 +34,12 @@ export class ApiError extends OperatingError {
   }
 }
 
-/** The status of an answer that was an error; undefined for everything else that was thrown. */
+/** The HTTP status of an ApiError; undefined for any other error. */
 export function statusOf(thrown: unknown): number | undefined {
   return thrown instanceof ApiError ? thrown.status : undefined;
 }
 
-/** A write named a UID that the object of that name does not have: it is gone (409), or there is another one (422). */
+/** Whether a write failed on its UID: the object was deleted (409), or was recreated under the same name (422). */
 export function isOtherUid(thrown: unknown): boolean {
   if (!(thrown instanceof ApiError)) return false;
   return thrown.status === 409 || (thrown.status === 422 && thrown.fields.includes("metadata.uid"));
@@ -55,9 +55,9 @@ interface StatusBody {
   };
 }
 
-/** Longest text of an answer that is shown where it is not a Status (a proxy's page). */
+/** The maximum length of a response body that an error quotes, if the body is not a Status (such as a proxy's error page). */
 const MAX_SHOWN_CHARS = 200;
-/** A server that asks for more is asked again after this. */
+/** The cap on a server's Retry-After. */
 const MAX_RETRY_AFTER_MS = 60_000;
 
 /**
@@ -84,7 +84,10 @@ export function readApiError(options: {
   });
 }
 
-/** What an apply says of fields that the kind does not have, or names that come twice: 500, though the sender is to blame. */
+/**
+ * Server-side apply reports unknown fields and duplicate names with this message.
+ * Its status is 500, although the request is at fault.
+ */
 const BAD_PATCH = /^failed to create typed patch object/;
 
 function statusIn(answered: number, body: StatusBody | undefined): number {

@@ -1,6 +1,6 @@
 /**
- * What the operator asks of the API server, counted by verb, resource and code, and under controller-runtime's name.
- * Code is the HTTP status, or `none` where no answer came.
+ * Metrics of the operator's requests to the API server, by verb, resource and code. The count is also exported under
+ * controller-runtime's metric name. The code is the HTTP status, or `none` if there was no response.
  */
 
 import type { Metrics } from "../../node/base/metrics.ts";

@@ -1,6 +1,4 @@
-/**
- * The objects of one resource from the API server, those of a namespace or with a label only where that is enough.
- */
+/** Lists and watches the objects of one resource on the API server, optionally restricted to a namespace or a label selector. */
 
 import type { Resource } from "./core/api-object.ts";
 import type { CollectionQuery, KubeClient } from "./kube-client.ts";
@@ -11,7 +9,7 @@ export interface Selection {
   /** Absent: all namespaces. */
   readonly namespace?: string;
   readonly labelSelector?: string;
-  /** Objects come with their metadata alone: for what is large or secret and read by name when it changes. */
+  /** Fetches only the objects' metadata. This suits large or secret objects, which are then read by name when they change. */
   readonly isMetadataOnly?: boolean;
 }
 

@@ -1,11 +1,15 @@
 /**
- * Makes the objects that we control what they should be, with server-side apply.
- * Invariants: an object of that name that isn't controlled by the owner's UID is never touched; nothing is sent where
- * the hash of our last intent is the present one's and each field of it is as it was set, so a hand edit heals and rest
- * costs nothing; deletions go to one UID and version; nothing is written without a fresh Lease.
- * Between a look that found nothing and the apply, somebody else may make an object of that name: it would get our
- * fields. Server-side apply has no precondition of absence; the look goes to the API server, not to the cache. Secrets
- * are therefore created and not applied at first: another operator's random value must not be replaced by ours.
+ * Creates, updates and deletes the child objects of an owner, with server-side apply. An intent is a child's desired state.
+ * Invariants:
+ * - An existing object that is not controlled by the owner's UID is never changed.
+ * - No request is sent if the live object has the intent's hash and all of its field values.
+ *   So a manual edit is reverted, and an idle operator writes nothing.
+ * - A deletion has the object's UID and resourceVersion as preconditions.
+ * - Nothing is written without a fresh Lease.
+ *
+ * Server-side apply cannot require that an object is absent. We check that on the API server, not in the cache, but an object
+ * that someone creates between the check and the apply would still get our fields.
+ * A new Secret is therefore created with POST, so that our random value never replaces another operator's.
  */
 
 import { createHash } from "node:crypto";
@@ -21,7 +25,7 @@ import type { ObjectReader } from "./object-reader.ts";
 import type { ObjectStore } from "./object-store.ts";
 import { SECRETS } from "./secret-reader.ts";
 
-/** The object whose children are written: its controller reference goes on each. */
+/** The object that owns the children. Each child gets a controller reference to it. */
 export interface Owner {
   readonly apiVersion: string;
   readonly kind: string;
@@ -31,23 +35,23 @@ export interface Owner {
 
 export type ApplyResult =
   | { readonly kind: "Unchanged" | "Applied"; readonly object: KubeObject; readonly difference: string | undefined }
-  /** There is an object of that name that isn't ours. */
+  /** An object with the child's name exists, but the owner does not control it. */
   | { readonly kind: "FieldConflict"; readonly message: string }
-  /** The one of that name is being deleted: try again when it is gone. */
+  /** The existing child is being deleted. Retry when it is gone. */
   | { readonly kind: "Terminating" }
-  /** It is not of the version any more that was looked at: look again. */
+  /** The child has changed or was deleted since it was read. Read it again. */
   | { readonly kind: "Outdated" };
 
 export interface ChildCall extends CallOptions {
   readonly owner: Owner;
   readonly resource: Resource;
-  /** The cache of the resource: what is written is read from it at once. */
+  /** The cache of the resource. A written object is put into it at once, so that the next read sees the write. */
   readonly store: ObjectStore<KubeObject>;
-  /** Only if nobody changed it since this version. */
+  /** If set, the child is written only if it still has this resourceVersion. */
   readonly resourceVersion?: string | undefined;
-  /** Whether an owner that is deleted in the foreground waits for it; default: it does. */
+  /** `blockOwnerDeletion`: whether a foreground deletion of the owner waits for this child. Defaults to true. */
   readonly blocksOwner?: boolean;
-  /** Labels and annotations to add. Those of the intent win. */
+  /** Labels and annotations to add to the child. The intent's own entries take precedence. */
   readonly inherited?: Metadata | undefined;
 }
 
@@ -73,13 +77,13 @@ export class ChildWriter {
     this.#fence = deps.fence;
   }
 
-  /** Makes the child be as `intent` says. Fields that an earlier intent had and this one has not are taken away. */
+  /** Creates or updates the child to match `intent`. Fields that only an earlier intent had are removed. */
   async apply(intent: KubeObject, call: ChildCall): Promise<ApplyResult> {
     assert(!("stringData" in intent), "Secrets are written by `data`: what the server turns round cannot be compared");
     const { owner, resource, store } = call;
     const wanted = this.#prepare(intent, call);
     const live = await this.#find(intent, call);
-    // Apply with a version would make what is gone: a deleted Secret would be back with what it had.
+    // An apply recreates a deleted object even if it names a resourceVersion, so a deleted Secret would return with its old data.
     if (!live && call.resourceVersion !== undefined) return { kind: "Outdated" };
     if (live) {
       const conflict = describeConflict(live, owner, resource);
@@ -98,8 +102,9 @@ export class ChildWriter {
   }
 
   /**
-   * Makes a child that has nothing yet but its labels, type and owner: what must never be made twice is put in by `apply`,
-   * to the version that this gives. Takes nothing away from one that is there already: these fields are another manager's.
+   * Creates an empty child, with only its labels, type and owner. Data that must be generated only once is then added by `apply`,
+   * with the empty child's resourceVersion as a precondition.
+   * An existing child loses no fields, because this request uses a separate field manager.
    */
   async reserve(intent: KubeObject, call: ChildCall): Promise<void> {
     const { resource, store } = call;
@@ -111,12 +116,12 @@ export class ChildWriter {
       const options = { fieldManager, isForced: false, ...optionsOf(call) };
       store.put(await this.#client.apply(resource, { ...object, metadata: named }, options));
     } catch (error) {
-      // There is one by now that has these fields otherwise: it is looked at next.
+      // On a conflict, the object already exists with other values for these fields. The caller reads it next.
       if (statusOf(error) !== 409) throw error;
     }
   }
 
-  /** Deletes a child, if it is still the one that was seen. False where it isn't there any more. */
+  /** Deletes a child, provided that its UID and resourceVersion are unchanged. Returns false if it no longer exists. */
   async remove(child: KubeObject, call: ChildCall): Promise<boolean> {
     const { owner, resource } = call;
     const { namespace, name = "", uid = "", resourceVersion } = child.metadata;
@@ -167,7 +172,10 @@ export class ChildWriter {
     return findDifference(wanted, live);
   }
 
-  /** Where the cache does not know it, it is asked for: perhaps it is new, perhaps it lacks the label that is watched. */
+  /**
+   * Reads the live object. A cache miss goes to the API server, because the object may be new, or may lack the label that the
+   * cache watches.
+   */
   #find(intent: KubeObject, call: ChildCall): Promise<KubeObject | undefined> {
     const { namespace, name = "" } = intent.metadata;
     const { resource, store } = call;
@@ -175,7 +183,7 @@ export class ChildWriter {
     return this.#reader.read(scope, { resource, store, ...optionsOf(call) });
   }
 
-  /** Undefined where the object that was seen is gone, or another one has its name by now. */
+  /** Writes `wanted`. Returns undefined if `live` has been deleted or replaced since it was read. */
   async #send(wanted: KubeObject, live: KubeObject | undefined, call: ChildCall): Promise<KubeObject | undefined> {
     const uid = live?.metadata.uid;
     const { resourceVersion } = call;
@@ -194,18 +202,22 @@ export class ChildWriter {
     }
   }
 
-  /** A Secret that must not be there yet. @throws ApiError, or OperatingError `Outdated` where another one was made meanwhile. */
+  /**
+   * Creates a Secret that must not exist yet. @throws ApiError, or OperatingError `Outdated` if someone else created it
+   * meanwhile.
+   */
   async #create(secret: KubeObject, call: ChildCall): Promise<KubeObject> {
     const { fieldManager } = this.#options;
     const options = { fieldManager, ...optionsOf(call) };
     try {
       return await this.#client.create(call.resource, secret, options);
     } catch (error) {
-      // Who may write Secrets of certain names alone may not create any: a creation has no name that rights are asked by.
+      // A role that is limited to certain Secret names cannot POST, because RBAC sees no name in that request.
+      // On 403, fall back to apply.
       if (statusOf(error) !== 403) throw error;
     }
     const { metadata, data, ...object } = secret as KubeObject & { readonly data?: unknown; readonly type?: string };
-    // A certificate that is issued twice is as good as the first one, and its Secret cannot be empty.
+    // A TLS Secret cannot be created empty first. Overwriting it is harmless, since a second certificate is as good as the first.
     if (object.type === "kubernetes.io/tls") {
       return await this.#client.apply(call.resource, secret, { ...options, isForced: true });
     }

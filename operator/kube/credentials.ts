@@ -1,28 +1,26 @@
-/**
- * Where the API server is and what proves who we are, as a port.
- */
+/** The interface that supplies the API server's address and the credentials for it. */
 
 export interface ApiEndpoint {
   /** `https://host:port`, with a path where a proxy adds one; no slash at the end. */
   readonly url: string;
-  /** PEM; undefined: the system's authorities. */
+  /** The CA certificates in PEM; undefined to use the system's CAs. */
   readonly ca: string | undefined;
-  /** Client certificate, PEM; both or none. */
+  /** The client certificate in PEM. It is set if and only if `key` is. */
   readonly certificate: string | undefined;
   readonly key: string | undefined;
   /** Name expected in the server's certificate, where it isn't the URL's. */
   readonly serverName: string | undefined;
-  /** False only where a kubeconfig says so. */
+  /** Whether the server's certificate is verified. False only if a kubeconfig has `insecure-skip-tls-verify`. */
   readonly isVerified: boolean;
-  /** URL of an HTTP proxy that leads there; absent: it is reached by itself. */
+  /** The URL of the HTTP proxy to the API server; absent for a direct connection. */
   readonly proxy?: string;
   /** `Authorization` and, where a kubeconfig asks for it, `Impersonate-User`. */
   readonly headers: Readonly<Record<string, string>>;
 }
 
 export interface Credentials {
-  /** What is valid now. Cheap enough to be asked for each request. */
+  /** The current endpoint and credentials. Cheap enough to call for each request. */
   current(): Promise<ApiEndpoint>;
-  /** The server refused what we had (401): read it again at the next `current`. */
+  /** Reports that the server rejected the credentials (401), so that the next `current` returns reloaded ones. */
   refuse(): void;
 }

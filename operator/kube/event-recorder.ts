@@ -1,9 +1,9 @@
 /**
- * Shows people what happens to their objects, as Events. Recording never waits and never fails: events go out one after
- * another behind it, from a queue with a limit; what cannot be sent is logged and left.
- * They are written as Events of the core API, since only these may have the older fields by which `kubectl describe`,
- * `kubectl get events`, Lens and k9s order them. Where that is forbidden, as by roles that were made for an earlier
- * operator, they are written as events.k8s.io has them: the API server stores both as the same objects.
+ * Records Kubernetes Events. Recording never blocks and never fails: events are sent one at a time in the background, from a
+ * bounded queue. If sending fails, the error is logged and the event is dropped.
+ * Events are written through the core API, because only that API accepts the older fields by which `kubectl describe`, `kubectl
+ * get events`, Lens and k9s sort. If the core API is forbidden, as with the roles of an earlier operator, events.k8s.io is used
+ * instead. Both APIs store the same objects.
  */
 
 import { BoundedQueue } from "../../node/base/bounded-queue.ts";
@@ -22,24 +22,24 @@ export interface ObjectNews {
   readonly resource: Resource;
   readonly object: KubeObject;
   readonly type: "Normal" | "Warning";
-  /** CamelCase, part of the interface: `NodeReplaced`. */
+  /** A CamelCase reason, such as `NodeReplaced`. Reasons are part of the public interface. */
   readonly reason: string;
-  /** What was done: `Update`. */
+  /** The action that was taken, such as `Update`. */
   readonly action: string;
-  /** A sentence for a person. */
+  /** A human-readable description. */
   readonly message: string;
 }
 
-/** Where events can be reported, as a port. */
+/** The interface through which events are recorded. */
 export interface EventSink {
   record(news: ObjectNews): void;
 }
 
 const EVENTS: Resource = { group: "", version: "v1", plural: "events", kind: "Event", isNamespaced: true };
 const NEWER_EVENTS: Resource = { ...EVENTS, group: "events.k8s.io" };
-/** More in a row are a storm that nobody reads. */
+/** Events beyond this backlog are dropped, since nobody would read such a flood. */
 const MAX_QUEUED = 1000;
-/** The API's own limit. */
+/** The API's limit on the length of an Event's message. */
 const MAX_NOTE_CHARS = 1024;
 
 interface EventRecorderDeps {
@@ -56,8 +56,8 @@ export class EventRecorder implements EventSink {
   readonly #queue = new BoundedQueue<() => Promise<void>>({ maxCount: MAX_QUEUED, maxWeight: MAX_QUEUED });
   #draining: Promise<void> | undefined;
   /**
-   * In the events' names, microseconds since 1970: each later than the one before. Tools list events by their names, and the
-   * times that they order them by are whole seconds.
+   * The suffix of the last Event's name, in microseconds since 1970. It strictly increases, which keeps events of the same second
+   * in order: tools list Events by name, and sort them by timestamps of whole seconds.
    */
   #lastStamp = 0;
 
@@ -79,7 +79,7 @@ export class EventRecorder implements EventSink {
     this.#draining ??= this.#drain();
   }
 
-  /** Resolves when all that was recorded has been sent, or given up. */
+  /** Resolves when every recorded event has been sent or dropped. */
   async flush(): Promise<void> {
     await this.#draining;
   }
@@ -169,7 +169,7 @@ export class EventRecorder implements EventSink {
   }
 }
 
-/** The second way where the first one is forbidden. */
+/** Sends the request to the core API, and falls back to events.k8s.io if that is forbidden. */
 async function orNewer(core: () => Promise<unknown>, newer: () => Promise<unknown>): Promise<void> {
   try {
     await core();

@@ -1,5 +1,6 @@
 /**
- * Whether this operator may still write, as a port: asked right before each write, answered from a local monotonic clock.
+ * The interface that says whether this operator may still write. It is checked right before each write, and uses only the local
+ * monotonic clock.
  */
 
 import { OperatingError } from "../../node/base/errors.ts";

@@ -1,9 +1,12 @@
 /**
- * The transport over node:https (and node:http behind a local proxy), HTTP/1.1 with connections kept open.
- * Invariants: each try has a deadline; a try that got no answer takes the idle connections with it, since they may be
- * as dead; TLS material and token are asked for with each try, so a rotated one is used by the next request. Through a
- * proxy TLS goes end to end (CONNECT).
- * It refuses replies above a limit, and follows no redirects.
+ * The transport over node:https (or node:http behind a local proxy), using HTTP/1.1 with keep-alive.
+ * Invariants:
+ * - Each attempt has a deadline.
+ * - If an attempt gets no response, all idle connections are closed, since they may be dead too.
+ * - The TLS material and the token are fetched for each attempt, so the next request uses rotated credentials.
+ * - Through a proxy, TLS is end to end (CONNECT).
+ *
+ * The transport refuses oversized responses, and follows no redirects.
  */
 
 import type { Agent, IncomingMessage } from "node:http";
@@ -18,7 +21,7 @@ import type { ApiEndpoint, Credentials } from "./credentials.ts";
 import type { ApiReply, ApiRequest, ApiStream, Transport } from "./transport.ts";
 
 export interface HttpsTransportOptions {
-  /** Exchanges at once; the rest wait within their deadline. Watches have connections of their own. */
+  /** The maximum number of concurrent requests. Further requests wait, within their deadline. Watches use separate connections. */
   readonly maxConnections: number;
   readonly userAgent: string;
 }
@@ -31,16 +34,16 @@ export interface HttpsTransportDeps {
   readonly metrics: ApiMetrics;
 }
 
-/** A list without pages of everything that an API server can hold of one kind. */
+/** Large enough for an unpaginated list of all objects of one kind that an API server can hold. */
 const MAX_REPLY_BYTES = 256 * 1024 * 1024;
-/** An answer that is an error is read up to here. */
+/** The maximum size of the body of an error response. */
 const MAX_ERROR_BYTES = 64 * 1024;
 /** Idle connections close after this: below the 5 minutes of common load balancers. */
 const IDLE_MS = 60_000;
-/** The system asks a silent peer after this whether it is there. */
+/** The idle time after which TCP keep-alive probes start. */
 const KEEP_ALIVE_MS = 15_000;
 
-/** A try without an answer. */
+/** The error of an attempt that got no response. */
 class Unanswered extends Error {
   readonly wasSent: boolean;
 
@@ -52,7 +55,7 @@ class Unanswered extends Error {
 
 interface Exchange {
   readonly incoming: IncomingMessage;
-  /** Breaks the connection off. */
+  /** Aborts the connection. */
   destroy(error?: Error): void;
 }
 
@@ -112,7 +115,7 @@ export class HttpsTransport implements Transport {
     });
   }
 
-  /** Runs one try; counts it, and turns a missing answer into an outcome. */
+  /** Runs one attempt and records its metrics. A missing response is returned as an `unanswered` outcome. */
   async #observed<T extends { readonly status: number }>(
     request: ApiRequest,
     run: (endpoint: ApiEndpoint) => Promise<T>,
@@ -148,7 +151,7 @@ export class HttpsTransport implements Transport {
     return { kind: "answered" as const, status: error.status, retryAfterMs: error.retryAfterMs, body, error };
   }
 
-  /** Sends the request and waits for the headers; the deadline goes on to the end of an exchange's body. */
+  /** Sends the request and waits for the response headers. Except for a watch, the deadline also covers the response body. */
   #exchange(request: ApiRequest, endpoint: ApiEndpoint, use: "exchange" | "watch"): Promise<Exchange> {
     const { promise, resolve, reject } = Promise.withResolvers<Exchange>();
     const isHttps = endpoint.url.startsWith("https:");
@@ -156,8 +159,8 @@ export class HttpsTransport implements Transport {
     options.agent = this.#agent(use, isHttps, endpoint.proxy);
     let wasSent = false;
     const outgoing = (isHttps ? requestHttps : requestHttp)(endpoint.url + request.path, options);
-    // A request that has no connection yet says nothing of its end: neither one that waits for a free one, nor one whose
-    // proxy is silent.
+    // Reject explicitly, because destroying a request that has no socket yet emits no error.
+    // Such a request is waiting for a free connection, or for a silent proxy.
     const giveUp = (error: Error) => {
       outgoing.destroy(error);
       reject(new Unanswered(error, wasSent));

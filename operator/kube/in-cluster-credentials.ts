@@ -13,7 +13,7 @@ export interface InClusterOptions {
   /** KUBERNETES_SERVICE_HOST and _PORT. */
   readonly host: string;
   readonly port: string;
-  /** Has `token` and `ca.crt`. */
+  /** The directory that contains `token` and `ca.crt`. */
   readonly directory: string;
 }
 
@@ -31,7 +31,10 @@ export class InClusterCredentials implements Credentials {
     this.#clock = clock;
   }
 
-  /** @throws OperatingError `NoCredentials` where the files were never readable; later failures keep the last ones. */
+  /**
+   * If the files cannot be read again, the last credentials stay in use.
+   * @throws OperatingError `NoCredentials` if the files have never been readable.
+   */
   async current(): Promise<ApiEndpoint> {
     const nowMs = this.#clock.monotonicMs();
     if (this.#endpoint && nowMs - this.#readAtMs < READ_EVERY_MS) return this.#endpoint;

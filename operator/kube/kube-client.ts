@@ -1,7 +1,4 @@
-/**
- * The calls of the API that the operator makes, over a transport: JSON in and out. It decides nothing and keeps nothing.
- * All calls throw what the transport throws.
- */
+/** A stateless JSON client for the Kubernetes API calls that the operator makes. All calls pass on the transport's errors. */
 
 import { readApiError, statusOf } from "./api-error.ts";
 import { type KubeObject, pathOf, type Resource, type ResourceScope } from "./core/api-object.ts";
@@ -11,23 +8,23 @@ import type { ApiRequest, ApiVerb, Transport } from "./transport.ts";
 
 export interface CallOptions {
   readonly signal?: AbortSignal;
-  /** For each try, ms; 15 s when absent. */
+  /** The timeout of each attempt. Defaults to 15 s. */
   readonly timeoutMs?: number;
 }
 
 export interface ApplyOptions extends CallOptions {
   readonly fieldManager: string;
-  /** Takes fields that others set. */
+  /** Whether to take over conflicting fields from other field managers. */
   readonly isForced: boolean;
   readonly subresource?: "status";
-  /** The server checks and answers and stores nothing. */
+  /** If true, the server validates the request and responds, but stores nothing. */
   readonly isDryRun?: boolean;
 }
 
 export interface DeleteOptions extends CallOptions {
-  /** Only this object, not another of the same name. */
+  /** A precondition, so that a recreated object of the same name is not deleted. */
   readonly uid: string;
-  /** Only if nobody changed it meanwhile. */
+  /** If set, the object is deleted only if it still has this resourceVersion. */
   readonly resourceVersion?: string;
 }
 
@@ -38,9 +35,9 @@ export interface CollectionQuery extends CallOptions {
   readonly isMetadataOnly?: boolean;
 }
 
-/** One exchange; the API server's own limit for most is 60 s, and a worker should not hang that long. */
+/** The default request timeout. The API server's own limit is usually 60 s, and a worker should not hang that long. */
 const TIMEOUT_MS = 15_000;
-/** Pages of large lists take their time on a busy server. */
+/** Lists get a longer timeout, because a large page is slow on a busy server. */
 const LIST_TIMEOUT_MS = 60_000;
 const JSON_TYPE = "application/json";
 
@@ -73,7 +70,7 @@ export class KubeClient {
     }
   }
 
-  /** Refused with 409 where there is one of that name. A dry run is answered in the same way and stores nothing. */
+  /** Creates the object, or fails with 409 if the name is taken. A dry run gets the same response, but stores nothing. */
   async create<T extends KubeObject>(
     resource: Resource,
     object: KubeObject,
@@ -120,7 +117,7 @@ export class KubeClient {
     });
   }
 
-  /** Server-side apply: makes the object, or makes these fields so. */
+  /** Server-side apply: creates the object, or sets the given fields on the existing one. */
   async apply<T extends KubeObject>(resource: Resource, object: KubeObject, options: ApplyOptions): Promise<T> {
     const { fieldManager, isForced, subresource, isDryRun, ...call } = options;
     return this.#call<T>(resource, {
@@ -135,7 +132,7 @@ export class KubeClient {
     });
   }
 
-  /** False where there was no such object, of this UID, any more. */
+  /** Deletes the object. Returns false if it no longer exists. */
   async delete(resource: Resource, scope: ResourceScope, options: DeleteOptions): Promise<boolean> {
     const { uid, resourceVersion, ...call } = options;
     const preconditions = { uid, ...(resourceVersion === undefined ? {} : { resourceVersion }) };
@@ -150,9 +147,10 @@ export class KubeClient {
   }
 
   /**
-   * Evicts a pod, if budgets allow it (429 where they do not). False where it is not there, of this UID, any more.
+   * Evicts a pod, or fails with 429 if a PodDisruptionBudget forbids that.
+   * Returns false if the pod with this UID no longer exists.
    * Source: Kubernetes, "API-initiated eviction".
-   * @param options.isDryRun only asks whether it would be; budgets book nothing.
+   * @param options.isDryRun only checks whether the eviction is allowed, without using up any disruption budget.
    */
   async evict(
     pods: Resource,
@@ -174,7 +172,7 @@ export class KubeClient {
     }
   }
 
-  /** One page of a list. The items have no `kind`: the list says it once. */
+  /** Fetches one page of a list. The items have no `kind`, which the server sets only on the list itself. */
   async listPage(resource: Resource, query: CollectionQuery): Promise<ObjectPage> {
     const list = await this.#call<ListBody>(resource, {
       ...callOf(query, "PartialObjectMetadataList"),
@@ -187,7 +185,7 @@ export class KubeClient {
     return { items: list.items ?? [], resourceVersion, continueToken };
   }
 
-  /** The events of a collection, from the parameters on. */
+  /** Opens a watch on a collection. `query.parameters` say where it starts. */
   async watch(resource: Resource, query: CollectionQuery): Promise<ObjectEvents> {
     const call = {
       ...callOf(query, "PartialObjectMetadata"),

@@ -1,6 +1,6 @@
 /**
- * Credentials of a person: a kubeconfig with certificates, tokens, token files, exec plugins and OIDC, all by
- * client-node. It is loaded with this file only: it takes 80 MB that a pod does not need.
+ * Credentials from a kubeconfig. `@kubernetes/client-node` handles its certificates, tokens, token files, exec plugins and OIDC.
+ * Only this file loads that library, because it takes 80 MB and an operator in a pod does not need it.
  */
 
 import { readFileSync } from "node:fs";
@@ -14,9 +14,9 @@ import type { ApiEndpoint, Credentials } from "./credentials.ts";
 
 export interface KubeconfigOptions {
   readonly file: string;
-  /** Empty: the file's current one. */
+  /** The context to use; empty for the file's current context. */
   readonly context: string;
-  /** Absent: only what the kubeconfig itself says. */
+  /** The environment's proxy variables. If absent, only the kubeconfig's `proxy-url` applies. */
   readonly proxies?: ProxyEnvironment;
 }
 
@@ -34,7 +34,7 @@ export class KubeconfigCredentials implements Credentials {
     const cluster = this.#config.getCurrentCluster();
     if (!cluster) throw new OperatingError("NoCredentials", `${this.#options.file} names no cluster`);
     const options: RequestOptions = {};
-    // The proxy is the transport's: what the library makes for it is left out.
+    // Our transport connects to the proxy itself, so the proxy agent that the library creates is ignored.
     const proxy = this.#proxyTo(cluster);
     await this.#config.applyToHTTPSOptions(options);
     const headers: Record<string, string> = {};
@@ -57,7 +57,7 @@ export class KubeconfigCredentials implements Credentials {
     return chooseProxy(server, { proxyUrl, environment: this.#options.proxies ?? {} });
   }
 
-  /** Reads the file again: whoever rotates a kubeconfig writes a new one. */
+  /** Reloads the kubeconfig, which may have been rewritten with rotated credentials. */
   refuse(): void {
     this.#config = load(this.#options);
   }

@@ -1,9 +1,12 @@
 /**
- * Which of several operators acts, by a Lease.
- * Invariants: `isFresh` is true only while less than the renew deadline passed since the *sending* of the last renewal
- * that was answered, by the monotonic clock, and the deadline is shorter than what others wait; every write is guarded
- * by the version that was read; it never gives up. At its stop it lets the Lease go, so that another acts at once.
- * A Lease that somebody deleted is made again by whoever comes first.
+ * Leader election among operators, with a Kubernetes Lease.
+ * Invariants:
+ * - `isFresh` is true only within the renew deadline, counted on the monotonic clock from when the last successful renewal was
+ *   *sent*. That deadline is shorter than the time that other candidates wait.
+ * - Every update has the last observed resourceVersion as its precondition.
+ * - The elector never stops retrying.
+ *
+ * On stop, the Lease is released, so that another operator takes over at once. Any candidate may recreate a deleted Lease.
  */
 
 import { backoffMs } from "../../node/base/backoff.ts";
@@ -18,24 +21,24 @@ import type { Fence } from "./fence.ts";
 import type { KubeClient } from "./kube-client.ts";
 
 export interface LeaseElectorOptions extends LeaseOptions {
-  /** Below `durationMs` by more than clocks drift meanwhile: 10 s of 15 s. */
+  /** How long a leader may act after a renewal. It must be below `durationMs` by more than the clock drift, such as 10 s of 15 s. */
   readonly renewDeadlineMs: number;
-  /** Between two renewals, and after a failure: 2 s. */
+  /** The pause between renewals and after a failure, such as 2 s. */
   readonly retryMs: number;
 }
 
 export interface LeaseElectorDeps {
-  /** With a connection of its own: a Lease must not wait behind a list. */
+  /** A client with its own connection, so that a Lease renewal never queues behind a list. */
   readonly client: KubeClient;
   readonly clock: Clock;
   /** In [0, 1). */
   readonly random: () => number;
   readonly logger: Logger;
-  /** It leads, or it does not any more. Called from inside: no waiting. */
+  /** Called synchronously when this operator gains or loses the Lease. It must not block. */
   readonly onChange: (isLeading: boolean) => void;
 }
 
-/** A standby looks so many times as often as a leader renews, to find a Lease soon that was let go. */
+/** A standby polls the Lease this many times per renewal interval, so that it soon notices a release. */
 const STANDBY_LOOKS = 4;
 
 const LEASES: Resource = {
@@ -67,7 +70,7 @@ export class LeaseElector implements Service, Fence {
     return this.#isLeading && this.#deps.clock.monotonicMs() < this.#freshUntilMs;
   }
 
-  /** The server's words where we have no right to the Lease: nobody acts until they are given. */
+  /** The API server's error message while access to the Lease is forbidden. No operator can lead until the permission is granted. */
   get forbidden(): string | undefined {
     return this.#forbidden;
   }
@@ -78,7 +81,7 @@ export class LeaseElector implements Service, Fence {
     this.#running = this.#run(this.#stopping.signal);
   }
 
-  /** Stop what it fences first: it lets the Lease go. */
+  /** Releases the Lease, so the writers that it fences must be stopped first. */
   async stop(): Promise<void> {
     if (!this.#running) return;
     this.#stopping.abort(new OperatingError("Stopped", "leader election is stopping"));
@@ -115,7 +118,7 @@ export class LeaseElector implements Service, Fence {
 
   async #round(signal: AbortSignal): Promise<void> {
     const { clock } = this.#deps;
-    // A leader knows the lease from its own last write. The others must read it.
+    // The leader knows the Lease from its own last write. A standby must read it.
     const step = this.#isLeading ? this.#record.step(clock.monotonicMs()) : await this.#look(signal);
     if (step === "wait") return this.#lose("another operator holds the Lease");
     try {
@@ -124,7 +127,8 @@ export class LeaseElector implements Service, Fence {
       if (!isOvertaken(error)) throw error;
       const next = await this.#look(signal);
       if (next === "wait") return this.#lose("another operator took the Lease");
-      // It was its own renewal, whose answer was lost: there is no time for another pause.
+      // The conflict was with our own earlier renewal, whose response was lost.
+      // Renew now, since the deadline leaves no time for a pause.
       if (next === "renew") await this.#renew(signal);
     }
   }
@@ -136,7 +140,7 @@ export class LeaseElector implements Service, Fence {
     this.#gain(sentAtMs);
   }
 
-  /** Reads the Lease; gives what is to be done now. */
+  /** Reads the Lease, and returns the next step. */
   async #look(signal?: AbortSignal): Promise<LeaseStep> {
     const { client, clock } = this.#deps;
     const { namespace, name } = this.#options;
@@ -181,7 +185,8 @@ export class LeaseElector implements Service, Fence {
   async #release(): Promise<void> {
     try {
       await this.#write(false).catch(async (error) => {
-        // The stop cut a renewal off, which the server had written perhaps.
+        // The stop may have aborted a renewal that the server had already stored.
+        // That causes a conflict here, so read the Lease and retry.
         if (!isOvertaken(error)) throw error;
         if ((await this.#look()) === "renew") await this.#write(false);
       });
@@ -191,7 +196,7 @@ export class LeaseElector implements Service, Fence {
   }
 }
 
-/** It changed, or was made or deleted, since it was read. */
+/** Whether a write failed because the Lease was changed, created or deleted since it was read. */
 function isOvertaken(error: unknown): boolean {
   return statusOf(error) === 409 || statusOf(error) === 404;
 }

@@ -1,7 +1,7 @@
 /**
- * Reads one object by its name: from a cache, or from the API server where the cache may not be believed.
- * Without the right to list and watch a resource a cache is old or empty; then each object is asked for by name, no more
- * often than each 10 s, and what came is kept in the store until it is asked for again.
+ * Reads one object by name, from the cache or, if the cache cannot be trusted, from the API server.
+ * Without permission to list and watch a resource, its cache is stale or empty.
+ * Each object is then fetched with a GET, and the result is cached for 10 s.
  */
 
 import type { Clock } from "../../node/base/clock.ts";
@@ -14,9 +14,9 @@ export interface ReadCall extends CallOptions {
   readonly store: ObjectStore<KubeObject>;
 }
 
-/** Whoever waits for a change that nobody reports waits this long at most. */
+/** How long a fetched object is reused if it cannot be watched. A change can go unnoticed for this long. */
 export const REREAD_MS = 10_000;
-/** The children of some hundred clusters; of more, some are read more often. */
+/** Enough read times for the children of a few hundred clusters. Beyond that, some objects are fetched more often. */
 const MAX_REMEMBERED = 10_000;
 
 export class ObjectReader {
@@ -28,13 +28,13 @@ export class ObjectReader {
     this.#deps = deps;
   }
 
-  /** The object, or undefined where there is none; it is asked for where the cache lacks it. Throws as the client does. */
+  /** Returns the object, or undefined if it does not exist. A cache miss goes to the API server. Throws the client's errors. */
   async read(scope: ResourceScope & { readonly name: string }, call: ReadCall): Promise<KubeObject | undefined> {
     const { resource, store, ...options } = call;
     const key = objectKey(scope.namespace, scope.name);
     const cached = store.byKey(key);
     const isBlind = store.forbidden !== undefined;
-    // That there is none is believed of nobody but the server: whoever hears it makes one.
+    // A cache miss is always confirmed with the API server, because the caller will create an object that is missing.
     if (cached && (!isBlind || this.#wasReadLately(resource, key))) return cached;
     const object = await this.#deps.client.get<KubeObject>(resource, scope, options);
     if (!isBlind) return object;
@@ -58,7 +58,7 @@ export class ObjectReader {
   }
 }
 
-/** Which version its end has nobody reported. */
+/** The object to pass to `store.remove`. It has no resourceVersion, because no watch event reported the version of its deletion. */
 function endOf(object: KubeObject): KubeObject {
   const { resourceVersion: _, ...metadata } = object.metadata;
   return { ...object, metadata };

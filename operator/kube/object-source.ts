@@ -1,6 +1,4 @@
-/**
- * Where a reflector gets the objects of one resource, as a port: pages of a list, and the events after it.
- */
+/** The interface through which a reflector lists and watches the objects of one resource. */
 
 import type { KubeObject } from "./core/api-object.ts";
 
@@ -8,7 +6,7 @@ export interface ObjectPage {
   readonly items: readonly KubeObject[];
   /** The version of the whole list: the same on each page. */
   readonly resourceVersion: string;
-  /** For the next page; empty on the last one. */
+  /** The token for the next page; empty on the last page. */
   readonly continueToken: string;
 }
 
@@ -17,14 +15,17 @@ export interface ObjectEvent {
   readonly object: KubeObject;
 }
 
-/** Ends when the server ends the watch; throws an ApiError for an ERROR event, another error when the link breaks. */
+/**
+ * The events of a watch. The iteration ends when the server ends the watch.
+ * It throws an ApiError for an ERROR event, and another error if the connection breaks.
+ */
 export interface ObjectEvents extends AsyncIterable<ObjectEvent> {
   /** Idempotent. */
   close(): void;
 }
 
 export interface ListQuery {
-  /** Objects on a page; undefined: all at once. */
+  /** The page size; undefined for an unpaginated list. */
   readonly limit: number | undefined;
   /** Empty for the first page. */
   readonly continueToken: string;
@@ -32,7 +33,7 @@ export interface ListQuery {
 }
 
 export interface WatchQuery {
-  /** The events after this version; empty together with `isInitialList`. */
+  /** The watch starts after this version. Empty if `isInitialList` is set. */
   readonly resourceVersion: string;
   /** The stream begins with all objects, and a bookmark marks their end (watch-list, KEP-3157). */
   readonly isInitialList: boolean;

@@ -1,10 +1,13 @@
 /**
- * The objects of one resource in memory, with indexes. A reflector fills it; our own writes are put in at once, so that
- * what was written is read.
- * Invariants: an object is never replaced by an older version of itself, and a deleted one never comes back, however
- * late, twice or out of order the events come: nothing of its UID is newer than its end. One that only left what is
- * selected, which is reported in the same way, comes back in a newer version. Ends are remembered up to a limit.
- * Objects are shared with all readers: nobody changes them.
+ * An indexed in-memory cache of the objects of one resource. A reflector fills it.
+ * Our own writes are added at once, so that the next read sees them.
+ * Invariants:
+ * - An object is never replaced by an older version of itself.
+ * - A deleted object never reappears, even if events are late, duplicated or reordered.
+ *   A tombstone rejects all versions up to the deletion. The number of tombstones is limited.
+ * - An object that stops matching the selector is also reported as deleted, but can return with a newer version.
+ *
+ * Objects are shared between all readers, and must not be modified.
  */
 
 import { isOlderVersion, type KubeObject, keyOf, objectKey, trimObject } from "./core/api-object.ts";
@@ -12,21 +15,21 @@ import { isOlderVersion, type KubeObject, keyOf, objectKey, trimObject } from ".
 export interface StoreChange<T> {
   readonly kind: "added" | "updated" | "deleted";
   readonly key: string;
-  /** The new one; of a deleted object the last one known, which may be older than its end. */
+  /** The object's new state. For a deletion it is the last known state, which may be stale. */
   readonly object: T;
   readonly before: T | undefined;
 }
 
-/** The values under which an object is found. */
+/** Returns the index values under which an object can be looked up. */
 export type IndexFunction<T> = (object: T) => readonly string[];
 
 export interface ObjectStoreOptions<T> {
   readonly indexes?: Readonly<Record<string, IndexFunction<T>>>;
-  /** What is kept of an object, apart from what `trimObject` drops; absent: all of it. */
+  /** Removes further fields from an object before it is cached, after `trimObject`. By default, nothing more is removed. */
   readonly trim?: (object: T) => T;
 }
 
-/** Late events come within seconds; this many deletions within them are an extreme. */
+/** A tombstone is needed only for the seconds in which late events can arrive. This many deletions in that time would be extreme. */
 export const MAX_TOMBSTONES = 10_000;
 
 interface Tombstone {
@@ -35,10 +38,10 @@ interface Tombstone {
   readonly resourceVersion: string | undefined;
 }
 
-/** A list under way: what is put is seen at once, what is missing is removed when it is finished. */
+/** A list in progress. Each `put` is visible at once, and `finish` removes the cached objects that the list did not contain. */
 export interface Listing<T> {
   put(object: T): void;
-  /** @param resourceVersion of the list: what we wrote after it stays. */
+  /** @param resourceVersion the list's version. Newer objects, which we wrote after the list, are kept. */
   finish(resourceVersion: string): void;
 }
 
@@ -66,7 +69,7 @@ export class ObjectStore<T extends KubeObject = KubeObject> {
     this.#indexes = indexes.map(([name, values]) => ({ name, values, keys: new Map() }));
   }
 
-  /** Whether a whole list was taken in: before, what is missing here may still exist. */
+  /** Whether a complete list has been stored. Until then, an object that is missing from the cache may still exist. */
   get hasSynced(): boolean {
     return this.#hasSynced;
   }
@@ -77,19 +80,20 @@ export class ObjectStore<T extends KubeObject = KubeObject> {
   }
 
   /**
-   * Why what is here may be old, or be missing: the API server does not let us list or watch it. Whoever must be sure
-   * asks by name (ObjectReader), or says that it does not know. Undefined where that is not so.
+   * The API server's error message while listing or watching the resource is forbidden, and otherwise undefined.
+   * While it is set, the cache may be stale or incomplete. A caller must then read by name (ObjectReader), or report the state as
+   * unknown.
    */
   get forbidden(): string | undefined {
     return this.#forbidden;
   }
 
-  /** Whether the API server has no such kind, because its CustomResourceDefinition is missing. Only of optional kinds. */
+  /** Whether the kind's CustomResourceDefinition is missing from the API server. Set only for optional kinds. */
   get isUndefined(): boolean {
     return this.#isUndefined;
   }
 
-  /** Whether it is known what is here, or that this may not be known. Stays true. */
+  /** Whether the cache has synced, or is known to be unable to because the resource is forbidden or not installed. Stays true. */
   get isSettled(): boolean {
     return this.#hasSynced || this.#forbidden !== undefined || this.#wasUndefined;
   }
@@ -99,14 +103,14 @@ export class ObjectStore<T extends KubeObject = KubeObject> {
     return this.#settled.promise;
   }
 
-  /** @param why the server's words; undefined: it may be read again. */
+  /** Sets or clears `forbidden`. @param why the server's error message, or undefined once access is allowed. */
   forbid(why: string | undefined): void {
     this.#forbidden = why;
     this.#isUndefined = false;
     if (why !== undefined) this.#settled.resolve();
   }
 
-  /** Lasts until the next `forbid`. */
+  /** Sets `isUndefined`, until the next call of `forbid`. */
   markUndefined(): void {
     this.#forbidden = undefined;
     this.#isUndefined = true;
@@ -141,13 +145,13 @@ export class ObjectStore<T extends KubeObject = KubeObject> {
     return [...keys].sort().flatMap((key) => this.#objects.get(key) ?? []);
   }
 
-  /** Calls `listener` at each change, from inside of it; the result ends that. */
+  /** Calls `listener` synchronously on each change. Returns a function that unsubscribes it. */
   onChange(listener: (change: StoreChange<T>) => void): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);
   }
 
-  /** Takes an object in; false where it is not newer than what is known. Keeps what `trim` leaves. */
+  /** Stores a trimmed copy of the object. Returns false if it is not newer than the cached object or its tombstone. */
   put(object: T): boolean {
     const key = keyOf(object);
     const { uid, resourceVersion } = object.metadata;
@@ -167,7 +171,10 @@ export class ObjectStore<T extends KubeObject = KubeObject> {
     return true;
   }
 
-  /** Takes a deletion in; `object` is its last state in the version of its end. False where what is known is newer. */
+  /**
+   * Applies a deletion. `object` is the last state, with the resourceVersion of the deletion.
+   * Returns false if the object is not cached, or is cached in a newer version.
+   */
   remove(object: T): boolean {
     const key = keyOf(object);
     const { uid, resourceVersion } = object.metadata;
@@ -180,8 +187,9 @@ export class ObjectStore<T extends KubeObject = KubeObject> {
   }
 
   /**
-   * Begins to take in a list.
-   * @param options.isRollback the server went back in time (restored from a backup): its versions count, not ours.
+   * Starts replacing the cache's contents with a list.
+   * @param options.isRollback the server was restored from a backup, so its objects replace cached objects with newer versions
+   * too.
    */
   beginList(options: { readonly isRollback: boolean }): Listing<T> {
     const seen = new Set<string>();
@@ -231,7 +239,7 @@ export class ObjectStore<T extends KubeObject = KubeObject> {
   }
 
   #bury(key: string, tombstone: Tombstone): void {
-    // The end of an earlier object of that name, heard late.
+    // Ignore a late deletion event for an earlier object of the same name.
     if (isOlderVersion(tombstone.resourceVersion, this.#tombstones.get(key)?.resourceVersion)) return;
     this.#tombstones.delete(key);
     this.#tombstones.set(key, tombstone);

@@ -1,13 +1,11 @@
-/**
- * What reflectors ask and hold, by resource.
- */
+/** Metrics of the reflectors' requests and caches, by resource. */
 
 import type { Metrics } from "../../node/base/metrics.ts";
 
-/** One cache: there may be several of a resource, each of one namespace. */
+/** Identifies a cache. A resource can have several caches, one for each watched namespace. */
 export interface CacheName {
   readonly resource: string;
-  /** Absent: all. */
+  /** Absent if the cache covers all namespaces. */
   readonly namespace?: string;
 }
 
@@ -67,7 +65,7 @@ export class ReflectorMetrics {
   }
 }
 
-/** Not `namespace`: Prometheus puts the operator's own there. */
+/** The label is `watched_namespace`, because Prometheus sets `namespace` to the operator's own namespace. */
 function labelsOf({ resource, namespace = "" }: CacheName) {
   return { resource, watched_namespace: namespace };
 }

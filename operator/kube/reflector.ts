@@ -1,8 +1,9 @@
 /**
- * Keeps an ObjectStore like the API server: lists, then watches, for ever.
- * Invariants: it runs until it is stopped, whatever the server does; a watch that is silent for longer than bookmarks
- * can be apart is taken for dead; at most one request is under way. Steps are decided by core/reflector-state.ts.
- * Where rights are missing it says so in the store, and goes on trying: the store is right again when they come.
+ * Keeps an ObjectStore in sync with the API server, by listing and then watching. core/reflector-state.ts decides the steps.
+ * Invariants: the reflector runs until it is stopped, whatever the server does.
+ * A watch that is silent for longer than the gap between bookmarks counts as dead. At most one request is in flight.
+ * If permission is missing, the reflector marks the store as forbidden and keeps retrying, so the store recovers once it is
+ * granted.
  */
 
 import { type Clock, delay } from "../../node/base/clock.ts";
@@ -17,9 +18,9 @@ import type { Listing, ObjectStore } from "./object-store.ts";
 import type { ReflectorMetrics } from "./reflector-metrics.ts";
 
 export interface ReflectorOptions {
-  /** For logs and metrics: `statefulsets`. */
+  /** The resource's name in logs and metrics, such as `statefulsets`. */
   readonly name: string;
-  /** For logs and metrics; absent: all. */
+  /** The watched namespace, for logs and metrics. Absent if all namespaces are watched. */
   readonly namespace?: string;
   /** Objects on a page of a list; 500 when absent. */
   readonly pageSize?: number;
@@ -38,16 +39,16 @@ export interface ReflectorDeps {
 }
 
 const PAGE_SIZE = 500;
-/** The API server sends a bookmark about once a minute: two were missed. */
+/** A watch that is silent for this long has missed two bookmarks, which the API server sends about once a minute. */
 export const SILENCE_MS = 150_000;
-/** The first object of a streamed list comes at once where the server can do it at all. */
+/** The silence limit during a streamed list. A server that supports streamed lists sends the first object at once. */
 export const STREAM_LIST_SILENCE_MS = 20_000;
 /** Watches last five to ten minutes, so that those of many reflectors do not end together. */
 const MIN_WATCH_SECONDS = 300;
 /** The bookmark that ends the objects of a streamed list has this annotation. */
 const INITIAL_END = "k8s.io/initial-events-end";
 
-/** We gave a watch up: it was silent, or ended or reported old things where it should have listed. */
+/** Thrown to abandon a watch that went silent, or whose initial list was incomplete or stale. */
 class UselessWatch extends Error {}
 
 export class Reflector implements Service {
@@ -77,12 +78,12 @@ export class Reflector implements Service {
     return this.#deps.store.forbidden !== undefined;
   }
 
-  /** When it last began or heard something, by the monotonic clock: far back only if it hangs. */
+  /** When the reflector last started a request or received data, on the monotonic clock. An old value means that it hangs. */
   get lastStepMs(): number {
     return this.#lastStepMs;
   }
 
-  /** What is in the way at the moment; undefined while it works. */
+  /** The error of the last failed list or watch; undefined while the reflector works. */
   get lastError(): string | undefined {
     return this.#lastError;
   }
@@ -154,7 +155,7 @@ export class Reflector implements Service {
     metrics.isForbidden(this.#about, true);
   }
 
-  /** It was listed, or is watched from where it was. */
+  /** Clears the last error and the forbidden state, after a list has succeeded or a watch has resumed. */
   #allow(): void {
     const { store, metrics, logger } = this.#deps;
     this.#lastError = undefined;
@@ -211,7 +212,7 @@ export class Reflector implements Service {
     return this.#deps.store.beginList({ isRollback: verdict === "rollback" });
   }
 
-  /** Objects come one by one, so nothing of a large list is held but the objects; goes on as a watch. */
+  /** Lists through a watch, which then stays open. Objects arrive one by one, so no large response is buffered. */
   async #streamList(signal: AbortSignal): Promise<void> {
     const { store, clock, metrics } = this.#deps;
     metrics.listed(this.name);
@@ -223,8 +224,8 @@ export class Reflector implements Service {
       else if (event.type !== "BOOKMARK") listing.put(event.object);
       else if (event.object.metadata.annotations?.[INITIAL_END] === "true") {
         const { resourceVersion = "" } = event.object.metadata;
-        // Objects only got newer so far. What is missing is believed only of a list that isn't stale; whether an older
-        // one is the truth after all is decided with pages, which report their version first.
+        // So far the stream has only made cached objects newer. `finish` also removes objects, so it must not run for a stale
+        // list. Whether the server was rolled back is decided by a paginated list, which reports its version before its objects.
         if (this.#state.judgeList(resourceVersion) !== "take") throw new UselessWatch("the streamed list was stale");
         listing.finish(resourceVersion);
         this.#allow();
@@ -249,7 +250,7 @@ export class Reflector implements Service {
     return true;
   }
 
-  /** Watches until the server ends it; `take` says whether the list at its beginning is over. */
+  /** Passes each watch event to `take`, until the server ends the watch. `take` returns whether the initial list is complete. */
   async #follow(
     query: { readonly resourceVersion: string; readonly isInitialList: boolean; readonly signal: AbortSignal },
     take: (event: ObjectEvent) => boolean,
@@ -278,13 +279,13 @@ export class Reflector implements Service {
   }
 }
 
-/** Reads events with a limit on the silence between two. Its end does not depend on the stream's being able to end. */
+/** Reads watch events with an idle timeout. A timeout or an abort ends the read even if the underlying stream hangs. */
 class EventReader {
   readonly #events: ObjectEvents;
   readonly #iterator: AsyncIterator<ObjectEvent>;
   readonly #clock: Clock;
   readonly #signal: AbortSignal;
-  /** Fails the wait under way. */
+  /** Rejects the pending call of `next`. */
   #giveUp: (error: unknown) => void = () => {};
   readonly #abort = () => this.#giveUp(this.#signal.reason);
 

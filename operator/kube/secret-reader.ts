@@ -1,7 +1,7 @@
 /**
- * Users' Secrets: a cache of their metadata says when one changes, and only those that are asked for are read, once for
- * each version. So the operator holds the few that it needs, not all that the cluster has.
- * Without the right to watch Secrets nobody says when one changes: those that are asked for are read each 10 s at most.
+ * Reads users' Secrets on demand. A metadata-only cache shows when a Secret changes, and a requested Secret is fetched once per
+ * version. So the operator holds only the Secrets that it needs.
+ * Without permission to watch Secrets, changes are not reported, and a requested Secret is fetched again at most every 10 s.
  */
 
 import type { V1Secret } from "@kubernetes/client-node";
@@ -16,11 +16,14 @@ export type Secret = KubeObject & Pick<Wire<V1Secret>, "data" | "type">;
 
 export const SECRETS: Resource = { group: "", version: "v1", plural: "secrets", kind: "Secret", isNamespaced: true };
 
-/** Some for each of a thousand clusters; those read longest ago are forgotten, and read again when asked for. */
+/**
+ * Enough for a few Secrets in each of a thousand clusters. Beyond that, the oldest entry is dropped, and is fetched again on
+ * demand.
+ */
 export const MAX_SECRETS = 4096;
 
 export class SecretReader {
-  /** The metadata of all that are watched: reports changes to controllers. */
+  /** The metadata cache of all watched Secrets. Controllers subscribe to its changes. */
   readonly metadata: ObjectStore<KubeObject>;
   readonly #deps: { readonly client: KubeClient; readonly clock: Clock };
   readonly #read = new Map<string, { readonly secret: Secret; readonly readAtMs: number }>();
@@ -33,7 +36,7 @@ export class SecretReader {
     });
   }
 
-  /** The Secret, at least as new as its metadata here; undefined where there is none. Throws as the client does. */
+  /** Returns the Secret, at least as new as its cached metadata, or undefined if it does not exist. Throws the client's errors. */
   async read(namespace: string, name: string, options: CallOptions = {}): Promise<Secret | undefined> {
     const { client, clock } = this.#deps;
     const key = objectKey(namespace, name);

@@ -1,8 +1,11 @@
 /**
- * Writes the status of the objects that users own, by server-side apply on the status subresource.
- * Invariants: nothing is sent where the status says the same; transition times change with a condition's status only;
- * one object's status is written at most once a second, so that a controller that cannot make up its mind is harmless;
- * what was decided from an older version than the stored one is not written: another operator may have said more.
+ * Writes the status of users' custom resources, by server-side apply on the status subresource.
+ * Invariants:
+ * - An unchanged status is not sent.
+ * - A condition's transition time changes only on a transition (see core/status-change.ts).
+ * - An object's status is written at most once a second, so that a flapping controller is harmless.
+ * - A status that was computed from a stale resourceVersion is not written, because another operator may have written a newer
+ *   status.
  */
 
 import type { Clock } from "../../node/base/clock.ts";
@@ -15,9 +18,9 @@ import type { ObjectStore } from "./object-store.ts";
 
 export type StatusResult =
   | { readonly kind: "Unchanged" | "Written" }
-  /** Written less than a second ago: come again. */
+  /** The status was last written less than a second ago. Retry later. */
   | { readonly kind: "TooSoon"; readonly retryAfterMs: number }
-  /** Somebody changed the object meanwhile: come again, with what it is now. */
+  /** The object has changed since it was read. Retry with its current version. */
   | { readonly kind: "Overtaken"; readonly retryAfterMs: number };
 
 export interface StatusCall {
@@ -46,7 +49,10 @@ export class StatusWriter {
     this.#deps = deps;
   }
 
-  /** @param live as it was read from the cache; @param status all of it: what is left out is taken away. */
+  /**
+   * @param live the object as it was read from the cache.
+   * @param status the complete status. Omitted fields are removed.
+   */
   async write(live: ObjectWithStatus, status: ConditionedStatus, call: StatusCall): Promise<StatusResult> {
     const { clock, client, fence } = this.#deps;
     const next = withTransitionTimes(live.status, status, clock.wallMs());

@@ -1,6 +1,6 @@
 /**
- * The way to the API server as a port: one exchange, or one stream of a watch. Implementations keep connections open,
- * keep deadlines, retry what may be retried and count. They know nothing of kinds of objects.
+ * The interface for sending requests and opening watches on the API server. Implementations reuse connections, enforce deadlines,
+ * retry where that is safe, and record metrics. They know nothing about object kinds.
  */
 
 export type ApiVerb = "get" | "list" | "watch" | "create" | "update" | "patch" | "apply" | "delete";
@@ -14,11 +14,14 @@ export interface ApiRequest {
   readonly path: string;
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: string;
-  /** Carrying it out twice is the same as once: reads, and writes that say what shall be. */
+  /** Whether the request is idempotent, as reads and declarative writes are. */
   readonly isRepeatable: boolean;
-  /** A refusal is the answer to what was asked, and no server in trouble: it is asked again with a newer token only. */
+  /**
+   * If true, an error response is a real answer rather than a server failure, and is not retried.
+   * Only a 401 is retried, with a reloaded token.
+   */
   readonly isRefusalFinal?: boolean;
-  /** For each try; of a stream until its headers. */
+  /** The timeout of each attempt. For a stream, it covers only the wait for the response headers. */
   readonly timeoutMs: number;
   readonly signal?: AbortSignal;
 }
@@ -30,15 +33,15 @@ export interface ApiReply {
 
 /** The body of a watch as it arrives. Ends when the server ends it, throws when the connection breaks. */
 export interface ApiStream extends AsyncIterable<Uint8Array> {
-  /** Ends it from our side; idempotent. */
+  /** Closes the stream from the client's side. Idempotent. */
   close(): void;
 }
 
 export interface Transport {
-  /** @throws ApiError for an answer other than 2xx, OperatingError `ApiUnreachable` where there is none. */
+  /** @throws ApiError for a response other than 2xx, and OperatingError `ApiUnreachable` if there is no response. */
   send(request: ApiRequest): Promise<ApiReply>;
-  /** The same, for a reply that is read while it comes. Tried once: whoever watches has its own pace. */
+  /** Like `send`, but streams the response. It makes only one attempt, because a watcher has its own backoff. */
   open(request: ApiRequest): Promise<ApiStream>;
-  /** Ends all exchanges and connections. */
+  /** Aborts all requests in flight, and closes all connections. */
   close(): void;
 }

@@ -1,11 +1,11 @@
 /**
- * Kubernetes objects as they are on the wire, and the paths of the API: every path is built here.
- * Times are text (RFC 3339), never Date. Objects from the cache are shared: nobody changes them.
+ * Kubernetes objects in their JSON form, and the functions that build all API paths.
+ * Times are RFC 3339 strings, never Dates. Cached objects are shared, and must not be modified.
  */
 
 import type { V1ObjectMeta } from "@kubernetes/client-node";
 
-/** A type of client-node as JSON has it: its dates are text. */
+/** The JSON form of a type of `@kubernetes/client-node`: each Date becomes a string. */
 export type Wire<T> = T extends Date
   ? string
   : T extends readonly (infer U)[]
@@ -22,7 +22,7 @@ export interface KubeObject {
   readonly metadata: ObjectMeta;
 }
 
-/** A kind of object and where the API has it. */
+/** A Kubernetes resource type, with the fields from which its API path is built. */
 export interface Resource {
   /** Empty for the core group. */
   readonly group: string;
@@ -33,13 +33,13 @@ export interface Resource {
 }
 
 export interface ResourceScope {
-  /** Absent: all namespaces, or a resource that has none. */
+  /** Absent for all namespaces, or for a cluster-scoped resource. */
   readonly namespace?: string;
   readonly name?: string;
   readonly subresource?: "status" | "scale" | "eviction";
 }
 
-/** `/apis/apps/v1/namespaces/ns/statefulsets/name/status`. */
+/** Builds an API path, such as `/apis/apps/v1/namespaces/ns/statefulsets/name/status`. */
 export function pathOf(resource: Resource, scope: ResourceScope = {}): string {
   const root = resource.group === "" ? `/api/${resource.version}` : `/apis/${resource.group}/${resource.version}`;
   const namespace =
@@ -49,7 +49,7 @@ export function pathOf(resource: Resource, scope: ResourceScope = {}): string {
   return `${root}${namespace}/${resource.plural}${name}${subresource}`;
 }
 
-/** `apps/v1`, and `v1` for the core group: the `apiVersion` of its objects. */
+/** The `apiVersion` of a resource's objects, such as `apps/v1`, or `v1` for the core group. */
 export function apiVersionOf(resource: Resource): string {
   return resource.group === "" ? resource.version : `${resource.group}/${resource.version}`;
 }
@@ -75,18 +75,18 @@ export function controllerUidOf(object: KubeObject): string | undefined {
 }
 
 /**
- * Whether resource version `a` is older than `b`. They are whole decimal numbers that grow within a resource
- * (KEP-5504); a version that is no number is never older.
+ * Whether resource version `a` is older than `b`. Versions are decimal integers that increase within a resource (KEP-5504).
+ * Returns false if either is not a number.
  */
 export function isOlderVersion(a: string | undefined, b: string | undefined): boolean {
   if (!a || !b || !/^\d+$/.test(a) || !/^\d+$/.test(b)) return false;
   return a.length === b.length ? a < b : a.length < b.length;
 }
 
-/** Kept by nobody who reads the cache, and often larger than the rest. */
+/** No reader of the cache needs this annotation, and it is often larger than the rest of the object. */
 const LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration";
 
-/** The object without what only costs memory: managed fields and kubectl's copy of what it applied. */
+/** A copy of the object without `managedFields` and kubectl's last-applied annotation, to save memory. */
 export function trimObject<T extends KubeObject>(object: T): T {
   const { managedFields: _fields, ...metadata } = object.metadata;
   if (metadata.annotations?.[LAST_APPLIED] === undefined) return { ...object, metadata };

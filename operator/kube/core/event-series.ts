@@ -1,20 +1,20 @@
 /**
- * Which events are worth a write: the first of its kind at once, repetitions as one series that is reported less and less
- * often, and no more than a few new ones of each topic, which is an object and a reason.
- * Pure: time is an argument. Remembers a limited number of series and topics, the least recent go.
+ * Deduplicates and rate-limits Kubernetes Events. A new event is written at once. Its repetitions form a series, which is updated
+ * at growing intervals. New events are rate-limited for each topic, which is an object and a reason.
+ * Pure: time is an argument. The number of series and topics is limited, and the least recent ones are dropped.
  */
 
 export type EventVerdict =
   | { readonly kind: "create" }
-  /** The same was seen `count` times by now; `name` is what `created` gave. */
+  /** Update the existing Event, which has now occurred `count` times. `name` is the name that was passed to `created`. */
   | { readonly kind: "update"; readonly name: string; readonly count: number }
   | { readonly kind: "drop" };
 
-/** The same event after this long is a new one: events live about an hour. */
+/** An event that recurs after a gap this long starts a new series, because Events expire after about an hour. */
 const SERIES_MS = 30 * 60_000;
-/** A series is reported after a minute, then after twice as long each time. */
+/** A series is first updated after a minute, and the interval doubles after each update. */
 const FIRST_UPDATE_MS = 60_000;
-/** A burst for one topic; then one in this time. */
+/** A topic may have a burst of this many new events, and after that one per `REFILL_MS`. */
 export const BURST = 20;
 const REFILL_MS = 5 * 60_000;
 export const MAX_SERIES = 4096;
@@ -36,7 +36,11 @@ export class EventSeries {
   readonly #series = new Map<string, Series>();
   readonly #buckets = new Map<string, Bucket>();
 
-  /** @param topic what others like it are counted with; @param key all that makes it the same event. */
+  /**
+   * Decides whether an occurrence creates an Event, updates one, or is dropped.
+   * @param topic the rate limit that the event counts against.
+   * @param key the event's identity: occurrences with the same key form a series.
+   */
   judge(topic: string, key: string, nowMs: number): EventVerdict {
     const series = this.#series.get(key);
     if (series && nowMs - series.lastSeenMs < SERIES_MS) {
@@ -58,13 +62,13 @@ export class EventSeries {
     return { kind: "create" };
   }
 
-  /** The event was stored under this name. */
+  /** Records the name under which the series' Event was created. */
   created(key: string, name: string): void {
     const series = this.#series.get(key);
     if (series) series.name = name;
   }
 
-  /** It could not be stored, or is gone: the next one of its kind is a new one. */
+  /** Drops a series whose Event could not be created or was deleted, so that the next occurrence creates a new Event. */
   forget(key: string): void {
     this.#series.delete(key);
   }

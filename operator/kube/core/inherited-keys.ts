@@ -36,7 +36,7 @@ export function withInherited<T extends Metadata>(own: T, inherited: Metadata | 
 }
 
 /**
- * The patch that brings the inherited entries of a live object up to date, or undefined if they are.
+ * The patch that updates the inherited labels and annotations of a live object, or undefined if they are up to date.
  * @param own entries that the object gets in another way. Their keys are neither set nor removed.
  */
 export function planInheritedPatch(live: ObjectMeta, own: Metadata, inherited: Metadata): MetadataPatch | undefined {
@@ -52,7 +52,7 @@ export function planInheritedPatch(live: ObjectMeta, own: Metadata, inherited: M
   return Object.keys(patch).length > 0 ? patch : undefined;
 }
 
-/** An annotation that somebody has damaged lists nothing, and is then written again. */
+/** The keys listed in `pika.io/inherited-keys`. A malformed annotation counts as empty, and the patch then rewrites it. */
 function listedKeys({ annotations }: ObjectMeta, field: Field): string[] {
   const listed = parseJson(annotations?.[INHERITED_KEYS] ?? "{}");
   const keys = isFields(listed) ? listed[field] : undefined;

@@ -1,11 +1,14 @@
 /**
- * What we want of an object against what is there. An intent holds only the fields that we mean; it is satisfied where
- * each of them has its value in the live object, whatever else the object has: defaults of the API server, fields of
- * others. Quantities are compared by value, lists with keys by key, empty values match absent ones.
- * Pure. It knows the keys of lists by their field's name, and where that means several, by where it is; a list it does
- * not know must be equal in order and length: that is what the API server replaces as one value.
- * Selectors have no keys but ours: one more would select something else.
- * test/kube/operator/intents.test.ts compares it with the API server's own description.
+ * Compares an intent, the desired fields of an object, with the live object. Pure.
+ *
+ * - The intent is satisfied if each of its fields has the same value in the live object.
+ *   Extra live fields, such as server defaults and other writers' fields, are ignored.
+ * - Quantities are compared by value, and an empty value matches an absent field.
+ * - The elements of a keyed list are matched by key. Such a list is recognized by its field name, or by its path if the name is
+ *   ambiguous. Any other list is atomic for the API server, and must match in order and length.
+ * - A selector may have no extra keys, because it would then select other objects.
+ *
+ * test/kube/operator/intents.test.ts checks these rules against the API server's own schema.
  */
 
 import { isSameQuantity } from "./quantity.ts";
@@ -29,13 +32,13 @@ const LIST_KEYS: Readonly<Record<string, readonly string[]>> = {
   conditions: ["type"],
   topologySpreadConstraints: ["topologyKey", "whenUnsatisfiable"],
 };
-/** These apply to a pod. A ServiceAccount's pull secrets are one atomic value. */
+/** The keys of a pod's `imagePullSecrets`. In a ServiceAccount, that list is atomic. */
 const PULL_SECRET_KEYS = ["name"];
 const CONTAINER_PORT_KEYS = ["containerPort", "protocol"];
 const SERVICE_PORT_KEYS = ["port", "protocol"];
 /** A port without protocol is a TCP port. */
 const KEY_DEFAULTS: Readonly<Record<string, unknown>> = { protocol: "TCP" };
-/** Maps, and what has them, that the API server replaces as one value. */
+/** The selector fields, which the API server replaces atomically. */
 const SELECTORS: ReadonlySet<string> = new Set([
   "selector",
   "podSelector",
@@ -44,15 +47,15 @@ const SELECTORS: ReadonlySet<string> = new Set([
   "nodeSelector",
   "matchLabels",
 ]);
-/** Maps whose values are quantities, and fields that are one. */
+/** Maps whose values are quantities. `QUANTITY_FIELDS` has the fields that hold a single quantity. */
 const QUANTITY_MAPS = new Set(["limits", "requests", "capacity", "hard", "overhead"]);
 const QUANTITY_FIELDS = new Set(["sizeLimit", "storage", "divisor"]);
-/** Items of lists have no kind; it is given by where they were read. */
+/** The items of a list response lack these fields, which the request's path implies. */
 const NOT_COMPARED = new Set(["apiVersion", "kind"]);
 
 type Fields = Readonly<Record<string, unknown>>;
 
-/** The path of the first field of the intent that the live object has otherwise; undefined where it is satisfied. */
+/** The path of the first field of the intent that differs in the live object; undefined if all fields match. */
 export function findDifference(intent: object, live: object): string | undefined {
   for (const [name, value] of Object.entries(intent)) {
     if (NOT_COMPARED.has(name)) continue;
@@ -107,11 +110,11 @@ function keysOf(path: readonly string[]): readonly string[] | undefined {
   const field = path.at(-1) ?? "";
   if (field === "imagePullSecrets") return path.length > 1 ? PULL_SECRET_KEYS : undefined;
   if (field === "ports") return portKeysOf(path.at(-3));
-  // A field may have the name of what every object has: `valueOf`.
+  // `hasOwn`, because a field may be named like a member of Object.prototype, such as `valueOf`.
   return Object.hasOwn(LIST_KEYS, field) ? LIST_KEYS[field] : undefined;
 }
 
-/** @param list whose elements have ports; undefined for a Service, which has them in its spec. */
+/** The keys of a `ports` list. @param list the enclosing list, such as `containers`; undefined for a Service's `spec.ports`. */
 function portKeysOf(list: string | undefined): readonly string[] | undefined {
   if (list === undefined) return SERVICE_PORT_KEYS;
   // The ports of a NetworkPolicy's rule are one atomic value, so a port that somebody added is closed again.
@@ -127,13 +130,13 @@ function isQuantity(path: readonly string[]): boolean {
   return QUANTITY_MAPS.has(path.at(-2) ?? "") || QUANTITY_FIELDS.has(path.at(-1) ?? "");
 }
 
-/** What the API server leaves out of its answers. */
+/** Whether this is a zero value, which the API server omits from its responses. */
 function isEmpty(value: unknown): boolean {
   if (value === "" || value === 0 || value === false) return true;
   return typeof value === "object" && value !== null && Object.values(value).every((inner) => inner === undefined);
 }
 
-/** JSON with the fields in the order of their names and without undefined ones: equal for equal values. */
+/** JSON with sorted keys and without undefined fields, so that equal values give equal text. */
 export function canonicalJson(value: unknown): string {
   if (Array.isArray(value)) return `[${value.map((item) => canonicalJson(item ?? null)).join(",")}]`;
   if (typeof value !== "object" || value === null) return JSON.stringify(value ?? null);

@@ -1,7 +1,7 @@
 /**
- * Whose Lease it is, by what was seen of it and when. A holder counts as gone only when its record did not change for
- * the record's own duration on this process's monotonic clock: clocks of different machines are never compared.
- * Source: the Lease of coordination.k8s.io/v1. Pure.
+ * Tracks who holds a Lease (coordination.k8s.io/v1), and decides when this process may take it. Pure.
+ * A Lease counts as expired only after it has been seen unchanged for its whole duration, on this process's monotonic clock.
+ * Clocks of different machines are never compared.
  */
 
 import type { V1Lease } from "@kubernetes/client-node";
@@ -14,7 +14,7 @@ export interface LeaseOptions {
   readonly identity: string;
   readonly namespace: string;
   readonly name: string;
-  /** How long others wait after the last renewal that they saw. */
+  /** How long other candidates wait, after the last renewal that they saw, before they take the Lease. */
   readonly durationMs: number;
 }
 
@@ -24,7 +24,7 @@ export class LeaseRecord {
   readonly #identity: string;
   #lease: Lease | undefined;
   #changedAtMs = 0;
-  /** For how long the last holder seen may act, after the last change seen. */
+  /** How long after `#changedAtMs` the last observed holder may still act. 0 if the Lease is free or ours. */
   #holdMs = 0;
 
   constructor(identity: string) {
@@ -35,7 +35,7 @@ export class LeaseRecord {
     return this.#lease;
   }
 
-  /** @param lease as the server has it; undefined: there is none. */
+  /** @param lease the Lease as the API server returned it, or undefined if it does not exist. */
   observe(lease: Lease | undefined, nowMs: number): void {
     const isSame =
       lease?.metadata.uid === this.#lease?.metadata.uid &&
@@ -49,13 +49,16 @@ export class LeaseRecord {
 
   step(nowMs: number): LeaseStep {
     if (this.#lease?.spec?.holderIdentity === this.#identity) return "renew";
-    // A Lease that was deleted ends nobody's hold on it either.
+    // Even if the Lease was deleted, wait for its duration, because its last holder may still be acting.
     if (this.#holdMs === 0 || nowMs - this.#changedAtMs > this.#holdMs) return this.#lease ? "take" : "create";
     return "wait";
   }
 }
 
-/** The Lease to create, or to put in the place of `current` (which its version guards). */
+/**
+ * The Lease to create, or to replace `current` with. It keeps the resourceVersion of `current`, so a concurrent change fails the
+ * update.
+ */
 export function leaseToWrite(
   current: Lease | undefined,
   options: LeaseOptions,
@@ -71,7 +74,7 @@ export function leaseToWrite(
     metadata: current?.metadata ?? { name: options.name, namespace: options.namespace },
     spec: {
       holderIdentity: now.isHeld ? options.identity : "",
-      // Let go of: whoever waits takes it at once. The API wants a positive number.
+      // A released Lease can be taken at once. Its duration is 1 because the API requires a positive number.
       leaseDurationSeconds: now.isHeld ? Math.ceil(options.durationMs / 1000) : 1,
       acquireTime: (isOurs ? current?.spec?.acquireTime : undefined) ?? time,
       renewTime: time,
@@ -80,7 +83,7 @@ export function leaseToWrite(
   };
 }
 
-/** `2026-01-02T03:04:05.678000Z`: the API's MicroTime. */
+/** Formats a time as the API's MicroTime, such as `2026-01-02T03:04:05.678000Z`. */
 export function microTime(wallMs: number): string {
   return new Date(wallMs).toISOString().replace("Z", "000Z");
 }

@@ -1,11 +1,11 @@
 /**
- * Cuts a stream of bytes into lines, as a watch's events come: one JSON document a line.
- * Pure. A line above the limit is refused: no object that the API server stores is near it.
+ * Splits the byte stream of a watch into lines. Each line is one event in JSON. Pure.
+ * A line above `MAX_LINE_BYTES` is refused. No object that the API server stores comes near that size.
  */
 
 import { OperatingError } from "../../../node/base/errors.ts";
 
-/** etcd refuses objects above 1.5 MiB; in JSON with an old and a new form they stay far below this. */
+/** etcd refuses objects above 1.5 MiB. Even the old and the new version of an object together, as JSON, stay far below this limit. */
 export const MAX_LINE_BYTES = 16 * 1024 * 1024;
 const NEWLINE = 10;
 
@@ -13,7 +13,7 @@ export class LineSplitter {
   #parts: Uint8Array[] = [];
   #sizeBytes = 0;
 
-  /** The lines that `chunk` completes, without their ends; empty ones are left out. @throws OperatingError `LineTooLong` */
+  /** Returns the non-empty lines that `chunk` completes, without line endings. @throws OperatingError `LineTooLong` */
   push(chunk: Uint8Array): string[] {
     const lines: string[] = [];
     let start = 0;

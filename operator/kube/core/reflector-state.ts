@@ -1,8 +1,10 @@
 /**
- * What a reflector does next, decided from what it met: list everything, or watch from where it was.
- * Invariants: it lists only where it must (at the start, when its version is gone, and now and then to be sure), and
- * lists that follow each other are spaced further and further; it never gives up; it never goes back to an older
- * version, unless the server keeps saying so.
+ * Decides a reflector's next step from the results so far: list all objects, or resume the watch.
+ * Invariants:
+ * - The reflector lists only at startup, when its resourceVersion has expired, and periodically as a safeguard.
+ * - Consecutive lists back off, but the reflector never gives up.
+ * - The reflector accepts an older resourceVersion only if the server returns one repeatedly.
+ *
  * Pure: time and random numbers are arguments.
  */
 
@@ -10,36 +12,39 @@ import { backoffMs } from "../../../node/base/backoff.ts";
 import { isOlderVersion } from "./api-object.ts";
 
 export type ReflectorStep =
-  /** All objects in the stream, then their events. */
+  /** A watch that first streams all existing objects, and then their changes. */
   | { readonly kind: "streamList"; readonly delayMs: number }
-  /** Pages of a list, or all at once; the next step watches from its version. */
+  /** A list request, paginated or not. The next step watches from the list's resourceVersion. */
   | { readonly kind: "list"; readonly isPaged: boolean; readonly delayMs: number }
   | { readonly kind: "watch"; readonly resourceVersion: string; readonly delayMs: number };
 
 export interface ReflectorFailure {
-  /** The status of the API server's answer, or of an ERROR event; 0 where there was none. */
+  /** The HTTP status of the response, or the code of an ERROR event; 0 if there was no response. */
   readonly status: number;
   readonly retryAfterMs: number | undefined;
 }
 
-/** The first failure is often over at once; a server in trouble is asked twice a minute. */
+/** The first retry is quick, since many failures are brief. A server that keeps failing is retried twice a minute. */
 const BACKOFF = { initialMs: 500, maxMs: 30_000 };
-/** Lists cost the server most. */
+/** Consecutive lists have a longer backoff, because they are the most expensive requests for the server. */
 const LIST_BACKOFF = { initialMs: 1_000, maxMs: 60_000 };
-/** A watch that lasted this long was a good one: the next list need not wait. */
+/** A watch that lasts this long counts as healthy, and resets the backoff. */
 export const HEALTHY_WATCH_MS = 60_000;
-/** A watch that ends sooner is a failure, even if the server ended it politely. */
+/** A watch that lasts less than this counts as a failure, even if the server closed it cleanly. */
 const MIN_WATCH_MS = 1_000;
-/** All is listed again after this, when a watch ends anyway: nothing is wrong for longer, even if an event was lost. */
+/** After this time, the next clean end of a watch triggers a full list. This limits how long a lost event leaves the cache wrong. */
 export const RELIST_MS = 30 * 60_000;
-/** So many lists in a row that are older than what was seen, and the server is believed (it was restored). */
+/** After this many consecutive lists that are older than the cache, we assume that the server was restored, and accept its list. */
 export const MAX_STALE_LISTS = 5;
 /**
- * So many refusals for want of rights in a row, and they are believed: an API server that has just started knows no roles
- * for a moment.
+ * A resource counts as forbidden (403) or missing (404) only after this many such responses in a row.
+ * An API server that has just started briefly knows no RBAC roles.
  */
 const MAX_REFUSALS = 3;
-/** So many watches in a row that time out waiting for our version, and the server does not have it. */
+/**
+ * After this many consecutive watches time out (504) waiting for our resourceVersion, we assume that the server lacks it, and
+ * list again.
+ */
 const MAX_FUTURE_WATCHES = 3;
 
 export class ReflectorState {
@@ -62,17 +67,20 @@ export class ReflectorState {
     return this.#resourceVersion;
   }
 
-  /** Whether we have no right to read this, as far as is known. */
+  /** Whether the server has repeatedly denied permission to list or watch the resource. */
   get isForbidden(): boolean {
     return this.#refusals >= MAX_REFUSALS;
   }
 
-  /** Whether the server has no such resource, as far as is known. */
+  /** Whether the server has repeatedly answered that the resource does not exist. */
   get isUndefined(): boolean {
     return this.#misses >= MAX_REFUSALS;
   }
 
-  /** Whether all must be listed. Once that is done the rest of a streamed list is a watch like any other. */
+  /**
+   * Whether a full list is needed. False once a streamed list has delivered its initial objects, and continues as an ordinary
+   * watch.
+   */
   get isListDue(): boolean {
     return this.#isListDue;
   }
@@ -92,8 +100,8 @@ export class ReflectorState {
   }
 
   /**
-   * Whether a list of this version is taken. One that is older than what was seen comes from a server that lags; it is
-   * refused, some times: then "rollback", since the server will never know what we know.
+   * Decides whether to accept a list with this resourceVersion. A list that is older than the cache usually comes from a lagging
+   * server, and is refused. After `MAX_STALE_LISTS` refusals the result is "rollback", since the server will never catch up.
    */
   judgeList(resourceVersion: string): "take" | "refuse" | "rollback" {
     if (!isOlderVersion(resourceVersion, this.#resourceVersion)) return "take";
@@ -101,7 +109,7 @@ export class ReflectorState {
     return this.#staleLists > MAX_STALE_LISTS ? "rollback" : "refuse";
   }
 
-  /** A list was taken in. */
+  /** Records that a complete list has been stored in the cache. */
   listed(resourceVersion: string, nowMs: number): void {
     this.#resourceVersion = resourceVersion;
     this.#isListDue = false;
@@ -120,7 +128,7 @@ export class ReflectorState {
     this.#futureWatches = 0;
   }
 
-  /** An event or a bookmark came. */
+  /** Records the resourceVersion of a watch event or a bookmark. */
   progressed(resourceVersion: string | undefined, nowMs: number): void {
     if (isOlderVersion(this.#resourceVersion || "0", resourceVersion)) this.#resourceVersion = resourceVersion ?? "";
     this.#healed(nowMs);
@@ -134,20 +142,20 @@ export class ReflectorState {
     else this.#failures = 0;
   }
 
-  /** A watch went silent: the link is taken for dead, the version is still good. */
+  /** Records that a watch went silent. The connection is assumed dead, but the resourceVersion is still valid. */
   watchSilent(nowMs: number): void {
     this.#healed(nowMs);
     this.#failures++;
     this.#isPolite = false;
   }
 
-  /** The server does not stream lists, or not in time: it is not asked to again. */
+  /** Switches to ordinary lists for good, because the server refused a streamed list or did not deliver it in time. */
   streamRefused(): void {
     this.#canStream = false;
     this.#listsInRow = Math.max(0, this.#listsInRow - 1);
   }
 
-  /** A step failed. */
+  /** Records that the step `during` failed. */
   failed(failure: ReflectorFailure, during: ReflectorStep): void {
     this.#isPolite = false;
     this.#retryAfterMs = failure.retryAfterMs ?? 0;
@@ -164,7 +172,8 @@ export class ReflectorState {
     if (failure.status === 403) this.#refusals++;
     if (failure.status === 404) this.#refusals = 0;
     this.#misses = failure.status === 404 ? this.#misses + 1 : 0;
-    // Nothing was listed: it cost the server next to nothing. Rights and definitions come from people, who wait.
+    // A 403 or 404 does not add to the list backoff. It costs the server little, and a user who adds the role or the CRD is
+    // waiting for the retry.
     const isCheap = failure.status === 403 || failure.status === 404;
     if (isCheap && during.kind !== "watch") this.#listsInRow = Math.max(0, this.#listsInRow - 1);
     if (during.kind === "watch" && failure.status === 504 && ++this.#futureWatches >= MAX_FUTURE_WATCHES) {
@@ -181,8 +190,10 @@ export class ReflectorState {
 }
 
 /**
- * Not about the request itself: no rights now, no such resource yet, too much load. A server over an old etcd says 500
- * in the stream ("the required storage feature RequestWatchProgress is disabled"), so that one is about it.
+ * Whether a status is transient, rather than a rejection of the request itself: missing permission, a missing resource, or
+ * overload.
+ * 500 is not transient here: a server with an old etcd uses it to reject a streamed list ("the required storage feature
+ * RequestWatchProgress is disabled").
  */
 function isPassing(status: number): boolean {
   return [401, 403, 404, 429, 502, 503, 504].includes(status);

@@ -1,36 +1,39 @@
 /**
- * When a request is sent again. A refusal (429, or 5xx with Retry-After) was not carried out and may be sent again
- * whatever it was; a request without an answer only if doing it twice does no harm. Each try again takes from a budget
- * shared by all requests, so that a server that is down is not asked many times more often than one that is up.
+ * Decides when a request to the API server is retried. A rejected request (429, or 5xx with Retry-After) was not executed, so it
+ * is always safe to retry. A request that got no response is retried only if repeating it is harmless.
+ * All retries share one budget, so that they do not multiply the load on a server that is down.
  * Pure: time and the random number are arguments.
  */
 
 import { backoffMs } from "../../../node/base/backoff.ts";
 
 export type RequestOutcome =
-  /** An answer; the token was refused (401) counts once. */
+  /** The server responded. A rejected token (401) is retried only once. */
   | { readonly kind: "answered"; readonly status: number; readonly retryAfterMs: number | undefined }
-  /** No answer. Not sent: no connection was made, or the kept one was closed before anything was read from it. */
+  /**
+   * There was no response. `wasSent` is false if the request cannot have reached the server, because no connection was
+   * established.
+   */
   | { readonly kind: "unanswered"; readonly wasSent: boolean };
 
-/** Tries of one request, the first included. The callers' own loops (queue, reflector) go on from there. */
+/** The maximum number of attempts of a request, including the first. Further retries are up to the work queue or the reflector. */
 export const MAX_TRIES = 4;
 const BACKOFF = { initialMs: 100, maxMs: 5_000 };
-/** A server that asks for a longer pause is left alone: the caller's queue waits, not the caller. */
+/** A request with a longer Retry-After fails instead, so that the wait happens in the work queue and does not block the caller. */
 export const MAX_PAUSE_MS = 5_000;
-/** A burst of failures is tried again at once; then one of ten requests is. */
+/** The budget allows a burst of this many retries, and after that one retry per ten requests. */
 export const BUDGET_BURST = 20;
 const BUDGET_PER_REQUEST = 0.1;
 
 export class RetryBudget {
   #tokens = BUDGET_BURST;
 
-  /** Each request pays in. */
+  /** Adds a fraction of a retry to the budget. Called once for each request. */
   deposit(): void {
     this.#tokens = Math.min(BUDGET_BURST, this.#tokens + BUDGET_PER_REQUEST);
   }
 
-  /** Takes one try; false where there is none left. */
+  /** Takes one retry from the budget. Returns false if the budget is used up. */
   withdraw(): boolean {
     if (this.#tokens < 1) return false;
     this.#tokens--;
@@ -39,9 +42,9 @@ export class RetryBudget {
 }
 
 /**
- * How long to wait before the same request is sent again, ms; undefined: not at all.
- * @param options.tries how often it was sent, at least 1.
- * @param options.isRepeatable carrying it out twice is the same as once.
+ * The delay in ms before a request is retried, or undefined if it must not be retried.
+ * @param options.tries the number of attempts so far, at least 1.
+ * @param options.isRepeatable whether the request is idempotent.
  * @param options.random in [0, 1).
  */
 export function retryDelayMs(

@@ -1,5 +1,5 @@
 /**
- * Whether a status says something new, and the transition times of its conditions.
+ * Decides whether a status has changed, and computes the transition times of its conditions.
  * Source: Kubernetes API conventions, "Typical status properties". Pure.
  */
 
@@ -11,7 +11,10 @@ export interface Condition {
   readonly reason: string;
   readonly message: string;
   readonly observedGeneration?: number;
-  /** RFC 3339, whole seconds: when `status` last changed, and of those that begin anew with each generation that too. */
+  /**
+   * When `status` last changed, in RFC 3339 with whole seconds. For the types in `OF_ONE_GENERATION`, a new generation also
+   * resets it.
+   */
   readonly lastTransitionTime?: string;
 }
 
@@ -20,15 +23,18 @@ export interface ConditionedStatus {
 }
 
 /**
- * Waiting for one generation is not waiting for the next, though the word stays: their time is what a deadline runs from
- * (so begins the Progressing of a Deployment anew with each template).
+ * The condition types whose transition time is reset by each new generation, even if their status stays the same.
+ * The progress deadline runs from that time. A Deployment's Progressing condition likewise restarts with each new template.
  */
 const OF_ONE_GENERATION: ReadonlySet<string> = new Set(["Reconciling"]);
 
-/** These waits have no deadline, so their time does not count against what is awaited next. */
+/**
+ * The reasons for waits that have no deadline. When such a wait ends, the transition time is reset, so that the next step gets
+ * the full deadline.
+ */
 const UNTIMED_REASONS: ReadonlySet<string> = new Set(["WaitingForFeatureLevel", "ConvertingEngine"]);
 
-/** `next` with its conditions in the order of their types, each with the time since which it has its status. */
+/** Returns `next` with its conditions sorted by type, and with `lastTransitionTime` set on each. */
 export function withTransitionTimes<S extends ConditionedStatus>(
   previous: ConditionedStatus | undefined,
   next: S,
@@ -52,7 +58,10 @@ function isStill(before: Condition, { type, status, reason, observedGeneration }
   return before.status === status && !isOfAnother;
 }
 
-/** Whether both say the same: absent is null, and the order of conditions and the ids in quoted errors mean nothing. */
+/**
+ * Whether two statuses are equivalent. An absent field equals null.
+ * The order of conditions and the ids in quoted errors are ignored.
+ */
 export function isSameStatus(a: ConditionedStatus | undefined, b: ConditionedStatus | undefined): boolean {
   return canonicalJson(comparable(a ?? {})) === canonicalJson(comparable(b ?? {}));
 }
@@ -72,7 +81,7 @@ const QUOTING_REASONS = new Set(["EvictionBlocked", "Failed", "Forbidden", "Inva
 /** A UUID, a time of day, or a word of five or more characters with a digit, such as a request id or a port. */
 const PASSING_WORDS = /[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}|\d\d:\d\d:\d\d(\.\d+)?|\b(?=[a-z]*\d)[a-z\d]{5,}/gi;
 
-/** An error that differs only in such words is the same one, or each attempt would write the status. */
+/** Masks the ids and times in a quoted error. Otherwise each retry would have a new message, and would write the status. */
 function withoutIds(condition: Condition): Condition {
   if (!QUOTING_REASONS.has(condition.reason)) return condition;
   return { ...condition, message: condition.message.replaceAll(PASSING_WORDS, "#") };
