@@ -1,5 +1,6 @@
 /**
- * What controllers do, under the names that controller-runtime and client-go have, so that dashboards fit.
+ * Metrics of controllers and work queues. They use the names of controller-runtime and client-go, so that existing dashboards
+ * work.
  */
 
 import type { Metrics } from "../../node/base/metrics.ts";

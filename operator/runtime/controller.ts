@@ -1,8 +1,10 @@
 /**
  * Runs a reconciler over the keys of one kind of object.
- * Invariants: never two at once for one key, no more than `concurrency` at all; it works only while it is active, which
- * is while this operator leads and its caches have synced; a reconcile has a deadline; one that fails comes again, later
- * each time; everything is looked at again now and then, spread over time.
+ * Invariants:
+ * - A key is never reconciled twice at once, and at most `concurrency` reconciles run in total.
+ * - The controller works only while it is active: this operator leads, and its caches have synced.
+ * - Each reconcile has a deadline, and a failed key is requeued with backoff.
+ * - All keys are resynced periodically, with jitter.
  */
 
 import { type Clock, every, type Timer } from "../../node/base/clock.ts";
@@ -14,23 +16,23 @@ import type { ControllerMetrics } from "./controller-metrics.ts";
 import { type Priority, WorkQueue } from "./core/work-queue.ts";
 
 export interface ReconcileResult {
-  /** Come again after this, ms; absent: when something changes. */
+  /** Reconcile the key again after this delay. If absent, the key waits for the next change. */
   readonly requeueAfterMs?: number;
 }
 
-/** Brings what is closer to what shall be, for one object; may be called at any time and again. */
+/** Moves one object's actual state towards its desired state. It may be called at any time, and repeatedly. */
 export interface Reconciler {
-  /** @param key `namespace/name`. A failure is thrown, and the key comes again with backoff. */
+  /** Throws on failure, and the key is then requeued with backoff. @param key `namespace/name`. */
   reconcile(key: string, signal: AbortSignal): Promise<ReconcileResult>;
 }
 
 export interface ControllerOptions {
-  /** For logs and metrics: `pikacluster`. */
+  /** The controller's name in logs and metrics, such as `pikacluster`. */
   readonly name: string;
   readonly concurrency: number;
-  /** A reconcile waits for nothing, so a minute means that something hangs. */
+  /** The deadline of one reconcile. Defaults to a minute: a reconcile never waits for a change, so one that takes longer is hung. */
   readonly timeoutMs?: number;
-  /** All keys are looked at again after this; 10 min when absent. */
+  /** The interval at which all keys are reconciled again. Defaults to 10 minutes. */
   readonly resyncMs?: number;
 }
 
@@ -48,7 +50,10 @@ export interface ControllerDeps {
 
 const TIMEOUT_MS = 60_000;
 const RESYNC_MS = 10 * 60_000;
-/** A failure is often a conflict that the next event explains; one that stays is looked at every five minutes. */
+/**
+ * The first retry is quick, because a failure is often a conflict that the next watch event resolves.
+ * A persistent failure is retried every five minutes.
+ */
 const BACKOFF = { initialMs: 100, maxMs: 5 * 60_000 };
 
 export class Controller implements Service {
@@ -71,7 +76,7 @@ export class Controller implements Service {
     return this.#isActive;
   }
 
-  /** Wants the key looked at. While it is not active edits of what is there are kept alone: the start looks at everything. */
+  /** Enqueues a key. An inactive controller keeps only edits of existing objects, because `start` enqueues all keys anyway. */
   add(key: string, priority: Priority): void {
     if (!this.#isActive && !this.#deps.has(key)) this.#queue.drop(key);
     else if (this.#isActive || priority === "edit") this.#take(key, priority);
@@ -83,7 +88,7 @@ export class Controller implements Service {
     this.#pump();
   }
 
-  /** Begins to work: on everything, since what happened before is unknown. */
+  /** Activates the controller and enqueues all keys, since changes may have been missed while it was inactive. */
   async start(): Promise<void> {
     if (this.#isActive) return;
     this.#isActive = true;
@@ -93,7 +98,7 @@ export class Controller implements Service {
     this.#pump();
   }
 
-  /** Takes nothing more, cancels what is under way, and waits for it. */
+  /** Stops taking keys, aborts the reconciles in flight, and waits for them to end. */
   async stop(): Promise<void> {
     this.#isActive = false;
     this.#wakeUp?.cancel();

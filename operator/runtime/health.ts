@@ -1,26 +1,30 @@
 /**
- * Whether this operator is alive and ready, from what its parts report.
- * Alive: no reflector hangs, and the event loop turns: what is asked here is answered by the loop that does all the work, so
- * one that stands still answers no probe. An API server that is down or refuses is no reason for a restart: each attempt counts as progress.
- * Ready: every cache has synced, or has been found to be forbidden, and it isn't stopping. What is forbidden is said
- * where it is needed; but without any of the resources that all begins with there is nothing to be ready for.
+ * The operator's liveness and readiness checks.
+ *
+ * - Live: no reflector hangs. The probe is served by the main event loop, so a blocked loop fails it too.
+ *   An API server that is down or refuses requests is no reason for a restart, so each attempt counts as progress.
+ * - Ready: every cache has synced or is known to be forbidden, and the operator is not stopping. A forbidden cache is reported by
+ *   the controller that needs it. It fails readiness only if all essential caches are forbidden.
  */
 
 export interface WatchedCache {
   readonly name: string;
   readonly isSettled: boolean;
   readonly isForbidden: boolean;
-  /** Whether it watches the resource that everything else depends on. */
+  /** Whether this cache holds the resource without which the operator can do nothing. */
   readonly isEssential: boolean;
-  /** On the monotonic clock. */
+  /** When the cache's reflector last made progress, on the monotonic clock. */
   readonly lastStepMs: number;
   readonly lastError: string | undefined;
 }
 
-/** Bookmarks come each minute, a silent watch ends after 2.5, waits last one, a request one: beyond all of it. */
+/**
+ * A reflector without progress for this long is hung. Normal pauses are far shorter: a minute each for a bookmark, a backoff and
+ * a request, and 2.5 minutes for a silent watch.
+ */
 export const HANG_MS = 10 * 60_000;
 
-/** What hangs; empty where it is alive. */
+/** One message for each hung watch; empty if the operator is live. */
 export function findHanging(caches: readonly WatchedCache[], nowMs: number): readonly string[] {
   return caches
     .filter(({ lastStepMs }) => nowMs - lastStepMs > HANG_MS)
@@ -30,7 +34,7 @@ export function findHanging(caches: readonly WatchedCache[], nowMs: number): rea
     );
 }
 
-/** What is waited for; empty where it is ready. */
+/** One message for each cache that blocks readiness; empty if the operator is ready. */
 export function findUnready(caches: readonly WatchedCache[]): readonly string[] {
   const unlisted = caches
     .filter(({ isSettled }) => !isSettled)

@@ -1,8 +1,11 @@
 /**
- * What controllers stand on, put together: connections, caches, writers, the Lease, health.
- * Invariants: caches run from the start, also while another operator leads; controllers work only while this one leads
- * and every cache has synced or is forbidden; at the stop controllers end first, then the Lease is let go.
- * The Lease has connections of its own, so that it never waits behind a list.
+ * Assembles the infrastructure of the controllers: API connections, caches, writers, the Lease and health checks.
+ * Invariants:
+ * - Caches run from the start, even while another operator leads.
+ * - Controllers run only while this operator leads, and every cache has synced or is forbidden.
+ * - On shutdown, the controllers stop before the Lease is released.
+ *
+ * The Lease has its own connection, so that a renewal never queues behind a list.
  */
 
 import { type Clock, delay } from "../../node/base/clock.ts";
@@ -36,10 +39,10 @@ export interface OperatorRuntimeOptions {
   /** Unique to this process: the pod's name and random text. */
   readonly identity: string;
   readonly programVersion: string;
-  /** Where the Lease is. */
+  /** The namespace of the Lease. */
   readonly namespace: string;
   readonly leaseName: string;
-  /** HTTP for probes and metrics. */
+  /** The listen address of the HTTP server for probes and metrics. */
   readonly host: string;
   readonly port: number;
 }
@@ -51,23 +54,26 @@ export interface OperatorRuntimeDeps {
   readonly random: () => number;
   readonly logger: Logger;
   readonly metrics: Metrics;
-  /** Puts something between the runtime and the way to the API server; absent: nothing. For each of its connections. */
+  /** If set, wraps each of the runtime's transports, to intercept its requests to the API server. */
   readonly wrapTransport?: (transport: Transport) => Transport;
 }
 
-/** The names under which others own what we write. */
+/** The field manager names under which the operator's writes appear in `managedFields`. */
 const FIELD_MANAGER = "pika-operator";
 const STATUS_FIELD_MANAGER = "pika-operator-status";
 const HASH_ANNOTATION = "pika.io/intent-hash";
-/** Exchanges at once: what a controller with ten workers uses, and far from what an API server minds. */
+/** The maximum number of concurrent requests: enough for a controller with ten workers, and light for an API server. */
 const MAX_CONNECTIONS = 16;
-/** As the controllers of Kubernetes itself: another operator acts after 15 s of silence, we stop after 10. */
+/**
+ * The same timing as Kubernetes' own controllers. Without a renewal, the leader stops after 10 s, and another operator takes over
+ * after 15 s.
+ */
 const LEASE = { durationMs: 15_000, renewDeadlineMs: 10_000, retryMs: 2_000 };
-/** Pending events are sent at the stop, unless the API server is away. */
+/** How long a shutdown waits for pending Events to be sent, in case the API server is down. */
 const EVENTS_FLUSH_MS = 3_000;
 
 export interface CacheSelection extends Selection {
-  /** All begins with this resource: where none of it may be read, the operator is not ready. */
+  /** Whether all work depends on this resource. The operator is not ready if all of its essential caches are forbidden. */
   readonly isEssential?: boolean;
   /** Controllers start even if its CustomResourceDefinition is missing. */
   readonly isOptional?: boolean;
@@ -75,7 +81,7 @@ export interface CacheSelection extends Selection {
 
 export class OperatorRuntime implements Service {
   readonly client: KubeClient;
-  /** Reads by name, also what may not be listed. */
+  /** Reads objects by name, even of resources that the operator may not list. */
   readonly reader: ObjectReader;
   readonly children: ChildWriter;
   readonly status: StatusWriter;
@@ -92,7 +98,7 @@ export class OperatorRuntime implements Service {
   readonly #http: AdminHttp;
   #isLeading = false;
   #isStopping = false;
-  /** Starts and stops of controllers, one after another. */
+  /** Serializes the starts and stops of the controllers. */
   readonly #switches = new SerialQueue();
 
   constructor(options: OperatorRuntimeOptions, deps: OperatorRuntimeDeps) {
@@ -133,7 +139,7 @@ export class OperatorRuntime implements Service {
     });
   }
 
-  /** Whether this operator acts. */
+  /** Whether this operator holds a fresh Lease. */
   get isLeading(): boolean {
     return this.#elector.isFresh;
   }
@@ -156,11 +162,12 @@ export class OperatorRuntime implements Service {
     return [...findUnready(this.#watched()), ...(forbidden === undefined ? [] : [`the Lease: ${forbidden}`])];
   }
 
-  /** Keeps what is selected in a cache, from `start` on. */
+  /** Creates a cache of the selected objects, which is kept in sync from `start` on. */
   cache<T extends KubeObject>(selection: CacheSelection, options: ObjectStoreOptions<T> = {}): ObjectStore<T> {
     const store = new ObjectStore<T>(options);
     const source = new ApiObjectSource(selection, this.client);
-    // A reflector puts in what the API server says is of this resource: the one place where its type is believed.
+    // The reflector stores the API server's objects without validation.
+    // This cast is the only place that trusts them to be of type `T`.
     const untyped = store as unknown as ObjectStore<KubeObject>;
     const { resource, namespace, isMetadataOnly } = selection;
     const name = isMetadataOnly ? `${resource.plural}-metadata` : resource.plural;
@@ -174,7 +181,10 @@ export class OperatorRuntime implements Service {
     return store;
   }
 
-  /** Users' Secrets, of a namespace or of all: their metadata is watched, they are read when asked for. */
+  /**
+   * Creates a reader for users' Secrets, in one namespace or all. Their metadata is watched, and their contents are read on
+   * demand.
+   */
   secrets(where: Pick<Selection, "namespace" | "labelSelector">): SecretReader {
     const metadata = this.cache({ ...where, resource: SECRETS, isMetadataOnly: true });
     return new SecretReader(metadata, { client: this.client, clock: this.#deps.clock });

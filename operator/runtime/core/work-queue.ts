@@ -1,48 +1,51 @@
 /**
- * Keys of objects to look at, each at most once, in the order of how long they wait and how urgent they are.
- * Invariants: a key is never taken twice at once; a key added while it is worked on is taken again afterwards; no key
- * waits for ever, since a priority is a head start in time and not a rank; a delay never postpones what is due.
- * Pure: time and random numbers are arguments. Its size is bounded by the number of keys that exist; taking one looks
- * at all that wait, which for the thousands that one operator has is far below what one reconcile costs.
+ * A deduplicating queue of the keys to reconcile, ordered by waiting time and priority.
+ * Invariants:
+ * - A key is never handed to two workers at once. A key that is added while in progress is queued again afterwards.
+ * - No key starves, because a higher priority only gives a fixed head start in time.
+ * - Adding a key with a delay never postpones its existing entry.
+ *
+ * Pure: time and random numbers are arguments. The size is bounded by the number of existing keys.
+ * `take` scans all waiting keys, which for thousands of keys still costs far less than one reconcile.
  */
 
 import { assert } from "../../../node/base/assert.ts";
 import { type BackoffOptions, backoffMs } from "../../../node/base/backoff.ts";
 
-/** A person's edit, before what children did, before looking at everything again. */
+/** In descending priority: a user's edit, a change of a child object, and the periodic resync. */
 export type Priority = "edit" | "change" | "resync";
 
-/** How much later than an edit the others count as added. */
+/** For ordering, a key of each priority counts as if it had been added this much later. */
 const HANDICAP_MS: Readonly<Record<Priority, number>> = { edit: 0, change: 1_000, resync: 30_000 };
 
 export interface TakenKey {
   readonly key: string;
-  /** Between its becoming due and now. */
+  /** How long the key waited after it became due. */
   readonly waitedMs: number;
 }
 
 interface Waiting {
-  /** Not before. */
+  /** The earliest time at which the key may be taken. */
   readonly dueMs: number;
-  /** Order among those that are due: due time and handicap. */
+  /** The due time plus the priority's handicap. Among due keys, the lowest rank is taken first. */
   readonly rankMs: number;
-  /** Whether a person's edit is among what it was added for. */
+  /** Whether the key was added at least once for a user's edit. */
   readonly isEdit: boolean;
 }
 
 export class WorkQueue {
   readonly #backoff: BackoffOptions;
   readonly #waiting = new Map<string, Waiting>();
-  /** Keys being worked on, and what was added for them meanwhile. */
+  /** The keys in progress. A key that was added again meanwhile maps to its next queue entry. */
   readonly #taken = new Map<string, Waiting | undefined>();
   readonly #failures = new Map<string, number>();
 
-  /** @param backoff of a key that failed, until it succeeds. */
+  /** @param backoff the retry delays of a failing key, which a success resets. */
   constructor(backoff: BackoffOptions) {
     this.#backoff = backoff;
   }
 
-  /** Keys that are due or delayed; not those being worked on. */
+  /** The number of due or delayed keys, not counting keys in progress. */
   get count(): number {
     return this.#waiting.size;
   }
@@ -51,7 +54,7 @@ export class WorkQueue {
     return this.#taken.size;
   }
 
-  /** Adds a key; where it is there already the earlier time and the higher priority count. */
+  /** Adds a key. If it is already queued, it keeps the earlier due time and the higher priority. */
   add(key: string, options: { readonly priority: Priority; readonly delayMs?: number }, nowMs: number): void {
     const dueMs = nowMs + (options.delayMs ?? 0);
     const next = { dueMs, rankMs: dueMs + HANDICAP_MS[options.priority], isEdit: options.priority === "edit" };
@@ -68,7 +71,7 @@ export class WorkQueue {
     else this.#waiting.set(key, merged);
   }
 
-  /** Takes the key that is due and first in order. What it was delayed for is over: whoever works on it decides anew. */
+  /** Takes the first due key. This also cancels any delayed requeue of the key, so the worker must request that again if needed. */
   take(nowMs: number): TakenKey | undefined {
     let first: string | undefined;
     let best: Waiting | undefined;
@@ -83,15 +86,17 @@ export class WorkQueue {
     return { key: first, waitedMs: nowMs - best.dueMs };
   }
 
-  /** Work on the key succeeded. */
+  /** Marks a taken key as done, and resets its backoff. */
   succeed(key: string): void {
     this.#failures.delete(key);
     this.#giveBack(key);
   }
 
   /**
-   * Work on the key failed: it comes again, later each time.
-   * @param options.random in [0, 1); @param options.atLeastMs the shortest wait, whatever the backoff. @returns the wait, ms.
+   * Marks a taken key as failed, and requeues it with backoff.
+   * @param options.random in [0, 1).
+   * @param options.atLeastMs the minimum delay, whatever the backoff.
+   * @returns the delay in ms.
    */
   fail(key: string, nowMs: number, options: { readonly random: number; readonly atLeastMs?: number }): number {
     const failures = this.#failures.get(key) ?? 0;
@@ -99,7 +104,8 @@ export class WorkQueue {
     const delayMs = Math.max(backoffMs(this.#backoff, failures, options.random), options.atLeastMs ?? 0);
     this.#giveBack(key);
     const again = this.#waiting.get(key);
-    // A person's edit may be the cure. Other changes wait too, or work that causes some before it fails is never slowed.
+    // A user's edit may fix the failure, so it skips the backoff. Other changes do not: a reconcile that changes a child and then
+    // fails would retry in a tight loop.
     if (again?.isEdit) return 0;
     const dueMs = nowMs + delayMs;
     this.#waiting.set(key, { dueMs, rankMs: dueMs + HANDICAP_MS.change, isEdit: false });
@@ -113,12 +119,12 @@ export class WorkQueue {
     return next;
   }
 
-  /** Forgets a key that waits. */
+  /** Removes a waiting key from the queue. */
   drop(key: string): void {
     this.#waiting.delete(key);
   }
 
-  /** Drops what waits, and what is known of failures. */
+  /** Removes all waiting keys, and resets all backoffs. */
   clear(): void {
     this.#waiting.clear();
     this.#failures.clear();
