@@ -1,5 +1,5 @@
 /**
- * Where one end of an import is, from a URL `redis[s]://[user[:password]@]host[:port][/database]`.
+ * The address of an import's source or target, parsed from a URL `redis[s]://[user[:password]@]host[:port][/database]`.
  * No message here repeats the URL, because it may hold a password.
  */
 
@@ -25,14 +25,14 @@ export interface Address extends HostAndPort {
   readonly ca: Buffer | undefined;
   /** The name that certificates are verified against, instead of the host. */
   readonly tlsServerName: string | undefined;
-  /** The certificate and key (PEM) for a server that asks for them. */
+  /** The client certificate and key (PEM), for a server that requires them. */
   readonly identity?: { readonly cert: Buffer; readonly key: Buffer } | undefined;
-  /** Empty where there is none. */
+  /** Empty if the URL has no user. */
   readonly user: string;
   readonly password: string;
-  /** Takes the place of `password` at each login. */
+  /** If set, this file is read at each login, and overrides `password`. */
   readonly passwordFile?: PasswordFile | undefined;
-  /** Undefined where the URL names none. */
+  /** Undefined if the URL has no database number. */
   readonly database: number | undefined;
   /** Whether `ca` may hold the server's own certificate instead of a root. */
   readonly isPinned?: boolean;
@@ -40,7 +40,7 @@ export interface Address extends HostAndPort {
   readonly route?: (node: HostAndPort) => HostAndPort;
 }
 
-/** What the command line and the environment say of one end. */
+/** The settings of the source or the target, as given on the command line and in the environment. */
 export interface GivenEnd {
   readonly url: string;
   readonly passwordFile?: string | undefined;
@@ -53,7 +53,10 @@ export interface GivenEnd {
 
 const DEFAULT_PORT = 6379;
 
-/** A file's password comes before the URL's, and that before the variable's. @throws OperatingError `InvalidOption` */
+/**
+ * Parses and validates the settings. The password is taken from the file, or else the URL, or else the environment variable.
+ * @throws OperatingError `InvalidOption`
+ */
 export function readAddress(side: Side, given: GivenEnd | Address): Address {
   if ("side" in given) return given;
   const url = URL.parse(given.url);
@@ -80,7 +83,7 @@ export function readAddress(side: Side, given: GivenEnd | Address): Address {
   const inFile = read(given.passwordFile, `--${side}-password-file`);
   const passwordFile = inFile && new PasswordFile(given.passwordFile as string, inFile);
   const chosen = passwordFile?.read() ?? (password || (given.passwordVariable ?? ""));
-  // To redis-cli such a user is a password, and a user's name is printed.
+  // redis-cli reads `redis://word@host` as a password. Refuse that form, because we would print the word as a user name.
   if (user !== "" && chosen === "") {
     const forms = "redis://:PASSWORD@host for a password alone, or redis://TABLE:any@host for a table without one";
     throw invalid(`the ${side} has a user and no password: write ${forms}`);
@@ -120,7 +123,7 @@ export function readIdentity(
   return { cert, key };
 }
 
-/** `host:port` as a server announces it. An empty or unknown host means that of `beside`. */
+/** Parses a `host:port` that a server announces. An empty or unknown (`?`) host defaults to the host of `beside`. */
 export function parseAnnounced(text: string, beside: HostAndPort): HostAndPort {
   const colon = text.lastIndexOf(":");
   const host = text.slice(0, colon).replace(/^\[(.*)\]$/, "$1");

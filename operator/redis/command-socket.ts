@@ -1,14 +1,14 @@
-/** The socket to one node of a server, and the commands written to it. Those of the same turn leave together. */
+/** Encodes commands and writes them to the socket of one node. The commands of one event-loop iteration are sent together. */
 
 import { connect, isIP, type Socket } from "node:net";
 import { connect as connectTls } from "node:tls";
 import { ByteWriter } from "../../node/base/bytes/byte-writer.ts";
 import type { Address, HostAndPort } from "./address.ts";
 
-/** Strings are UTF-8. */
+/** A command's name and arguments. Strings are sent as UTF-8. */
 export type Command = readonly (string | number | Buffer)[];
 
-/** A larger argument goes to the socket as it is, without a copy. */
+/** Arguments up to this size are copied into the output buffer. Larger arguments are written directly to the socket. */
 const COPIED_BYTES = 16 * 1024;
 const WORD_BYTES = 24;
 const STAR = 0x2a;
@@ -19,7 +19,8 @@ const CRLF = 0x0d0a;
 function dial(address: Address, node: HostAndPort): Socket {
   const { host, port } = address.route?.(node) ?? node;
   if (!address.isTls) return connect({ host, port }).setNoDelay();
-  // A cluster announces its nodes by their IP addresses, and its certificate names the host that was given.
+  // A cluster announces its nodes by IP address, but its certificate names the host in the user's URL.
+  // So verify against that host.
   const name = address.tlsServerName ?? [host, address.host].find((candidate) => isIP(candidate) === 0);
   return connectTls({
     host,
@@ -34,7 +35,7 @@ function dial(address: Address, node: HostAndPort): Socket {
 export class CommandSocket {
   readonly socket: Socket;
   #out = new ByteWriter();
-  /** A buffer that the socket has finished with. A new one for each large batch would cost a page fault every 4 KiB. */
+  /** A flushed buffer, kept for reuse. Allocating a new buffer for each large batch would cost a page fault every 4 KiB. */
   #spare: ByteWriter | undefined;
   #isFlushDue = false;
 
@@ -75,7 +76,10 @@ export class CommandSocket {
     out.u16(CRLF);
   }
 
-  /** Writes an argument that is short and ASCII, for which a loop is faster than native calls. False for any other. */
+  /**
+   * Writes a short ASCII argument in a loop, which is faster than native calls.
+   * For any other argument, writes nothing and returns false.
+   */
   #writeWord(text: string): boolean {
     if (text.length > WORD_BYTES) return false;
     const out = this.#out;

@@ -1,6 +1,6 @@
 /**
- * One connection to one server. It matches replies to their commands, and gives up on a server that is silent.
- * It is never opened again: once it has failed, all that waits and all that is sent later is rejected with that failure.
+ * One connection to one server. It matches replies to their commands, and times out if the server is silent.
+ * It never reconnects: after a failure, all pending and later commands are rejected with that failure.
  */
 
 import { type Clock, every, type Timer } from "../../node/base/clock.ts";
@@ -15,7 +15,7 @@ interface Waiting {
   reject(error: unknown): void;
 }
 
-/** Takes the messages of a connection that has subscribed to channels, or has tracking in RESP3. */
+/** Receives the push messages of a connection that has subscribed to channels, or has enabled RESP3 client tracking. */
 export interface Subscriber {
   readonly maxMessageBytes: number;
   /** @param message undefined if it had more than `maxMessageBytes`. */
@@ -23,7 +23,7 @@ export interface Subscriber {
 }
 
 const CONNECT_SECONDS = 5;
-/** Longer than a node lets a command wait for a new leader, by default. */
+/** The reply timeout. It exceeds the default time for which a node lets a command wait for a new leader. */
 const SILENCE_SECONDS = 30;
 
 function remedyOf(error: unknown, { side }: Address): string {
@@ -42,9 +42,9 @@ function isMessage(reply: Reply): reply is readonly Reply[] {
 }
 
 export class Connection {
-  /** An OperatingError with the code `Interrupted` where another connection may fare better. */
+  /** Why the connection failed, if it has. This is an OperatingError `Interrupted` if a new connection may succeed. */
   failure: unknown;
-  /** Set it before SUBSCRIBE is sent. Its limit then applies to all replies. */
+  /** Must be set before SUBSCRIBE is sent. The subscriber's `maxMessageBytes` then limits all replies. */
   subscriber: Subscriber | undefined;
   /** Called once, when the socket is closed. */
   onClose: ((failure: unknown) => void) | undefined;
@@ -76,7 +76,10 @@ export class Connection {
     this.#watchdog = every(clock, 1000, () => this.#watch());
   }
 
-  /** The reply, an error reply too; undefined where it has more than `maxBytes`. */
+  /**
+   * Sends a command, and resolves with its reply, which may be an error reply.
+   * Resolves with undefined if the reply exceeds `maxBytes`.
+   */
   send(command: Command, maxBytes: number): Promise<Reply | undefined> {
     if (this.failure !== undefined) return Promise.reject(this.failure);
     this.#commands.send(command);
@@ -84,8 +87,8 @@ export class Connection {
   }
 
   /**
-   * Like `send` for each command, but with one promise, which is much cheaper. It never rejects: if the connection fails, it has
-   * only the replies that arrived before.
+   * Like `send` for each command, but with a single promise, which is much cheaper.
+   * The promise never rejects: if the connection fails, it resolves with the replies received so far.
    */
   sendAll(commands: readonly Command[], maxBytesOf: (index: number) => number): Promise<(Reply | undefined)[]> {
     if (this.failure !== undefined || commands.length === 0) return Promise.resolve([]);
@@ -130,7 +133,7 @@ export class Connection {
     } catch (error) {
       this.close(new OperatingError(codeOf(error) ?? "NotRedis", `${this.#name}: ${messageOf(error)}`));
     }
-    // What was answered holds its reply through its promise.
+    // Drop the answered entries, whose promises would keep their replies in memory.
     this.#waiting = this.#waiting.slice(this.#answeredCount);
     this.#answeredCount = 0;
     if (this.#onDrained !== undefined && this.#waiting.length === 0) this.close(this.failure);
@@ -146,7 +149,10 @@ export class Connection {
     }
   }
 
-  /** Counts its own ticks, so that a time in which this process did not run is not taken for the server's silence. */
+  /**
+   * Times out a silent server. It counts timer ticks instead of elapsed time, so that a pause of this process does not look like
+   * silence.
+   */
   #watch(): void {
     this.#silentSeconds = this.#waiting.length === 0 ? 0 : this.#silentSeconds + 1;
     const limit = this.#isConnected ? SILENCE_SECONDS : CONNECT_SECONDS;

@@ -10,7 +10,7 @@ import { itemsOf, type Server, stringsOf, unlessRefused } from "./server.ts";
 
 const DEFAULT_NAMESPACE = "__namespace";
 const NAMESPACES_BYTES = 16 * 1024 * 1024;
-/** Kvrocks removes this from the beginning of a cursor that is a name. */
+/** If a cursor is an element's name, Kvrocks strips this prefix from it. */
 const NAME_PREFIX = Buffer.from("_");
 
 interface Page<Cursor> {
@@ -19,8 +19,9 @@ interface Page<Cursor> {
 }
 
 /**
- * Reads a page of keys. A cursor here is "0" at the beginning and the end, and else `x`, the cursor of Kvrocks in hex, `-`
- * and the last key in hex. Keys up to that one are dropped, so a scan that starts again copies nothing twice.
+ * Scans one page of keys. Our cursor is "0" at the start and at the end, and otherwise `x<Kvrocks cursor in hex>-<last key in
+ * hex>`.
+ * Keys up to that last key are dropped, so nothing is copied twice if Kvrocks silently restarts the scan.
  */
 export async function scanKvrocks(
   from: string,
@@ -39,8 +40,9 @@ export async function scanKvrocks(
 }
 
 /**
- * The cursor after a full page of HSCAN, SSCAN or ZSCAN that ended with the name `last`. Where the cursor is that name,
- * it gets a prefix: otherwise the name `0` would end the scan, and a name that begins with `_` would move it.
+ * The cursor to send after a full page of HSCAN, SSCAN or ZSCAN whose last element is `last`. A cursor that is the element's name
+ * gets the prefix `_`. Otherwise the name `0` would end the scan, and a name that begins with `_` would resume it at the wrong
+ * position.
  */
 export function elementCursorOf(cursor: Buffer, last: Buffer): Buffer {
   return cursor.equals(last) ? Buffer.concat([NAME_PREFIX, last]) : cursor;
@@ -52,7 +54,7 @@ export async function countKvrocksDatabases(server: Server): Promise<number> {
   return Number(itemsOf(reply ?? [])[1]) || 1;
 }
 
-/** The other namespaces, which only the default namespace's password can list. Their tokens are dropped. */
+/** The names of all namespaces but the default one, without their tokens. Listing them needs the default namespace's password. */
 export async function findNamespaces(server: Server): Promise<readonly string[]> {
   const pairs = stringsOf((await unlessRefused(server.call(["NAMESPACE", "GET", "*"], NAMESPACES_BYTES))) ?? []);
   return pairs.flatMap((name, index) => (index % 2 === 0 && String(name) !== DEFAULT_NAMESPACE ? [String(name)] : []));

@@ -18,7 +18,7 @@ export interface Link {
   readonly ready: Promise<void>;
 }
 
-/** The limit for a reply that holds no value. */
+/** The size limit for replies that contain no stored values. */
 export const SMALL_REPLY_BYTES = 64 * 1024;
 const NODES_BYTES = 4 * 1024 * 1024;
 const TEMPORARY =
@@ -47,7 +47,10 @@ export function toError(address: Address, { text }: ErrorReply): OperatingError 
   return new OperatingError(code, `the ${side} answers: ${text}`, { data: { reply: text } });
 }
 
-/** A token that has worked may have expired, and its file may soon have the next one. */
+/**
+ * Whether a retry may succeed after this error reply. That includes a rejected password from a file that worked before: the token
+ * may have expired, and the file may soon have a new one.
+ */
 function isTemporary({ passwordFile }: Address, errorText: string): boolean {
   return TEMPORARY.test(errorText) || (passwordFile?.hasWorked === true && BAD_PASSWORD.test(errorText));
 }

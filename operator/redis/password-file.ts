@@ -13,12 +13,12 @@ export class PasswordFile {
     this.#last = toPassword(contents);
   }
 
-  /** While the file is being replaced, this is the last password that it had. */
+  /** Reads the password. If the file is unreadable or empty, as it can be while it is replaced, returns the previous password. */
   read(): string {
     try {
       this.#last = toPassword(readFileSync(this.#path)) || this.#last;
     } catch {
-      // The login shows whether the last one still works.
+      // Keep the previous password. The login will show whether it still works.
     }
     return this.#last;
   }

@@ -1,4 +1,4 @@
-/** Waits out interruptions at either end, and gives up when nothing has succeeded for too long. */
+/** Retries with backoff after temporary errors of the source or the target, and gives up when nothing has succeeded for too long. */
 
 import { backoffMs } from "../../node/base/backoff.ts";
 import { type Clock, delay } from "../../node/base/clock.ts";
@@ -34,7 +34,10 @@ export class Patience {
     this.#attempt = 0;
   }
 
-  /** Pauses before the next try. Throws `error` unless it is an interruption, and OperatingError `GaveUp` in the end. */
+  /**
+   * Waits before the next attempt. Rethrows `error` unless its code is `Interrupted`.
+   * Throws OperatingError `GaveUp` once the time limit has passed.
+   */
   async waitAfter(error: unknown): Promise<void> {
     if (codeOf(error) !== "Interrupted") throw error;
     const { clock, output, random, signal } = this.#deps;

@@ -1,8 +1,8 @@
 /**
- * Reads replies from a server that we know nothing about, in whatever pieces they arrive. A reply that outgrows its
- * limit is read to its end without being kept, so memory is bounded and the connection stays usable. No client library
- * can do that, and the size of a value is not known before it is asked for.
- * A `ReplyFormat` says which types of RESP2 and RESP3 are accepted, and what is built from them.
+ * An incremental parser for the replies of an arbitrary Redis server. A reply that exceeds its size limit is read to its end and
+ * discarded, so memory is bounded and the connection stays usable. That is needed because a value's size is unknown until it is
+ * fetched, and no client library offers it.
+ * A `ReplyFormat` says which RESP2 and RESP3 types are accepted, and which values are built from them.
  */
 
 import { OperatingError } from "../../node/base/errors.ts";
@@ -15,7 +15,7 @@ export class ErrorReply {
   }
 }
 
-/** A simple string is a string, and a bulk string a Buffer. */
+/** A parsed reply. RESP simple strings become strings, and bulk strings become Buffers. */
 export type Reply = string | Buffer | number | null | ErrorReply | readonly Reply[];
 
 /** What a parser accepts, and how it builds the parts of a reply. A `type` is the first character of a part. */
@@ -23,21 +23,24 @@ export interface ReplyFormat<Part> {
   readonly types: string;
   readonly maxLineBytes: number;
   readonly maxDepth: number;
-  /** What each part of a reply is counted as beside its bytes: it is an object in memory. */
+  /** The memory overhead that each part adds to a reply's size, on top of its bytes. */
   readonly partBytes: number;
-  /** The message of `NotRedis`. */
+  /** The message of the `NotRedis` error, which is thrown for input that this format does not accept. */
   readonly refusal: string;
   readonly nil: Part;
-  /** @param text has a character for each byte. */
+  /** Builds a single-line part. @param text the line, decoded as latin1. */
   line(type: string, text: string): Part;
-  /** @param exact is a text where a number might lose digits. */
+  /** Builds an integer. @param exact the value, as a string if a number might lose precision. */
   integer(exact: number | string): Part;
   bulk(type: string, bytes: Buffer): Part;
   /** A map's items alternate names and values. */
   aggregate(type: string, items: Part[]): Part;
 }
 
-/** RESP2, and of RESP3 what a connection with tracking gets: null, and maps, sets and pushes as arrays. */
+/**
+ * Accepts RESP2, and the RESP3 types that a connection with client tracking receives: nulls, maps, sets and pushes.
+ * The last three become arrays.
+ */
 export const PLAIN_REPLIES: ReplyFormat<Reply> = {
   types: "+-:$*_%~>",
   maxLineBytes: 64 * 1024,
@@ -74,7 +77,7 @@ export class ReplyParser<Part = Reply> {
   readonly #receiver: ReplyReceiver<Part>;
   readonly #arrays: { readonly type: string; readonly items: Part[]; left: number }[] = [];
   #line = "";
-  /** The pieces of the bulk string that is arriving, and the bytes still to come with its CR LF. */
+  /** The received pieces of the current bulk string. `#bulkLeft` counts its remaining bytes, including the CRLF. */
   #pieces: Buffer[] = [];
   #bulkLeft = 0;
   #bulkType = "$";
@@ -91,13 +94,16 @@ export class ReplyParser<Part = Reply> {
     return this.#isTooLarge;
   }
 
-  /** Replies may be views of `chunk`. @throws OperatingError `NotRedis` */
+  /** Parses the next chunk. Replies may share memory with `chunk`. @throws OperatingError `NotRedis` */
   push(chunk: Buffer): void {
     for (let at = 0; at < chunk.length; )
       at = this.#bulkLeft > 0 ? this.#readBulk(chunk, at) : this.#readCommon(chunk, at) || this.#readLine(chunk, at);
   }
 
-  /** Reads an integer or a bulk string that lies whole in the chunk, without making a text of its line. 0 for anything else. */
+  /**
+   * The fast path for an integer or a bulk string that is entirely within the chunk. It allocates no string for the header.
+   * Returns the offset after the part, or 0 if the fast path does not apply.
+   */
   #readCommon(chunk: Buffer, start: number): number {
     const format = this.#format;
     const type = chunk[start];
@@ -176,7 +182,7 @@ export class ReplyParser<Part = Reply> {
       if (!this.#isTooLarge) array.items.push(whole);
       if (--array.left > 0) return;
       this.#arrays.pop();
-      // An attribute describes the next part, and is no part itself.
+      // A RESP3 attribute only annotates the next part, so it is dropped.
       if (array.type === "|") return;
       whole = this.#format.aggregate(array.type, array.items);
     }

@@ -1,7 +1,9 @@
 /**
- * A server whose leaders and clock are known in advance, and lanes of dedicated connections to it, which WAIT and WATCH need.
- * Keys go straight to their leaders, which saves the forwarding. A leader that cannot be reached, as behind a forwarded
- * port, is reached through the URL. A lane follows no redirection: MOVED is an interruption, after which the leaders are read again.
+ * A client that reads a table's leaders and clock in advance. It provides lanes: sets of dedicated connections, which WAIT and
+ * WATCH need.
+ * Commands go straight to their key's leader, which avoids forwarding.
+ * If a leader is unreachable, for example behind a port forward, its commands go to the URL's address.
+ * A lane follows no redirects: MOVED fails the attempt with `Interrupted`, and the leaders are then read again.
  */
 
 import { OperatingError } from "../../node/base/errors.ts";
@@ -13,15 +15,15 @@ import { ErrorReply, type Reply } from "./reply-parser.ts";
 import { askCluster, errorReplyOf, itemsOf, Server, unlessRefused } from "./server.ts";
 import { ASK_RANGES, parseRanges, parseReplicas, type TableRanges } from "./table-ranges.ts";
 
-/** A reply, or the error with the code `Refused` for an error reply. */
+/** A command's result: its reply, or an OperatingError `Refused` if the server sent an error reply. */
 export type Result = Reply | OperatingError;
 
-/** XINFO STREAM has two entries in its reply, and each may be as large as a command. */
+/** The size limit for replies. XINFO STREAM returns two entries, and each may be as large as the largest command. */
 export const REPLY_BYTES = 2 * 1024 * 1024 * 1024;
 const WAIT_MS = 2000;
 /** After a WAIT has timed out, the table is taken to have no followers for this long. */
 const NO_WAIT_MS = 60_000;
-/** Leaders change without an error, too. */
+/** The leaders are read again after this time, because they can change without causing an error. */
 const SURVEY_MS = 15_000;
 /** A node that could not be reached is avoided for this many times the duration of the failed try. */
 const UNREACHABLE_FACTOR = 20;
@@ -35,7 +37,7 @@ interface LaneLink extends Link {
   database: number;
 }
 
-/** @throws the first refusal. */
+/** Returns the results as replies. @throws the first error among them. */
 export function repliesOf(results: Result[]): Reply[] {
   for (const result of results) if (result instanceof OperatingError) throw result;
   return results as Reply[];
@@ -44,11 +46,11 @@ export function repliesOf(results: Result[]): Reply[] {
 export class RoutedServer extends Server {
   /** Whether new connections send PKRESTORE BEGIN. */
   isGated = false;
-  /** In monotonic ms. Infinity if the table has one node. */
+  /** WAIT is skipped until this time on the monotonic clock. Infinity if the table has only one node. */
   noWaitUntilMs = 0;
   /** A Range table's ranges, after a survey. */
   ranges: KeyRanges | undefined;
-  /** Whether the user may not ask for the ranges, so that the table may have some although `ranges` is undefined. */
+  /** Whether the user lacks permission to read the ranges. The table may then be a Range table although `ranges` is undefined. */
   hidesRanges = false;
   readonly #lanes = new Set<Lane>();
   readonly #unreachableUntilMs = new Map<string, number>();
@@ -59,7 +61,7 @@ export class RoutedServer extends Server {
   #needsLeaders = false;
   #clockOffsetMs = 0;
 
-  /** The same table without any connection, and not gated. */
+  /** A new client for the same table, with no open connections and with `isGated` false. */
   clone(): RoutedServer {
     const clone = new RoutedServer(this.address, this.clock);
     clone.otherNodes = this.otherNodes;
@@ -81,7 +83,7 @@ export class RoutedServer extends Server {
     return lane;
   }
 
-  /** Valid within `Lane.attempt`. */
+  /** The node to send the key's commands to. Valid only within `Lane.attempt`, which refreshes the leaders. */
   leaderOf(key: Buffer): ClusterNode {
     return this.#leaders[this.ranges?.slotOf(key, 0, key.length) ?? redisSlotOf(key, 0, key.length)] ?? this.entry;
   }
@@ -91,7 +93,7 @@ export class RoutedServer extends Server {
     return this.#leaders[redisSlot] ?? this.entry;
   }
 
-  /** Reads the leaders and the clock, if something has failed since the last time, or that was long ago. */
+  /** Reads the table's leaders and clock. The last result is reused until a failure, or until it is older than `SURVEY_MS`. */
   survey(lane: Lane): Promise<void> {
     if (this.clock.monotonicMs() - this.#surveyedMs > SURVEY_MS) this.#survey = undefined;
     this.#survey ??= this.#readSurvey(lane);
@@ -108,7 +110,10 @@ export class RoutedServer extends Server {
     if (nameOf(node) === nameOf(this.entry)) this.leave(this.entry);
   }
 
-  /** For commands that nodes do not forward, as after a MOVED. The next survey tries all leaders, even a table's only node. */
+  /**
+   * Makes the next survey try a direct connection to every leader, even to a table's only node.
+   * This is needed if nodes do not forward commands, as a MOVED shows.
+   */
   demandLeaders(): void {
     this.#needsLeaders = true;
     this.#unreachableUntilMs.clear();
@@ -130,7 +135,7 @@ export class RoutedServer extends Server {
     const distribution = parseRanges(answer instanceof OperatingError ? [] : answer);
     const { leaders, nodes } = distribution ?? (await this.#readHashSlots(lane));
     const direct = new Set(leaders.filter((leader) => leader !== undefined));
-    // A single node needs no second address, and the one that it announces may be that inside a container.
+    // A table's only node is reached through the URL, because the address that it announces may be internal to a container.
     const isAlone = nodes.length <= 1 && !this.#needsLeaders;
     const isDirect = async (node: ClusterNode) => !isAlone && (await this.#canReach(lane, node));
     await Promise.all([...direct].map(async (node) => (await isDirect(node)) || direct.delete(node)));
@@ -141,7 +146,7 @@ export class RoutedServer extends Server {
     else if (this.noWaitUntilMs === Number.POSITIVE_INFINITY) this.noWaitUntilMs = 0;
   }
 
-  /** The leaders are by Redis slot. */
+  /** Reads CLUSTER SLOTS. The returned leaders are indexed by Redis hash slot. */
   async #readHashSlots(lane: Lane): Promise<Omit<TableRanges, "ranges">> {
     const asked = askCluster((command) => lane.call(this.entry, [command, "SLOTS"]));
     const rows = itemsOf((await unlessRefused(asked)) ?? []).map(itemsOf);
@@ -191,8 +196,8 @@ export class Lane {
   }
 
   /**
-   * Sends the commands together, and returns a result for each. The `reads` run once a follower has the `writes`, so a failover
-   * keeps the writes that they find. A table without a follower that keeps up is not waited for.
+   * Pipelines `writes`, a WAIT and `reads`, and returns a result for each write and read. The reads run after a follower has the
+   * writes, so the data that they see survives a failover. The WAIT is skipped if the table has no follower that keeps up.
    */
   async replicate(node: ClusterNode, batch: Batch, database = 0): Promise<Result[]> {
     return (await this.confirm(node, batch, database)).results;
@@ -228,7 +233,7 @@ export class Lane {
     this.#links.delete(nameOf(node));
   }
 
-  /** Sends the commands together, and returns a result for each. Rejects if the database is refused. */
+  /** Pipelines the commands, and returns a result for each. Rejects if SELECT of `database` fails. */
   async send(node: ClusterNode, commands: readonly Command[], database: number): Promise<Result[]> {
     const link = this.#linkTo(node);
     await link.ready;
@@ -240,7 +245,10 @@ export class Lane {
     return this.#toResults(await Promise.all(commands.map((command) => connection.send(command, REPLY_BYTES))));
   }
 
-  /** A broken link is not replaced before `disconnect`, because a WATCH or a WAIT would silently lose its meaning. */
+  /**
+   * Returns the lane's connection to a node, and opens it on first use. A broken connection is not replaced before `disconnect`,
+   * because a new one would silently lose the state of WATCH and WAIT.
+   */
   #linkTo(node: ClusterNode): LaneLink {
     const { target } = this;
     const known = this.#links.get(nameOf(node));
@@ -267,7 +275,10 @@ export class Lane {
     return link;
   }
 
-  /** Throws for an error reply that is not a refusal. The refusals around an interruption may be mere consequences of it. */
+  /**
+   * Converts error replies to `Refused` results. A temporary error or a login error is thrown instead, because it may have caused
+   * the other errors in the pipeline.
+   */
   #toResults(replies: readonly (Reply | undefined)[]): Result[] {
     return replies.map((reply) => {
       if (!(reply instanceof ErrorReply)) return reply as Reply;
@@ -279,7 +290,10 @@ export class Lane {
   }
 }
 
-/** The URL's address and a node that announces it are told apart, because a load balancer may stand behind the URL. */
+/**
+ * A node's key in maps. It includes the node id, to distinguish the URL's address, which may be a load balancer, from a node that
+ * announces the same address.
+ */
 function nameOf({ host, port, id = "" }: ClusterNode): string {
   return `${host}:${port} ${id}`;
 }

@@ -32,11 +32,11 @@ const REDIRECTION = /^(MOVED|ASK) (\d+) (\S*:\d+)$/;
 export class Server {
   readonly address: Address;
   readonly clock: Clock;
-  /** Grows with every failure after which the server may be another, or may have lost writes. */
+  /** Counts the failures after which the server may have been replaced, or may have lost writes. */
   interruptionCount = 0;
   /** The nodes of a cluster, which are tried in turn when the given one fails. */
   otherNodes: readonly ClusterNode[] = [];
-  /** 0 for the given address, and otherwise one more than the index in `otherNodes`. */
+  /** Selects the entry node: 0 is `address`, and n is `otherNodes[n - 1]`. */
   protected entryIndex = 0;
   readonly #links = new Map<string, Link>();
   readonly #slotOwners = new Map<number, HostAndPort>();
@@ -52,13 +52,13 @@ export class Server {
     return this.otherNodes[this.entryIndex - 1] ?? this.address;
   }
 
-  /** Begins at the node that another client of the same cluster uses now, since the given one may be down. */
+  /** Adopts the entry node of another client of the same cluster, since the node in the URL may be down. */
   enterAs(other: Server): void {
     this.otherNodes = other.otherNodes;
     this.entryIndex = other.entryIndex;
   }
 
-  /** Sends a command to the node that has its key, which is its first Buffer. */
+  /** Sends a command to the node that has its key. The key is taken to be the first Buffer argument. */
   call(command: Command, maxBytes = SMALL_REPLY_BYTES): Promise<Reply> {
     const key = this.#slotOwners.size > 0 ? command.find((part) => Buffer.isBuffer(part)) : undefined;
     return this.callAt(key ? this.nodeOf(key) : this.entry, command, maxBytes);
@@ -190,7 +190,8 @@ export class Server {
   #refusal(node: HostAndPort, reply: ErrorReply): OperatingError {
     const error = toError(this.address, reply);
     if (error.code === "Interrupted" && !reply.text.startsWith("OOM")) this.interruptionCount++;
-    // The host name may resolve to the new master by now, or the password file have a new token.
+    // Close the connection to force a reconnect. The host name may resolve to the new master by now, or the password file may
+    // have a new token.
     if (/^(READONLY|NOAUTH)/.test(reply.text) && error.code === "Interrupted")
       this.#links.get(`${node.host}:${node.port}`)?.connection.close(error);
     return error;
@@ -216,20 +217,20 @@ export function unlessRefused<Result = Reply>(reply: Promise<Result>): Promise<R
   return reply.catch((error: unknown) => (codeOf(error) === "Refused" ? undefined : Promise.reject(error)));
 }
 
-/** Asks again with PKCLUSTER if the table is Standalone, which it can become at any time. */
+/** Runs a CLUSTER query, and repeats it with PKCLUSTER if the table is Standalone. A table can become Standalone at any time. */
 export function askCluster(ask: (command: string) => Promise<Reply>, first = "CLUSTER"): Promise<Reply> {
   return ask(first).catch((error: unknown) =>
     isClusterDisabled(errorReplyOf(error)) ? ask("PKCLUSTER") : Promise.reject(error),
   );
 }
 
-/** @throws OperatingError `Refused` where the reply is no array. */
+/** @throws OperatingError `Refused` if the reply is not an array. */
 export function itemsOf(reply: Reply | undefined): readonly Reply[] {
   if (Array.isArray(reply)) return reply;
   throw new OperatingError("Refused", "unexpected reply: not an array");
 }
 
-/** @throws OperatingError `Refused` where the reply is no array of strings. */
+/** @throws OperatingError `Refused` if the reply is not an array of strings. */
 export function stringsOf(reply: Reply | undefined): readonly Buffer[] {
   const items = itemsOf(reply);
   if (items.every((item) => Buffer.isBuffer(item))) return items;

@@ -1,4 +1,4 @@
-/** What a server says of itself: which program it is, where its keys are, and how many it has. */
+/** Queries a server for its product and version, the nodes and databases that hold its keys, and its key counts. */
 
 import { OperatingError } from "../../node/base/errors.ts";
 import { parseAnnounced } from "./address.ts";
@@ -24,14 +24,20 @@ export interface ServerFacts {
 /** A node whose keys SCAN lists. */
 export interface Master {
   readonly node: ClusterNode;
-  /** A cursor is valid as long as this stays the same. Redis orders its keys anew at each start. */
+  /**
+   * Identifies the server process. A SCAN cursor is valid only while this is unchanged, because Redis has a different key order
+   * after each restart.
+   */
   readonly identity: string;
 }
 
 const INFO_BYTES = 4 * 1024 * 1024;
 const RANGES_BYTES = 16 * 1024 * 1024;
 const MAX_PIKA_DATABASES = 64;
-/** Other products also report the `redis_version` that they imitate. Older releases of Kvrocks call their own `version`. */
+/**
+ * The INFO fields that may hold the version, in order of preference. `redis_version` is last, because other products use it for
+ * the Redis version that they imitate. Older Kvrocks releases use `version`.
+ */
 const VERSION_FIELDS = ["pika_version", "valkey_version", "kvrocks_version", "version", "redis_version"];
 
 export async function readInfo(server: Server, node: ClusterNode, section: string): Promise<Map<string, string>> {
@@ -39,7 +45,7 @@ export async function readInfo(server: Server, node: ClusterNode, section: strin
   return new Map([...text.matchAll(/^(\w+):(.*?)\r?$/gm)].map(([, name = "", value = ""]) => [name, value]));
 }
 
-/** Also informs `server` of the other nodes of its cluster. */
+/** Determines the server's product, version and sharding. Also sets `server.otherNodes` to the nodes of its cluster. */
 export async function identify(server: Server): Promise<ServerFacts> {
   const info = await readInfo(server, server.entry, "server");
   const mode = info.get("redis_mode") ?? info.get("server_mode");
@@ -51,7 +57,7 @@ export async function identify(server: Server): Promise<ServerFacts> {
   if (product === "Pika cluster") {
     return { product, version, isSharded: false, info, distribution: await learnTable(server, { product, info }) };
   }
-  // Some managed services call a cluster standalone.
+  // Some managed services report the mode `standalone` although they are clusters.
   const isSharded = mode === "cluster" || (product !== "Pika" && (await isClusterEnabled(server)));
   if (isSharded) await learnNodes(server);
   return { product, version, isSharded, info };
@@ -61,7 +67,10 @@ async function isClusterEnabled(server: Server): Promise<boolean> {
   return (await unlessRefused(readInfo(server, server.entry, "cluster")))?.get("cluster_enabled") === "1";
 }
 
-/** Any node of a Pika cluster serves all keys, so a user who may not list the nodes can do without them. */
+/**
+ * Reads a table's ranges and nodes. A user who may not list the nodes gets no error, because any node of a Pika cluster serves
+ * all keys.
+ */
 async function learnTable(
   server: Server,
   facts: Pick<ServerFacts, "product" | "info">,
@@ -72,7 +81,7 @@ async function learnTable(
   return distribution;
 }
 
-/** A Standalone table refuses CLUSTER, but it has nodes to fall back on like any other. */
+/** The command for listing nodes. A Standalone table has nodes to fall back on too, but refuses CLUSTER, so it needs PKCLUSTER. */
 export function clusterCommandOf({ product, info }: Pick<ServerFacts, "product" | "info">): string {
   return product === "Pika cluster" && info.get("redis_mode") === "standalone" ? "PKCLUSTER" : "CLUSTER";
 }
@@ -89,12 +98,12 @@ export function isAtLeast({ version }: ServerFacts, major: number, minor = 0): b
   return first > major || (first === major && second >= minor);
 }
 
-/** Such a Pika keeps each type in a database of its own, and expiries in seconds. TYPE and EXISTS overlook its streams. */
+/** Pika before 4.0 keeps each type in a separate database, and expiries in seconds. Its TYPE and EXISTS ignore streams. */
 export function isPikaBefore4(facts: ServerFacts): boolean {
   return facts.product === "Pika" && !isAtLeast(facts, 4);
 }
 
-/** Pika 4.0 stores a key that has zero bytes without what follows the last of them. */
+/** Pika 4.0 truncates a key after its last zero byte. */
 export function cutsKeysAtZero(facts: ServerFacts): boolean {
   return facts.product === "Pika" && isAtLeast(facts, 4) && !isAtLeast(facts, 4, 1);
 }
@@ -103,13 +112,13 @@ export async function isReplica(server: Server): Promise<boolean> {
   return (await readInfo(server, server.entry, "replication")).get("role") === "slave";
 }
 
-/** Answers the masters that have slots. */
+/** Reads CLUSTER NODES, and returns the masters that have slots. Also fills `server.otherNodes` if that is empty. */
 async function learnNodes(server: Server, command = "CLUSTER"): Promise<readonly ClusterNode[]> {
   const { entry } = server;
   const lines = String(await server.callAt(entry, [command, "NODES"], INFO_BYTES)).trim();
   const nodes = lines.split("\n").map((line) => {
     const [id = "", announced = "", flags = "", ...rest] = line.trim().split(" ");
-    // The node that answers may be known here by another address than it knows itself by.
+    // For the node that answered, keep the address that we used, which may differ from the address that it announces.
     const { host, port } = flags.includes("myself") ? entry : parseAnnounced(announced.replace(/[@,].*/, ""), entry);
     return { node: { host, port, id }, hasSlots: flags.includes("master") && rest.length > 5 };
   });
@@ -117,7 +126,10 @@ async function learnNodes(server: Server, command = "CLUSTER"): Promise<readonly
   return nodes.filter(({ hasSlots }) => hasSlots).map(({ node }) => node);
 }
 
-/** As they are now. Any node of a Pika cluster answers for all, and takes the cursors of all. */
+/**
+ * The current masters, whose keys must be scanned. For a Pika cluster this is one node, because any node scans all keys and
+ * accepts any node's cursors.
+ */
 export async function findMasters(server: Server, facts: ServerFacts): Promise<readonly Master[]> {
   if (facts.product === "Pika cluster") return [{ node: server.entry, identity: facts.product }];
   const nodes = facts.isSharded ? await learnNodes(server) : [server.entry];
@@ -133,7 +145,7 @@ export function hasStaleCounts({ product }: ServerFacts): boolean {
   return product === "Pika" || product === "Kvrocks";
 }
 
-/** By DBSIZE. */
+/** Sums DBSIZE over all masters. */
 export async function countKeys(server: Server, facts: ServerFacts): Promise<number> {
   const masters = await findMasters(server, facts);
   const counts = await Promise.all(masters.map(({ node }) => unlessRefused(server.callAt(node, ["DBSIZE"]))));
@@ -156,8 +168,9 @@ export async function findDatabases(server: Server, facts: ServerFacts): Promise
 }
 
 /**
- * A table's INFO keyspace is also empty if a leader is missing or slow. PIKA KEYSPACE then waits or fails, and so does
- * SCAN for a user who may not run it. Its reply has two counts for each database: all keys, and those that expire.
+ * Counts the keys in each database of a table whose INFO keyspace is empty. That section is also empty if a leader is missing or
+ * slow, whereas PIKA KEYSPACE then waits or fails. So does SCAN, the fallback for a user who may not run PIKA KEYSPACE.
+ * PIKA KEYSPACE returns two counts for each database: all keys, and keys with an expiry.
  */
 async function countTableDatabases(server: Server): Promise<ReadonlyMap<number, number>> {
   const reply = await unlessRefused(server.call(["PIKA", "KEYSPACE"]));
@@ -170,7 +183,10 @@ async function countTableDatabases(server: Server): Promise<ReadonlyMap<number, 
   return new Map(numbers.flatMap((count, at) => (at % 2 === 0 && count > 0 ? [[at / 2, count] as const] : [])));
 }
 
-/** The keys without an expiry in the server's database. Unlike the other keys, they are counted exactly. Undefined if it shows no count. */
+/**
+ * Counts the keys without an expiry in the selected database. Unlike a count of expiring keys, this is exact.
+ * Undefined if the server reports no usable count.
+ */
 export async function countLastingKeys(server: Server, facts: ServerFacts): Promise<number | undefined> {
   if (hasStaleCounts(facts)) return undefined;
   const { database = 0 } = server.address;

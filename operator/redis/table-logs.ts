@@ -1,4 +1,4 @@
-/** Asks a table's logs whether anybody has written to it between two readings (docs/decisions/0081-evidence-for-imports.md). */
+/** Detects writes to a table by comparing two readings of its log positions (docs/decisions/0081-evidence-for-imports.md). */
 
 import { z } from "zod";
 import { type Server, unlessRefused } from "./server.ts";
@@ -12,13 +12,13 @@ export const logReadingSchema = z.object({
   slots: z.array(z.tuple([count, count, count, count, count, count])).min(1),
 });
 
-/** It covers all databases of the table. */
+/** A table's log positions and counters at one moment, across all of its databases. */
 export type LogReading = z.infer<typeof logReadingSchema>;
 
 /** The log entries between two readings, in the slots that have kept their term. */
 export interface LogChange {
   readonly writeCount: number;
-  /** Each of these entries removes expired fields of one hash. */
+  /** The number of log entries that removed expired hash fields. Each entry concerns one hash. */
   readonly fieldExpiryCount: number;
   readonly evictionCount: number;
   /** Whether all slots could be compared. Only then does a count of 0 prove anything. */
@@ -27,19 +27,20 @@ export interface LogChange {
 
 const REPLY_BYTES = 64 * 1024 * 1024;
 
-/** Undefined for another product, a cluster below feature level 6, and a user who may not ask. */
+/** Runs PIKA LOGS. Returns undefined for another product, a cluster below feature level 6, or a user without permission. */
 export async function readLogs(server: Server, { product }: ServerFacts): Promise<LogReading | undefined> {
   if (product !== "Pika cluster") return undefined;
   const [info, slots] = await Promise.all([
     unlessRefused(readInfo(server, server.entry, "server")),
     unlessRefused(server.call(["PIKA", "LOGS"], REPLY_BYTES)),
   ]);
-  // A standby's log also has its replicator's bookkeeping, and the housekeeping of its source.
+  // A standby's log is no evidence of writes, because it also has entries for the replicator's bookkeeping and the source's
+  // housekeeping.
   if (info?.has("table_standby")) return undefined;
   return logReadingSchema.safeParse({ tableId: info?.get("table_id"), slots }).data;
 }
 
-/** Undefined unless there are both readings. */
+/** Counts the log entries between two readings. Undefined if either reading is missing. */
 export function compareLogs(before: LogReading | undefined, now: LogReading | undefined): LogChange | undefined {
   if (before === undefined || now === undefined) return undefined;
   const uncompared = new Map(before.slots.map((row) => [row[0], row]));

@@ -6,15 +6,15 @@ import type { ClusterNode } from "./link.ts";
 import type { Reply } from "./reply-parser.ts";
 import { itemsOf, stringsOf } from "./server.ts";
 
-/** Releases without Range tables refuse it, and so does a table to a user who may not read every key. */
+/** Lists a table's ranges. The command fails on releases without Range tables, and for a user who may not read every key. */
 export const ASK_RANGES: Command = ["PKCLUSTER", "RANGES"];
 
 export interface TableRanges {
-  /** Its slots are numbered in key order, whatever their numbers in the table are. */
+  /** The ranges, numbered in key order. These numbers can differ from the table's own slot numbers. */
   readonly ranges: KeyRanges;
   /** The leader of each range, in key order. Undefined while it has none. */
   readonly leaders: readonly (ClusterNode | undefined)[];
-  /** Each node that has a replica, once. `leaders` has the same objects. */
+  /** The distinct nodes that hold replicas. The entries of `leaders` are references to these objects. */
   readonly nodes: readonly ClusterNode[];
 }
 

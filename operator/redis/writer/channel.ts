@@ -1,4 +1,7 @@
-/** How the writer's commands reach the target, and whether they are confirmed against a failover at once. */
+/**
+ * The channels through which the writer sends commands to the target.
+ * A confirming channel also waits until a follower has the writes.
+ */
 
 import { OperatingError } from "../../../node/base/errors.ts";
 import type { Command } from "../command-socket.ts";
@@ -16,7 +19,10 @@ export interface Channel {
   send(key: Buffer, writes: readonly Command[], reads?: readonly Command[]): Promise<Result[]>;
 }
 
-/** For any server. Concurrent writers share its connections, and commands follow MOVED and ASK. */
+/**
+ * A channel that works with any server, and does not confirm writes.
+ * Concurrent writers share its connections, and commands follow MOVED and ASK.
+ */
 export function sharedChannel(target: Server): Channel {
   return {
     isConfirming: false,
@@ -37,7 +43,10 @@ export function sharedChannel(target: Server): Channel {
   };
 }
 
-/** Valid within `lane.attempt`. @param permit resolves while this process may write. */
+/**
+ * A channel that confirms writes with WAIT. Valid only within `lane.attempt`.
+ * @param permit awaited before each send; it resolves if this process may write.
+ */
 export function confirmingChannel(lane: Lane, database: number, permit: () => Promise<void>): Channel {
   return {
     isConfirming: true,

@@ -10,7 +10,7 @@ import { JSON_TYPE_NAME } from "../../../node/meta/module-types.ts";
 export const DOCUMENT_TOO_LARGE: string = `the JSON document is larger than ${formatBytes(MAX_DOCUMENT_BYTES)}`;
 
 const TEXT_ID: ModuleId = { name: JSON_TYPE_NAME, version: 3 };
-/** The id follows the type byte and the mark of a 64-bit length. */
+/** The offset of the module id in a payload: after the type byte, and the byte that marks a 64-bit length. */
 const ID_OFFSET = 2;
 
 export function isDocumentId({ name, version }: ModuleId): boolean {

@@ -14,18 +14,18 @@ import type { Elements } from "./values.ts";
 const PROBE_NAME = Buffer.from("pika-import:probe");
 const NO_EXPIRY = -1;
 const NO_FIELD = -2;
-/** What a server without field expiries answers, and a cluster that has not reached their feature level. */
+/** Matches the error of a server that lacks field expiries, or of a cluster whose feature level is too low for them. */
 const UNSUPPORTED = /unknown command|needs feature level/i;
-/** The target's clock may be ahead of this machine's by so much. */
+/** How far the target's clock may be ahead of this machine's. */
 const CLOCK_MARGIN_MS = 10_000;
-/** Fields that expire later than this outlive any copy of their hash. */
+/** The longest time that copying a hash is assumed to take. Fields with a later expiry cannot expire during the copy. */
 const LONGEST_COPY_MS = 24 * 60 * 60 * 1000;
 const MAX_WITNESS_BYTES = 1024;
-/** More than a number in a reply counts for. */
+/** The reply size allowed for each field. It exceeds the size that the parser counts for an integer. */
 const REPLY_BYTES_A_FIELD = 1024;
 const WITNESSES_A_CALL = 1000;
 
-/** The pairs with these expiries, without the fields for which `isGone`. */
+/** Attaches `expiries` to the field-value pairs, and drops the fields whose expiry satisfies `isGone`. */
 export function withExpiries(
   pairs: readonly Buffer[],
   expiries: readonly number[],
@@ -43,7 +43,7 @@ export function withoutExpired(piece: Elements, nowMs: number): Elements {
 /** Asks the source for the expiries of fields, because no command that lists fields shows them. */
 export class FieldExpiryReader {
   readonly #source: Server;
-  /** Where the version does not show it, this is true until the source refuses the command. */
+  /** Whether the source may have field expiries. If its version does not settle that, this is true until it refuses HPEXPIRETIME. */
   #mayHaveAny: boolean;
   readonly #isUncertain: boolean;
   readonly #isTable: boolean;
@@ -54,13 +54,17 @@ export class FieldExpiryReader {
     this.#source = source;
     this.#isTable = product === "Pika cluster";
     this.#isUncertain = product === "Kvrocks" || this.#isTable;
-    // Kvrocks repeats the arguments of an unknown command in its error. A line break in a field would break the protocol.
+    // Probe Kvrocks with a harmless name first. It echoes the arguments of an unknown command in its error, so a line break in a
+    // real field would break the protocol.
     this.#needsProbe = product === "Kvrocks";
     this.#mayHaveAny =
       this.#isUncertain || (product === "Valkey" ? isAtLeast(facts, 9) : product === "Redis" && isAtLeast(facts, 7, 4));
   }
 
-  /** Leaves out the fields that have gone since they were listed: they may have had an expiry. */
+  /**
+   * Adds the source's expiries to the field-value pairs. Fields that have disappeared since they were listed are dropped, because
+   * they may have expired.
+   */
   async addTo(key: Buffer, pairs: readonly Buffer[]): Promise<Elements> {
     if (!this.#mayHaveAny || pairs.length === 0) return pairs;
     const fields = pairs.filter((_, index) => index % 2 === 0);
@@ -78,13 +82,16 @@ export class FieldExpiryReader {
   }
 }
 
-/** Builds the commands that give the fields of one growing hash their expiries, and the checks that the target has kept them. */
+/**
+ * Builds the commands that set the field expiries of a hash that is written in pieces, and the checks that the target has kept
+ * them.
+ */
 export class FieldExpiryWriter {
   readonly #key: Buffer;
   readonly #nowMs: () => number;
-  /** How many fields expire in each second, as far as a copy can last. */
+  /** The number of fields that expire in each second since 1970, up to `LONGEST_COPY_MS` ahead. */
   readonly #countsBySecond = new Map<number, number>();
-  /** For each piece, the field that got its expiry last. */
+  /** The fields that `listChecks` reads back: from each piece, the field whose expiry was set last. */
   readonly #witnesses: Buffer[] = [];
 
   constructor(key: Buffer, nowMs: () => number) {
@@ -92,7 +99,7 @@ export class FieldExpiryWriter {
     this.#nowMs = nowMs;
   }
 
-  /** The commands must follow the one that writes the piece. */
+  /** The HPEXPIREAT commands for a piece. They must be sent after the command that writes its fields. */
   commandsFor(piece: Elements): Command[] {
     const nowMs = this.#nowMs();
     const timed = (piece.expiries ?? []).flatMap((timeMs, index) =>
@@ -110,7 +117,7 @@ export class FieldExpiryWriter {
     );
   }
 
-  /** At most this many fields have expired in the target. */
+  /** An upper bound on the number of fields that have expired in the target so far. */
   countExpired(): number {
     const lastSecond = (this.#nowMs() + CLOCK_MARGIN_MS) / 1000;
     return this.#countsBySecond.entries().reduce((sum, [second, count]) => sum + (second <= lastSecond ? count : 0), 0);

@@ -7,7 +7,7 @@ import { itemsOf } from "../server.ts";
 import { lostPieces, type PieceWriter } from "./piece-writer.ts";
 
 export interface FilterChunk {
-  /** What BF.LOADCHUNK takes with the data, and BF.SCANDUMP for the next chunk. */
+  /** The iterator to pass to BF.LOADCHUNK with `data`, and to BF.SCANDUMP to get the next chunk. */
   readonly iterator: number;
   readonly data: Buffer;
 }
@@ -22,8 +22,9 @@ export async function* scanFilter(key: Buffer, ask: (command: Command) => Promis
 }
 
 /**
- * A chunk that a failover drops leaves zeros, and the filter would then deny items that it has. So the filter is read back.
- * A later failover can only drop the latest writes, which the final check of the last chunk detects.
+ * Loads a filter's chunks into the target, and reads the filter back to verify it.
+ * A chunk that was lost in a failover would leave zeros, and so cause false negatives.
+ * A failover after that can lose only the latest writes, so the final check reads only the last chunk.
  */
 export async function buildFilter(
   writer: PieceWriter,

@@ -22,7 +22,7 @@ import type { Expiry, TargetPlan, ValueType } from "./values.ts";
 /** `kept`: the target had the key already. `gone`: it has expired or was deleted since it was listed. */
 export type CopyOutcome = "copied" | "kept" | "gone";
 
-/** One key through all tries to copy it. */
+/** The state of copying one key, which persists across retries. */
 export interface KeyTask {
   readonly key: Buffer;
   readonly isReplacing: boolean;
@@ -37,13 +37,13 @@ export interface WholeValue {
   readonly data: Buffer;
   readonly isString?: boolean;
   readonly expiry: Expiry;
-  /** For a hash that disappears with its last field: that time, in ms since 1970. */
+  /** For a hash whose fields all expire: when the last field, and so the key, expires, in ms since 1970. */
   readonly endMs?: number;
 }
 
 export interface PiecewiseValue {
   readonly type: ValueType;
-  /** Adds all pieces, from the first one at each call. A value without any counts as gone. */
+  /** Adds all pieces of the value to `writer`. Each call starts from the first piece. A value without pieces counts as `gone`. */
   fill(writer: PieceWriter): Promise<void>;
   /** Called after the last piece. */
   readExpiry(): Expiry | Promise<Expiry>;
@@ -52,20 +52,20 @@ export interface PiecewiseValue {
 }
 
 export interface KeyWriterDeps {
-  /** Its wall time must be the target's. */
+  /** `wallMs` must return the target's time. */
   readonly clock: Pick<Clock, "wallMs" | "monotonicMs">;
   /** Called with the size of the data that the target has taken. */
   readonly onSent: (sizeBytes: number) => void;
-  /** For a caller that creates a writer for each try. */
+  /** A caller that creates a new writer for each attempt passes this, so that the record of failed large writes survives. */
   readonly oversized?: OversizedPieces;
 }
 
-/** Both stay below what a node treats as an expensive command. */
+/** The limits of one MSET, chosen so that a node does not treat it as an expensive command. */
 const MSET_ARGUMENTS = 800;
 const MSET_BYTES = 40 * 1024;
 /** The longest key of a table (docs/reference/limits.md#commands). */
 const MAX_USER_KEY_BYTES = 65_535;
-/** Redis 2.8 has no error code for it. */
+/** Matches RESTORE's error for an existing key. Redis 2.8 lacks the BUSYKEY prefix. */
 const KEY_EXISTS = /^BUSYKEY|key name is busy/;
 /** Pika 3 keeps an expiry as seconds in 32 bits. */
 const PIKA_3_LAST_END_MS = (2 ** 31 - 2) * 1000;
@@ -87,7 +87,7 @@ export class KeyWriter {
       product === "Pika cluster" || (["Redis", "Valkey"].includes(product) && isAtLeast(plan.target, 5));
   }
 
-  /** Whether the target has the key, and all of it. */
+  /** Whether the key exists in the target, and is not a partial copy. */
   async isInTarget(key: Buffer): Promise<boolean> {
     if (this.#isTooLong(key)) return false;
     const channel = this.#channel;
@@ -128,7 +128,7 @@ export class KeyWriter {
     const outcomes = writeOf.map((index) => (index < 0 ? "gone" : outcomeOf(results[index] as Result)));
     const copied = values.filter((_, index) => outcomes[index] === "copied");
     if (lasting.length > 0) {
-      // A key that was kept or refused must neither look lost nor hide a lost one.
+      // Verify only the copied keys. Counting kept or refused keys could report a false loss, or hide a real one.
       const due = copied.length === values.length ? lasting : this.#findLasting(copied);
       const [count = 0] = due === lasting ? results.slice(-1) : await this.#channel.send(first.key, [], countKeys(due));
       if (count instanceof OperatingError) throw count;
@@ -162,7 +162,10 @@ export class KeyWriter {
       : (this.#toCommand({ key, data: payload, expiry }, isReplacing) ?? "gone");
   }
 
-  /** The second half, with the reply to the prepared command or its failure. The usual outcome needs no promise. */
+  /**
+   * The second half of `restore`: turns the result of the command from `prepare` into an outcome.
+   * In the common case, it returns synchronously.
+   */
   conclude(
     task: KeyTask,
     sizeBytes: number,
@@ -181,7 +184,7 @@ export class KeyWriter {
     return this.#oversized.isSuspect(task.key) ? this.#oversized.tryAlone(write) : write();
   }
 
-  /** Writes all pieces of a value, and leaves it unverified where the plan lets it grow. */
+  /** Writes all pieces of a value to the key that `placeValue` chooses. The value is not yet verified or renamed. */
   async build(key: Buffer, value: PiecewiseValue): Promise<PieceWriter> {
     const { clock } = this.#deps;
     const onSent = (sizeBytes: number) => {
@@ -206,7 +209,10 @@ export class KeyWriter {
     return this.#isTooLong(key) || this.#oversized.needsPieces(key);
   }
 
-  /** Rejects with the error, unless the value may still fit in pieces. */
+  /**
+   * Handles the failure of a single-command write. After OOM it resolves with undefined, because the value may still fit in
+   * pieces. Otherwise it rejects with the error.
+   */
   #failWhole(task: KeyTask, sizeBytes: number, error: unknown): Promise<undefined> {
     if (errorReplyOf(error).startsWith("OOM")) return Promise.resolve(undefined);
     if (codeOf(error) === "Interrupted") task.mayBeWritten = true;
@@ -214,7 +220,10 @@ export class KeyWriter {
     return Promise.reject(error);
   }
 
-  /** The key that the target has may be the work of an earlier try, finished or not. */
+  /**
+   * The outcome for a key that already exists in the target, which our own earlier attempt may have written.
+   * Undefined if that attempt left a partial value.
+   */
   async #checkKept({ key, mayBeWritten }: KeyTask): Promise<CopyOutcome | undefined> {
     if (await this.#isUnfinished(key)) return undefined;
     return mayBeWritten ? "copied" : "kept";
@@ -245,7 +254,10 @@ export class KeyWriter {
     });
   }
 
-  /** `writeOf` has the index of each value's command, or -1 if it has expired. An MSET costs the target half of its SETs. */
+  /**
+   * Builds the commands for a batch. `writeOf` has the index of each value's command, or -1 for an expired value.
+   * Strings are combined into MSETs, which cost the target half as much as separate SETs.
+   */
   #toCommands(values: readonly WholeValue[], isReplacing: boolean): { writes: Command[]; writeOf: number[] } {
     const writes: Command[] = [];
     let mset: (string | Buffer)[] = [];
@@ -293,7 +305,7 @@ export class KeyWriter {
     return values.filter(isLasting).map(({ key }) => key);
   }
 
-  /** Whether an earlier try has left a part of the value under its own name. */
+  /** Whether an earlier attempt left a partial value under the final key name. */
   #isUnfinished(key: Buffer): Promise<boolean> | false {
     if (this.#plan.canRename && this.#plan.target.distribution === undefined) return false;
     const { marker } = placeValue(key, this.#plan);
@@ -301,12 +313,12 @@ export class KeyWriter {
     return marker !== undefined && unlessRefused(call(this.#channel, ["EXISTS", marker])).then((count) => count === 1);
   }
 
-  /** Such a name is never sent, because the target may close the connection for it. */
+  /** Whether the key is too long for a table. Such a key is never sent, because the target might close the connection. */
   #isTooLong(key: Buffer): boolean {
     return key.length > MAX_USER_KEY_BYTES && this.#plan.target.product === "Pika cluster";
   }
 
-  /** Pika would accept these expiries, and then lose the expiry or the key. */
+  /** Refuses the expiries that Pika would accept, only to lose the expiry or the key. */
   #refuseUnkeptExpiry(leftMs: number, type: ValueType): void {
     const { target } = this.#plan;
     if (target.product === "Pika" && type === "stream") {
@@ -317,7 +329,7 @@ export class KeyWriter {
     }
   }
 
-  /** 0 if the expiry has passed, and undefined if there is none. */
+  /** The time until the expiry: 0 if it has passed, and undefined if there is none. */
   #leftMs(expiry: Expiry): number | undefined {
     if (expiry === undefined) return undefined;
     const { clock } = this.#deps;
@@ -325,14 +337,17 @@ export class KeyWriter {
     return Math.min(Math.max(0, Math.ceil(leftMs)), Number.MAX_SAFE_INTEGER);
   }
 
-  /** Undefined unless the expiry is sent as a time since 1970. */
+  /** The expiry in ms since 1970, if it is to be sent as an absolute time; otherwise undefined. */
   #wallMs(expiry: Expiry): number | undefined {
     if (expiry === undefined || !("wallMs" in expiry) || !this.#takesWallTimes) return undefined;
     return Math.min(expiry.wallMs, Number.MAX_SAFE_INTEGER);
   }
 }
 
-/** After an interruption the pieces stay, because the target may be out of reach. The next try deletes them. */
+/**
+ * Runs `work`, and deletes the written pieces if it fails. After an `Interrupted` error the target may be unreachable, so the
+ * next attempt deletes them instead.
+ */
 async function discardingOnFailure<Result>(writer: PieceWriter, work: () => Promise<Result>): Promise<Result> {
   try {
     return await work();
@@ -342,7 +357,7 @@ async function discardingOnFailure<Result>(writer: PieceWriter, work: () => Prom
   }
 }
 
-/** @param result of a SET, an MSET or a RESTORE. */
+/** Converts the result of a SET, an MSET or a RESTORE to an outcome. */
 function outcomeOf(result: Result): "copied" | "kept" | OperatingError {
   if (result instanceof OperatingError) return KEY_EXISTS.test(errorReplyOf(result)) ? "kept" : result;
   return result === null ? "kept" : "copied";

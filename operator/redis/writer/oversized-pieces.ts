@@ -1,7 +1,7 @@
 /**
- * Finds the values that have a piece which is too large for the target. A server closes the connection for such a command,
- * or answers OOM, and both look like interruptions that pass. So a piece counts as refused once it has failed several times
- * in a row, with a small write that succeeded in between.
+ * Detects values with a piece that is too large for the target. A server reacts to such a command by closing the connection or
+ * with OOM, and both look like temporary failures. So a piece counts as refused only after it has failed several times in a row,
+ * while a small write succeeded in between.
  */
 
 import { codeOf, messageOf, OperatingError } from "../../../node/base/errors.ts";
@@ -9,25 +9,25 @@ import { SerialQueue } from "../../../node/base/serial-queue.ts";
 import { formatBytes } from "../../../node/base/text/format-bytes.ts";
 import { errorReplyOf } from "../server.ts";
 
-/** A write of a value that has failed. */
+/** A failed attempt to write a value, or a batch of its pieces. */
 export interface FailedWrite {
-  /** The number of its batch of pieces, or WHOLE. */
+  /** The index of the batch of pieces that failed, or `WHOLE`. */
   readonly batch: number;
-  /** Of its largest command. */
+  /** The size of the largest command in the failed write. */
   readonly sizeBytes: number;
   readonly error: unknown;
 }
 
 /** In place of a batch's number, for a value that was sent in one command. */
 export const WHOLE = -1;
-/** No server's limit for a command can be set lower. */
+/** A command up to this size is never too large, because no server's limit can be set lower. */
 const SAFE_BYTES = 1024 * 1024;
 const WHOLE_TRIES = 2;
 const PIECE_TRIES = 3;
 const MAX_SUSPECTS = 10_000;
 
 export class OversizedPieces {
-  /** By key: its last failure, and how often in a row that write has failed. */
+  /** The keys that may be oversized, each with its last failed write and the number of consecutive failures of that write. */
   readonly #suspects = new Map<string, FailedWrite & { readonly count: number }>();
   readonly #tries = new SerialQueue();
 
@@ -51,7 +51,7 @@ export class OversizedPieces {
     return failure !== undefined && (failure.batch !== WHOLE || failure.count >= WHOLE_TRIES);
   }
 
-  /** Undefined while the value deserves another try. */
+  /** The `Refused` error for a key whose piece has failed too often; undefined if the key should be retried. */
   refusalOf(key: Buffer): OperatingError | undefined {
     const failure = this.#find(key);
     if (failure === undefined || failure.batch === WHOLE || failure.count < PIECE_TRIES) return undefined;
@@ -59,7 +59,10 @@ export class OversizedPieces {
     return new OperatingError("Refused", `the target does not take ${piece} (${messageOf(failure.error)})`);
   }
 
-  /** Suspects are tried one at a time, because they may share a connection that only one of them breaks. */
+  /**
+   * Retries possibly oversized values one at a time. Otherwise one of them could break a shared connection, and the others would
+   * be blamed too.
+   */
   tryAlone<Result>(work: () => Promise<Result>): Promise<Result> {
     return this.#tries.run(work);
   }

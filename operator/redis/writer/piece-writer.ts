@@ -1,9 +1,10 @@
 /**
- * Builds one value in the target from pieces. It grows under a work key in the same slot and is renamed last, so no client
- * sees half of it. If that is impossible, it grows under its own name, and the work key marks it as unfinished.
+ * Builds one value in the target from pieces. The value is written to a temporary work key in the same slot and renamed at the
+ * end, so no client sees a partial value. If renaming is impossible, the value is written under its final name, and the work key
+ * marks it as incomplete.
  *
- * No piece is ever sent twice: after a failure the whole value starts again. A failover may drop acknowledged pieces, so the
- * length and the reader's own checks are verified at the end.
+ * A single piece is never retried: after a failure, the whole value is written again.
+ * A failover may drop acknowledged pieces, so the value's length and the checks added with `expect` are verified at the end.
  */
 
 import { OperatingError } from "../../../node/base/errors.ts";
@@ -28,9 +29,9 @@ const BATCH_BYTES = 512 * 1024;
 const BATCH_ARGUMENTS = 32 * 1024;
 
 interface Placement {
-  /** The key under which the value grows. */
+  /** The key that the pieces are written to. */
   readonly into: Buffer;
-  /** A key that exists while the value is unfinished under its own name. */
+  /** Set if the pieces are written to the final key: a marker key that exists until the value is complete. */
   readonly marker?: Buffer;
 }
 
@@ -50,12 +51,12 @@ interface Check {
 }
 
 interface Finish {
-  /** Undefined for no expiry. */
+  /** The time to live; undefined for no expiry. */
   readonly leftMs: number | undefined;
-  /** The same expiry as a time since 1970, which is then sent instead. */
+  /** The expiry in ms since 1970. If set, it is sent instead of `leftMs`. */
   readonly atMs: number | undefined;
   readonly isReplacing: boolean;
-  /** Called before the value may appear under its name. */
+  /** Called just before the complete value can appear under its final key. */
   readonly onNaming: () => void;
 }
 
@@ -78,7 +79,10 @@ export class PieceWriter {
   /** The key that pieces must be written to. */
   readonly into: Buffer;
   readonly plan: TargetPlan;
-  /** A reader that knows the final length sets it. Otherwise the length is added up from commands and replies. */
+  /**
+   * The value's final length, if the source's reader knows it. Otherwise the length is summed from the commands and their
+   * replies.
+   */
   expectedLength: number | undefined;
   readonly #channel: Channel;
   readonly #value: GrowingValue;
@@ -86,7 +90,7 @@ export class PieceWriter {
   readonly #expiries: FieldExpiryWriter;
   readonly #checks: Check[] = [];
   #batch: { readonly commands: Command[]; sizeBytes: number; argumentCount: number };
-  /** NaN if the replies do not show it. */
+  /** The value's length so far; NaN if the replies do not reveal it. */
   #length = 0;
   #isEmpty = true;
   #batchCount = 0;
@@ -107,7 +111,7 @@ export class PieceWriter {
     if (this.#marker) await call(this.#channel, ["SET", this.#marker, "unfinished"]);
   }
 
-  /** Rejects unless the target takes a small write. It must precede the first piece. */
+  /** Checks that the target accepts a small write, and rejects otherwise. Must be called before the first piece. */
   async probe(): Promise<void> {
     await call(this.#channel, ["SETEX", this.into, WORK_KEY_SECONDS, ""]);
   }
@@ -117,7 +121,7 @@ export class PieceWriter {
     const { type } = this.#value;
     if (type === "document") return void (await this.add(["JSON.SET", this.into, "$", ...elements]));
     const hasLongHset = target.product === "Pika cluster" || (target.product !== "Pika" && isAtLeast(target, 4));
-    // The replicas of a Pika get an empty string for an APPEND that creates the key.
+    // In Pika, an APPEND that creates a key replicates as an empty string, so the first piece uses SET.
     const string = target.product === "Pika" && this.#isEmpty ? "SET" : "APPEND";
     const names = { string, list: "RPUSH", set: "SADD", hash: hasLongHset ? "HSET" : "HMSET", zset: "ZADD" };
     const parts = type === "zset" ? elements.map((_, index) => elements[index ^ 1] as Buffer) : elements;
@@ -146,7 +150,8 @@ export class PieceWriter {
     const { commands, sizeBytes } = this.#batch;
     if (commands.length + reads.length === 0) return [];
     this.#batch = { commands: [], sizeBytes: 0, argumentCount: 0 };
-    // The work key gets its expiry directly after the DEL and the first piece, so that a broken batch does not leave it forever.
+    // Set the work key's expiry right after the DEL and the first piece, so that an interrupted batch cannot leave the key behind
+    // forever.
     if (this.#hasWorkKey) commands.splice(2, 0, ["EXPIRE", this.into, WORK_KEY_SECONDS]);
     const batch = this.#batchCount++;
     const results = await this.#channel.send(this.into, commands, reads).catch((error: unknown) => {
@@ -167,7 +172,10 @@ export class PieceWriter {
     return this.#isEmpty || (mayBeGone && (await call(this.#channel, ["EXISTS", this.into])) === 0);
   }
 
-  /** Verifies the flushed value, and gives it its expiry and its name. False if the key exists and may not be replaced. */
+  /**
+   * Verifies the flushed value, sets its expiry, and renames it to the final key.
+   * Returns false if that key exists and may not be replaced.
+   */
   async finish({ leftMs, atMs, isReplacing, onNaming }: Finish): Promise<boolean> {
     const { into } = this;
     const { key, type } = this.#value;
@@ -182,7 +190,7 @@ export class PieceWriter {
     onNaming();
     if (this.#marker) await call(this.#channel, ["DEL", this.#marker]);
     if (!this.#hasWorkKey) return true;
-    // The leader may have changed since, so the ending is sent again together with the renaming.
+    // The leader may have changed since the checks, so the length and expiry commands are repeated together with the rename.
     // A filter has no length that would show a lost chunk, so its check is repeated too.
     const lastChecks = type === "filter" ? checks : [];
     const renaming = [isReplacing ? "RENAME" : "RENAMENX", into, key];
@@ -196,7 +204,7 @@ export class PieceWriter {
     return renamed !== 0;
   }
 
-  /** Verifies the flushed value, for a caller that gives it its expiry and its name itself. */
+  /** Verifies the flushed value, for a caller that sets the expiry and renames the key itself. */
   async verify(send: (reads: readonly Command[]) => Promise<Result[]>): Promise<void> {
     const checks = this.#listChecks();
     const reads = [...checks.map(({ command }) => command), this.#toLengthCommand()];
@@ -212,7 +220,7 @@ export class PieceWriter {
     return this.into !== this.#value.key;
   }
 
-  /** A document or a filter counts as 1. */
+  /** The command that reads the value's length. A document or a filter uses EXISTS, so its length is 1. */
   #toLengthCommand(): Command {
     const { type } = this.#value;
     return [isCoreType(type) ? LENGTH_COMMANDS[type] : "EXISTS", this.into];
@@ -222,7 +230,7 @@ export class PieceWriter {
     return [...this.#checks, ...this.#expiries.listChecks()];
   }
 
-  /** @param replies those to the checks, and then the value's length. */
+  /** Whether the value passes all checks. @param replies one reply for each check, followed by the value's length. */
   #passes(checks: readonly Check[], replies: readonly Reply[]): boolean {
     const untilMs = this.#value.nowMs() + EXPIRY_MARGIN_MS;
     const isRight = (check: Check, index: number) => check.isRight(replies[index] as Reply, untilMs);
@@ -250,7 +258,10 @@ export class PieceWriter {
     return Number.isNaN(expected) || (missingCount >= 0 && missingCount <= this.#expiries.countExpired());
   }
 
-  /** Pika 3 rounds a PEXPIRE down to seconds, which may delete the key, and the replicas of Pika 4.0 always delete it. */
+  /**
+   * The command that sets the expiry. Pika gets EXPIRE instead of PEXPIRE: Pika 3 rounds PEXPIRE down to seconds, which may
+   * delete the key, and replicas of Pika 4.0 always delete the key on PEXPIRE.
+   */
   #toExpiryCommand(leftMs: number | undefined, atMs: number | undefined): Command {
     if (leftMs === undefined) return ["PERSIST", this.into];
     if (atMs !== undefined) return ["PEXPIREAT", this.into, atMs];

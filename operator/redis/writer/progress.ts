@@ -1,11 +1,11 @@
-/** How far an import, an export or a restore is, how fast it goes and how long it will take; and how output shows numbers and keys. */
+/** The progress, rate and remaining time of an import, an export or a restore. Also formats numbers and keys for output. */
 
 import { type Clock, every } from "../../../node/base/clock.ts";
 import { formatBytes } from "../../../node/base/text/format-bytes.ts";
 import type { Printer } from "../patience.ts";
 
 export interface ProgressSample {
-  /** Begins the line, as in `copying`. The rates start again when it changes. */
+  /** The label that starts the status line, such as `copying`. A new phase resets the rates. */
   readonly phase: string;
   /** What `done` and `total` count. */
   readonly unit: "keys" | "bytes";
@@ -85,12 +85,12 @@ export class Progress {
   }
 }
 
-/** `1 key`, `1,234 keys`. */
+/** Formats a count like `1 key` or `1,234 keys`. */
 export function formatKeys(count: number): string {
   return `${formatNumber(count)} key${count === 1 ? "" : "s"}`;
 }
 
-/** `1,234,567`. */
+/** Formats a number like `1,234,567`. */
 export function formatNumber(value: number): string {
   return Math.round(value).toLocaleString("en-US");
 }
@@ -102,7 +102,7 @@ function formatSeconds(exact: number): string {
   return minutes < 120 ? `${minutes} min` : `${Math.floor(minutes / 60)} h ${minutes % 60} min`;
 }
 
-/** As redis-cli shows a key and takes it back. */
+/** Quotes and escapes a key in redis-cli's syntax. A long key is truncated. */
 export function quote(key: Buffer): string {
   const toHex = (char: string) => `\\x${char.charCodeAt(0).toString(16).padStart(2, "0")}`;
   const text = key.toString("latin1", 0, SHOWN_KEY_BYTES).replaceAll(/[^ -~]|["\\]/g, toHex);

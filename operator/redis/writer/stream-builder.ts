@@ -23,10 +23,10 @@ export interface SourceStream {
   readonly lastId: StreamId;
   /** Undefined if the source is older than Redis 7.0. */
   readonly counters: { readonly entriesAdded: bigint; readonly maxDeletedId: StreamId } | undefined;
-  /** The idempotent producers of Redis 8, which no command can rebuild. */
+  /** Whether the stream has idempotent producers (Redis 8), which no command can recreate. */
   readonly hasProducers: boolean;
   readonly groups: readonly SourceGroup[];
-  /** By ascending id. */
+  /** The stream's entries, in ascending order of id. */
   entries(): Pages<SourceEntry>;
 }
 
@@ -38,9 +38,9 @@ export interface SourceEntry {
 export interface SourceGroup {
   readonly name: Buffer;
   readonly lastId: StreamId;
-  /** -1 if it is unknown. Called after the entries were read. */
+  /** The group's `entries-read` counter, or -1 if it is unknown. Called after the stream's entries have been read. */
   entriesRead(): bigint;
-  /** Ascending. All groups are walked at once, so a walk should hold little memory. */
+  /** The group's pending ids, in ascending order. All groups are iterated at once, so an iterator should hold little memory. */
   pendingIds(): Pages<StreamId>;
   consumers(): Pages<Buffer>;
   /** The pending entries, in any order. */
@@ -50,28 +50,28 @@ export interface SourceGroup {
 export interface Claim {
   readonly id: StreamId;
   readonly consumer: Buffer;
-  /** The last delivery, as the time since 1970 or the time since then, in ms. */
+  /** The last delivery as an XCLAIM option: TIME in ms since 1970, or IDLE in ms since the delivery. */
   readonly delivery: readonly ["TIME" | "IDLE", number | string];
   readonly deliveryCount: number | bigint;
-  /** XNACK of Redis 8 has taken it from its consumer. */
+  /** Whether XNACK (Redis 8) has released the entry from its consumer. */
   readonly isReleased?: boolean;
 }
 
 interface BuiltEntries {
-  /** Without the placeholders. */
+  /** The number of entries, not counting placeholders. */
   length: number;
-  /** The ids of the first entry and of the last entry or placeholder. */
+  /** The id of the first real entry. `topId` is the id of the last entry or placeholder. */
   firstId: StreamId;
   topId: StreamId;
-  /** The placeholders that XTRIM removes, and those that XDEL removes. */
+  /** The number of placeholders to remove with XTRIM. `deletedCount` is the number to remove with XDEL. */
   trimmedCount: number;
   deletedCount: number;
-  /** The ids of the latter, if the source is live. */
+  /** The ids of the placeholders to remove with XDEL. They are recorded only if the source is live. */
   readonly deletedIds: StreamId[];
 }
 
 const PAST_ALL_IDS = MAX_ID + 1n;
-/** Limits `deletedIds`. Further pending entries without an entry are reported as lost. */
+/** The maximum length of `deletedIds`. Beyond it, pending ids of deleted entries get no placeholder, and are reported as lost. */
 const MAX_REMEMBERED_IDS = 100_000;
 const TEMPORARY_GROUP = "pika-import";
 
@@ -127,7 +127,7 @@ export function takesCounters(target: ServerFacts): boolean {
   return target.product === "Pika cluster" || target.product === "Kvrocks" || isAtLeast(target, 7);
 }
 
-/** The commands that set the state of one stream beside its entries, in the form that the target takes. */
+/** Builds the commands that set a stream's last id, groups, consumers and pending entries, in the syntax that the target supports. */
 export class GroupCommands {
   readonly #key: Buffer;
   readonly #isModern: boolean;
@@ -155,7 +155,7 @@ export class GroupCommands {
     return ["XGROUP", "DESTROY", this.#key, group];
   }
 
-  /** An older server creates a consumer when its pending entries are read. It has none yet. */
+  /** On a server before 7.0, XREADGROUP creates the consumer. It reads nothing, because the consumer has no pending entries yet. */
   createConsumer(group: Buffer, consumer: Buffer): Command {
     if (this.#isModern) return ["XGROUP", "CREATECONSUMER", this.#key, group, consumer];
     return ["XREADGROUP", "GROUP", group, consumer, "STREAMS", this.#key, 0];
@@ -194,7 +194,7 @@ async function addEntries(writer: PieceWriter, stream: SourceStream): Promise<Bu
 
 async function removePlaceholders(writer: PieceWriter, stream: SourceStream, built: BuiltEntries): Promise<void> {
   const { length, firstId, trimmedCount } = built;
-  // Unlike XDEL, trimming leaves the largest deleted id at 0-0, to which XSETID cannot set it back.
+  // Prefer XTRIM, which leaves `max-deleted-entry-id` at 0-0. XDEL raises that id, and XSETID cannot reset it to 0-0.
   if (trimmedCount > 0) {
     await writer.add(["XTRIM", writer.into, ...(length === 0 ? ["MAXLEN", 0] : ["MINID", formatId(firstId)])]);
   }
@@ -266,7 +266,8 @@ async function verifyGroups(
   const byName = new Map(rows.map((row) => [(row.get("name") as Buffer).toString("latin1"), row]));
   for (const { name, consumers, pending, released } of groups) {
     const row = byName.get(name.toString("latin1"));
-    // XCLAIM creates a consumer that was not listed. It ignores an entry that a live source deleted without a placeholder.
+    // The target may have more consumers, because XCLAIM creates unlisted ones.
+    // It may have fewer pending entries, because XCLAIM ignores an id that a live source deleted and that got no placeholder.
     const lostCount = pending - Number(row?.get("pending"));
     if (!(Number(row?.get("consumers")) >= consumers) || (lostCount !== 0 && !isLive)) throw lostPieces();
     const of = `of the ${pending} pending entries of group ${quote(name)}`;

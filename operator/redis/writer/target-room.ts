@@ -1,4 +1,7 @@
-/** The size limit of a target, from its INFO: a table's `quota.maxBytes`, or Redis's `maxmemory`. A copy must not lose keys to it unnoticed. */
+/**
+ * Reads a target's size limit from INFO (a table's `quota.maxBytes`, or Redis's `maxmemory`), so that evictions during a copy do
+ * not go unnoticed.
+ */
 
 import { type Clock, delay } from "../../../node/base/clock.ts";
 import { codeOf, OperatingError } from "../../../node/base/errors.ts";
@@ -23,13 +26,16 @@ export interface TargetRoom {
 /** What one master's INFO shows to this user. */
 interface MasterView {
   readonly room: TargetRoom | undefined;
-  /** Undefined if it is hidden. */
+  /** `evicted_keys` from INFO; undefined if the server hides it. */
   readonly evictedKeys: number | undefined;
-  /** False only if it shows the policy `noeviction`. A service may evict although it shows no limit. */
+  /**
+   * False only if the server is known not to evict, as with the policy `noeviction`.
+   * A managed service may evict although it shows no limit.
+   */
   readonly mayEvict: boolean;
 }
 
-/** By the identity of the master. */
+/** The view of each master, keyed by `Master.identity`. */
 type Views = Map<string, MasterView>;
 
 function fieldOf(info: string, name: string): string | undefined {
@@ -67,7 +73,7 @@ export class RoomWatch {
   readonly #clock: Clock;
   #facts: ServerFacts | undefined;
   #before: Views = new Map();
-  /** Read only from a table that hides its count of evictions. */
+  /** The table's log counters at `begin`. They are read only if the table hides `evicted_keys`. */
   #logs: LogReading | undefined;
 
   constructor(address: Address, clock: Clock) {
@@ -85,7 +91,7 @@ export class RoomWatch {
     }
   }
 
-  /** What the target has evicted since `begin`, or is about to. */
+  /** Returns a message if the target has evicted keys since `begin`, or is about to evict. */
   async findLosses(): Promise<readonly string[]> {
     if ([...this.#before.values()].some(({ mayEvict }) => mayEvict)) await delay(this.#clock, REPORT_MS);
     const logged = this.#logs && compareLogs(this.#logs, await this.#readLogs());

@@ -14,7 +14,10 @@ export const LENGTH_COMMANDS = {
 
 export type CoreType = keyof typeof LENGTH_COMMANDS;
 
-/** A JSON document is one element, its text. A Bloom filter has no elements, and moves in chunks (filter-chunks.ts). */
+/**
+ * The type of a copied value. A JSON document has a single element, its text.
+ * A Bloom filter has no elements, and is copied in chunks (filter-chunks.ts).
+ */
 export type ValueType = CoreType | "document" | "filter";
 
 export function isCoreType(type: string): type is CoreType {
@@ -38,13 +41,16 @@ export interface TargetPlan {
   readonly target: ServerFacts;
   readonly canRestore: boolean;
   readonly canRename: boolean;
-  /** No client reads the target, and a resumed run replaces every unfinished key. Large values then need no work key. */
+  /** True if no client reads the target, and a resumed run replaces every partial key. Large values then need no work key. */
   readonly isClosed?: boolean;
-  /** The key under which a large value grows, if the caller chooses it. */
+  /** The temporary key in which a large value is built, if the caller chooses it. */
   readonly workKey?: Buffer;
 }
 
-/** Only a table gets a document as a payload. An old Redis exits when it is sent the payload of a module that it lacks. */
+/**
+ * Whether a value of this type may be sent with RESTORE. Module types are sent that way only to a table, because an old Redis
+ * exits if it gets the payload of a module that it lacks.
+ */
 export function takesPayload({ target, canRestore }: TargetPlan, type: ValueType): boolean {
   return canRestore && (isCoreType(type) || target.product === "Pika cluster");
 }

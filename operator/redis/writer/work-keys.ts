@@ -1,7 +1,8 @@
 /**
- * The temporary keys under which an import or a partial restore builds large values. RENAME needs both keys in one slot. So a work key has a hash
- * tag of its key's slot, and in a Range table, where hash tags mean nothing, it begins with the first key of its key's range.
- * A key has the same work key in every run, so that a resumed import finds what it left.
+ * Work keys: the temporary keys in which an import or a partial restore builds large values. RENAME needs the work key and the
+ * final key in one slot, so a work key has a hash tag for the final key's slot.
+ * A Range table ignores hash tags, so there the work key begins with the first key of the range.
+ * A key has the same work key in every run, so that a resumed import finds its partial values.
  */
 
 import { hash } from "node:crypto";
@@ -10,14 +11,14 @@ import type { KeyRange, KeyRanges } from "../../../node/meta/tables/key-ranges.t
 
 export interface WorkKey {
   readonly name: Buffer;
-  /** False where the key's range has no room for another key. */
+  /** Whether the work key is in the same slot as its key. False if the key's range is too narrow for a work key. */
   readonly isInSlot: boolean;
 }
 
 const PREFIX = "pika-import:{";
 const WORK_KEY = /(^|\0)pika-import:\{\d+\}[\w-]{43}$/;
 
-/** A search takes about 16,384 tries. */
+/** Limits the search for a tag that gives the right slot, which takes about 16,384 tries on average. */
 const MAX_SEARCHED_TAG = 1_000_000;
 const MAX_SEARCHED_KEY_BYTES = 1024;
 
@@ -35,7 +36,10 @@ function findTags(): Int32Array {
   return tags;
 }
 
-/** @param ranges those of the target, if it is a Range table. @param salt gives the key another work key. */
+/**
+ * @param ranges the target's ranges, if it is a Range table.
+ * @param salt a different salt gives the same key a different work key.
+ */
 export function workKeyOf(key: Buffer, ranges: KeyRanges | undefined, salt = ""): WorkKey {
   tagsBySlot ??= findTags();
   const tag = tagsBySlot[redisSlotOf(key, 0, key.length)];
@@ -46,14 +50,15 @@ export function workKeyOf(key: Buffer, ranges: KeyRanges | undefined, salt = "")
 }
 
 /**
- * A work key that begins with the key itself. A pattern such as `user:*` allows it if it allows the key, and it lies in the key's
- * range unless a bound extends the key by a zero byte.
+ * A work key that has the key itself as its prefix. An ACL pattern such as `user:*` that allows the key therefore allows the work
+ * key too. Both are in the same range, unless a split key begins with the key and a zero byte.
  */
 export function workKeyBeside(key: Buffer, salt: string): Buffer {
   const slot = redisSlotOf(key, 0, key.length);
   const digest = digestOf(key, salt);
   let name = Buffer.concat([key, Buffer.of(0), workKeyOf(key, undefined, salt).name]);
-  // After a brace that starts no hash tag, the work key's own tag does not count. Another number then gives the right slot.
+  // If the key has a brace that starts no valid hash tag, the appended tag is not used for hashing.
+  // Then try numbers until the name hashes to the right slot.
   const maxTag = key.length <= MAX_SEARCHED_KEY_BYTES ? MAX_SEARCHED_TAG : 0;
   for (let tag = 0; tag < maxTag && redisSlotOf(name, 0, name.length) !== slot; tag++) {
     name = Buffer.concat([key, Buffer.from(`\0${PREFIX}${tag}}${digest}`)]);
@@ -71,8 +76,8 @@ export function isWorkKey(name: string): boolean {
 }
 
 /**
- * A prefix all of whose keys lie in the range: its first key, and as many zero bytes as it takes to stay below its end.
- * There is none if the end is the first key with only zero bytes added. Such a range holds one key for each of those bytes.
+ * Finds a prefix such that all keys with that prefix lie in the range: `firstKey`, plus enough zero bytes to stay below `endKey`.
+ * Returns undefined if `endKey` is `firstKey` plus only zero bytes. Such a range holds just one key for each of those bytes.
  */
 function findPrefixWithin({ firstKey, endKey }: KeyRange): Buffer | undefined {
   const isExtended = endKey?.subarray(0, firstKey.length).equals(firstKey);
