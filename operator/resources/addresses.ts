@@ -5,7 +5,7 @@ import type { ClusterBlueprint } from "./cluster-blueprint.ts";
 
 const DEFAULT_ETCD_REPLICAS = 3;
 
-/** Members of the etcd that we run. */
+/** The number of members of the managed etcd. */
 export function etcdReplicas({ spec }: Pick<ClusterBlueprint, "spec">): number {
   return spec.etcd?.managed?.replicas ?? DEFAULT_ETCD_REPLICAS;
 }
@@ -20,7 +20,7 @@ export function managerUrls(
   );
 }
 
-/** What managers give to `--etcd`. */
+/** The etcd endpoints for the managers' `--etcd` flag. */
 export function etcdEndpoints(blueprint: ClusterBlueprint): readonly string[] {
   const external = blueprint.spec.etcd?.external;
   if (external) return external.endpoints;
@@ -31,7 +31,7 @@ export function etcdEndpoints(blueprint: ClusterBlueprint): readonly string[] {
   );
 }
 
-/** Where the metadata are. */
+/** The etcd key prefix of the cluster's metadata. */
 export function metadataPrefix({ spec, namespace, name }: ClusterBlueprint): string {
   const prefix = spec.etcd?.external?.prefix ?? "";
   return prefix === "" ? `/pika/${namespace}/${name}` : prefix;

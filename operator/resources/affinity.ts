@@ -1,4 +1,7 @@
-/** Which Kubernetes nodes the pods of a role go to. What a user's template says in a wrong shape is the API server's to refuse. Pure. */
+/**
+ * Builds the affinity of a role's pods. A malformed affinity in the user's template is passed through, for the API server to
+ * refuse. Pure.
+ */
 
 import { isFields } from "../../node/base/plain-data.ts";
 import { type Component, selectorOf } from "./child-names.ts";
@@ -9,8 +12,8 @@ const HOST = "kubernetes.io/hostname";
 const ZONE = "topology.kubernetes.io/zone";
 
 /**
- * The user's affinity; where there is none, pods of a role rather not on one Kubernetes node, nor all in one zone. Pods of
- * a zone go there whatever else is said.
+ * The user's affinity, or by default a preferred anti-affinity that spreads a role's pods over Kubernetes nodes and zones.
+ * In both cases, a pod that belongs to a zone is required to run there.
  */
 export function affinityOf(
   cluster: string,
@@ -36,7 +39,7 @@ function avoidFellows(matchLabels: Fields, zone: string | undefined): Fields {
   return { preferredDuringSchedulingIgnoredDuringExecution: terms };
 }
 
-/** The user's choice of Kubernetes nodes within the zone: one of several terms is enough, so each of them gets the zone. */
+/** Restricts the user's node affinity to a zone. Node selector terms are ORed, so the zone is added to each term. */
 function inZone(zone: string, chosen: unknown): unknown {
   if (!isFields(chosen ?? {})) return chosen;
   const { requiredDuringSchedulingIgnoredDuringExecution: required, ...preferred } = (chosen ?? {}) as Fields;

@@ -15,13 +15,16 @@ const VOLUME_FOLDER = "/archive";
 
 export interface ArchiveAccess {
   readonly location: ArchiveLocation & Pick<BackupSpec, "serverSideEncryption">;
-  /** Changes when the Secrets of the location do. */
+  /** A hash of the Secrets that `location` refers to. */
   readonly credentialsHash: string;
-  /** Entries of `env` beside those of the pod's template. */
+  /** The proxy variables to add to `env`, in addition to the variables of the pod's template. */
   readonly proxyVariables?: NonNullable<PodParts["env"]>;
 }
 
-/** `parts` with access to the archive. Variables of the user's template give way to ours of the same name. */
+/**
+ * Adds the archive's flags, credentials and volumes to `parts`. Our credential variables override variables of the same name in
+ * the user's template.
+ */
 export function withArchive(
   parts: PodParts,
   { location, credentialsHash, proxyVariables = [] }: ArchiveAccess,
@@ -48,7 +51,7 @@ export function withArchive(
     ...parts,
     template: { ...parts.template, env: ownEnv },
     annotations: { [CREDENTIALS_HASH]: credentialsHash },
-    // Kubernetes would replace $(NAME) in a user's text with that variable, which may be a credential.
+    // Escape `$`. Kubernetes would expand $(NAME) in user-supplied text to that variable, which may be a credential.
     args: [...parts.args, ...asArguments(flags)].map((text) => text.replaceAll("$", () => "$$")),
     env: [...(parts.env ?? []), ...env, ...proxyVariables],
     mounts,
@@ -67,7 +70,10 @@ function credentialVariables(secret: string) {
   ];
 }
 
-/** `spec.backup.podTemplate`. The pod runs the nodes' image, so it pulls it as they do, and runs as their user. */
+/**
+ * `spec.backup.podTemplate` with defaults. The pod runs the nodes' image, so its pull settings and security context default to
+ * those of the nodes.
+ */
 export function backupTemplateOf({ spec }: PodPlace): NonNullable<UserTemplate> {
   const { imagePullSecrets, imagePullPolicy, securityContext } = spec.nodes.podTemplate ?? {};
   return { imagePullSecrets, imagePullPolicy, securityContext, ...spec.backup?.podTemplate };

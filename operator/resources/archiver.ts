@@ -25,12 +25,15 @@ import {
   tlsMount,
 } from "./pods.ts";
 
-/** The pods of a namespace are deleted within some seconds, and the archiver must still run when the nodes get their signals. */
+/**
+ * The archiver's preStop sleep is longer than a node's. When a namespace is deleted, its pods are deleted a few seconds apart,
+ * and the archiver must still be running when the nodes get SIGTERM.
+ */
 const ORDERLY_STOP = { graceSeconds: 60, preStopSeconds: LEAVING_SECONDS + 5 };
 
 /**
- * The new pod is created as soon as the old one is asked to stop. Recreate would wait for ever for a pod on a dead machine, and
- * a surge for a ReadWriteOnce volume. Two archivers are harmless for that moment.
+ * A Deployment strategy that creates the new pod as soon as the old pod is asked to stop. `Recreate` would wait forever for a pod
+ * on a dead machine, and a surge pod would wait forever for a ReadWriteOnce volume. A brief overlap of two archivers is harmless.
  */
 export const REPLACE_AT_ONCE = { type: "RollingUpdate", rollingUpdate: { maxSurge: 0, maxUnavailable: 1 } };
 
@@ -78,7 +81,7 @@ export function peerParts(place: PodPlace) {
       managers: managerUrls(place).join(","),
       "secret-file": `${SECRET_FILES}/secret`,
       "inner-tls-dir": TLS_FOLDER,
-      // Every IPv4 and IPv6 address.
+      // An empty host listens on every IPv4 and IPv6 address.
       host: "",
       "http-port": PORTS.archiverHttp,
     },

@@ -1,6 +1,6 @@
 /**
- * The Secrets of the inner certificates (docs/operator.md, "Internal certificates"): whose names a role's certificate has,
- * and which objects hold it. Also the Secrets that are for clients. Pure.
+ * The names in each role's internal certificate, and the Secrets that hold these certificates (docs/operator.md, "Internal
+ * certificates"). Also builds the Secrets for client TLS and client connections. Pure.
  */
 
 import { formatTime } from "../../node/base/text/format-time.ts";
@@ -23,7 +23,7 @@ import {
   type PlannedChild,
 } from "./cluster-blueprint.ts";
 
-/** Where a cluster is, as far as names of hosts depend on it. */
+/** The fields of a cluster that its host names depend on. */
 export type ClusterPlace = Pick<ClusterBlueprint, "namespace" | "name" | "clusterDomain">;
 
 /** The roles that have a certificate. */
@@ -34,11 +34,11 @@ export function certificateRoles(blueprint: Pick<ClusterBlueprint, "spec">): rea
 /** Values of a Secret's keys, as text. */
 export type SecretTexts = Readonly<Record<string, string>>;
 
-/** The names that a role's certificate is good for, in order; none for the operator's, which is a client's alone. */
+/** The sorted subject alternative names of a role's certificate. The operator has only a client certificate, which needs none. */
 export function certificateNames(place: ClusterPlace, role: CertificateRole): readonly string[] {
   if (role === "operator") return [];
   const names = hostsOf(place, role).flatMap((host) => [host, `*.${host}`]);
-  // What is asked from within the pod.
+  // These names are for connections from within the pod.
   if (role !== "node") names.push("localhost", "127.0.0.1");
   if (role === "manager") names.push(etcdClientName(place));
   return names.toSorted();
@@ -50,14 +50,14 @@ function hostsOf({ namespace, name, clusterDomain }: ClusterPlace, role: Role): 
 }
 
 /**
- * The name by which etcd knows its clients: nodes, whose certificates are of the same authority, do not have it.
- * etcd's own has it by its wildcard, so that its tools work in its pods.
+ * The name that etcd requires in a client certificate. The nodes' certificates come from the same CA, but lack this name.
+ * etcd's own certificate matches it through a wildcard, so that etcd's tools work inside its pods.
  */
 export function etcdClientName(place: ClusterPlace): string {
   return `clients.${hostsOf(place, "etcd").at(-1)}`;
 }
 
-/** The name that a member of etcd must have to speak to another. */
+/** The name that etcd requires in a peer's certificate. */
 export function etcdPeerName(place: ClusterPlace): string {
   return hostsOf(place, "etcd").at(-1) ?? "";
 }
@@ -69,7 +69,10 @@ export function certificateSubject(cluster: string, role: CertificateRole): stri
 
 type Place = Pick<ClusterBlueprint, "namespace" | "name">;
 
-/** `<c>-ca`. @param previousUntilMs ms since 1970, where there is a previous authority. */
+/**
+ * The Secret `<cluster>-ca` with the internal CA. @param previousUntilMs the time for `PREVIOUS_UNTIL` in ms since 1970, if there
+ * is a previous CA.
+ */
 export function authoritySecret(
   place: Place,
   { texts, previousUntilMs }: { readonly texts: SecretTexts; readonly previousUntilMs?: number | undefined },
@@ -80,7 +83,10 @@ export function authoritySecret(
   return { resource: SECRETS, object };
 }
 
-/** `<c>-tls-<role>`. @param authoritiesSinceMs ms since 1970. */
+/**
+ * The Secret `<cluster>-tls-<role>` with a role's internal certificate.
+ * @param authoritiesSinceMs when the CAs in `ca.crt` last changed, in ms since 1970.
+ */
 export function certificateSecret(
   place: Place,
   role: CertificateRole,
@@ -98,7 +104,7 @@ export function clientHosts({ namespace, name, clusterDomain }: ClusterPlace): r
   return [`${name}.${namespace}.svc.${clusterDomain}`, `${name}.${namespace}.svc`, `${name}.${namespace}`, name];
 }
 
-/** `<c>-tls-clients`. */
+/** The Secret `<cluster>-tls-clients`, with the certificate that nodes present to clients. */
 export function clientCertificateSecret(place: Place, texts: SecretTexts): PlannedChild {
   const metadata = childMetadata(place, secretNames.clients(place.name), labelsOf(place.name, "node"));
   return { resource: SECRETS, object: { metadata, type: "kubernetes.io/tls", data: encoded(texts) } };

@@ -6,14 +6,14 @@
 import { createHash } from "node:crypto";
 
 export type Role = "node" | "manager" | "etcd";
-/** What a pod is for. The last three hold no data, and are no part of rolling updates. */
+/** The purpose of a pod. Archiver, restore and replicator pods hold no data, and take no part in rolling updates. */
 export type Component = Role | "archiver" | "restore" | "replicator";
-/** Who has an inner certificate; the operator's is for its calls to managers. */
+/** The holders of internal certificates. The operator uses its certificate to call the managers. */
 export type CertificateRole = Role | "operator";
 
 export const PORTS = {
   client: 6379,
-  /** For clients outside Kubernetes. Nodes listen on it only with `spec.service.announce`. */
+  /** The port for clients outside Kubernetes. Nodes listen on it only with `spec.service.announce`. */
   external: 9224,
   peer: 9222,
   nodeHttp: 9223,
@@ -31,7 +31,7 @@ export const PORTS = {
 export const CLUSTER_LABEL = "pika.io/cluster";
 export const COMPONENT_LABEL = "app.kubernetes.io/component";
 export const ZONE_LABEL = "pika.io/zone";
-/** On a node's pod that restarts as part of a batch. The nodes' disruption budget does not select it. */
+/** Labels a node's pod that restarts as part of a batch. The nodes' PodDisruptionBudget excludes such pods. */
 export const RESTARTING_LABEL = "pika.io/restarting";
 /** On the Service of a single node: the name of its pod. */
 export const NODE_LABEL = "pika.io/node";
@@ -39,41 +39,51 @@ export const NODE_LABEL = "pika.io/node";
 export const TABLE_LABEL = "pika.io/table";
 /** On the pods that open an archive: a hash of the store's credentials, so that new ones restart the pod. */
 export const CREDENTIALS_HASH = "pika.io/credentials-hash";
-/** Set on a PikaCluster by a person, with the cluster's id: an empty etcd is filled from the nodes. */
+/** A user sets this annotation of a PikaCluster to the cluster's id, to have the metadata in an empty etcd rebuilt from the nodes. */
 export const REBUILD_METADATA = "pika.io/rebuild-metadata";
 export const INPUT_HASH = "pika.io/input-hash";
-/** On volumes and StatefulSets: the cluster whose data they hold. */
+/** Annotation on volume claims and StatefulSets: the id of the cluster whose data they hold. */
 export const CLUSTER_ID = "pika.io/cluster-id";
-/** On StatefulSets: how many pods the operator means the set to have, running or suspended; on etcd's volumes the same. */
+/**
+ * Annotation on StatefulSets and on etcd's volume claims: the set's desired number of pods, which is kept while the cluster is
+ * suspended.
+ */
 export const MEMBERS = "pika.io/members";
-/** On the StatefulSet of a zone that is to get its share of the nodes: it was added and they have not joined, or it is not listed. */
+/**
+ * Marks the StatefulSet of a zone that has yet to get its share of the nodes.
+ * Either the zone was added and its nodes have not joined yet, or the spec does not list the zone at present.
+ */
 export const UNFILLED = "pika.io/unfilled";
-/** On etcd's StatefulSet: the volume size, as the spec had it, from which its quota is derived. */
+/** Annotation on etcd's StatefulSet: the volume size from which etcd's quota was derived, as it was written in the spec. */
 export const QUOTA_SIZE = "pika.io/quota-size";
-/** On a volume that goes with its node: the id of that node. */
+/** Annotation on a volume claim that is to be deleted with its retiring node: the id of that node. */
 export const RETIRING_NODE = "pika.io/retiring-node";
-/** On StatefulSets of nodes whose memory follows from their cache: those of clusters that earlier operators made lack it. */
+/**
+ * Marks a StatefulSet of nodes whose memory limit is derived from their cache size.
+ * Clusters that earlier operators created lack this annotation.
+ */
 export const MEMORY_LIMITED = "pika.io/memory-limited";
-/** On the template of a StatefulSet, and so on pods made from it: when `kubectl rollout restart` was last asked for. */
+/** The time of the last `kubectl rollout restart`, which kubectl sets on a StatefulSet's pod template, and so on new pods. */
 export const RESTARTED_AT = "kubectl.kubernetes.io/restartedAt";
 /**
- * On StatefulSets: the value of that when an operator that restarts pods for it first saw the set. Earlier operators did
- * nothing for it, and no pod is restarted because a newer one came.
+ * Annotation on StatefulSets: the value of `RESTARTED_AT` when an operator that supports `kubectl rollout restart` first saw the
+ * set.
+ * Earlier operators ignored such requests. This baseline keeps an operator upgrade from restarting pods for an old request.
  */
 export const RESTARTS_SINCE = "pika.io/restarts-since";
-/** On pods of nodes that mount the certificate for clients. */
+/** Marks the node pods that mount the certificate for client TLS. */
 export const CLIENT_TLS = "pika.io/client-tls";
-/** On pods of nodes that require client certificates. */
+/** Marks the node pods that require client certificates. */
 export const CLIENT_CERTIFICATES = "pika.io/client-certificates";
 /** On pods of nodes that are started with `--engine`: that engine, as the spec names it. */
 export const ENGINE = "pika.io/engine";
-/** In etcd's pods: what runs before etcd. */
+/** The name of the init container in etcd's pods. */
 export const MEMBER_CONTAINER = "member";
-/** On Secrets with a certificate: since when its `ca.crt` has the authorities that it has. */
+/** Annotation on certificate Secrets: when the set of CAs in `ca.crt` last changed. */
 export const AUTHORITIES_SINCE = "pika.io/authorities-since";
-/** On the authority's Secret: until when a certificate of the previous authority may be alive. */
+/** Annotation on the CA's Secret: until when certificates from the previous CA may still be valid. */
 export const PREVIOUS_UNTIL = "pika.io/previous-until";
-/** The claim of each pod's data; `data-<pod>` is the volume's. */
+/** The name of the volume claim template. A pod's PersistentVolumeClaim is named `data-<pod>`. */
 export const DATA_CLAIM = "data";
 
 const SUFFIX: Readonly<Record<Component, string>> = {
@@ -85,12 +95,12 @@ const SUFFIX: Readonly<Record<Component, string>> = {
   replicator: "replicator",
 };
 
-/** What pods of a role are found by, in Services, StatefulSets and policies: nothing else, for ever. */
+/** The label selector for a role's pods, as used in Services, StatefulSets and NetworkPolicies. It must never change. */
 export function selectorOf(cluster: string, role: Component): Readonly<Record<string, string>> {
   return { [CLUSTER_LABEL]: cluster, [COMPONENT_LABEL]: role };
 }
 
-/** Labels of a child; those of a role's objects carry the role. */
+/** The labels of a child object. An object that belongs to a role also gets the component label. */
 export function labelsOf(cluster: string, role?: Component): Readonly<Record<string, string>> {
   return {
     "app.kubernetes.io/name": "pika",
@@ -102,7 +112,10 @@ export function labelsOf(cluster: string, role?: Component): Readonly<Record<str
   };
 }
 
-/** `<c>-nodes`, `<c>-manager`, `<c>-etcd`: of the role's Service, StatefulSet, policy, budget and ServiceAccount. */
+/**
+ * The name of a role's Service, StatefulSet, NetworkPolicy, PodDisruptionBudget and ServiceAccount, such as `<cluster>-nodes`,
+ * `<cluster>-manager` or `<cluster>-etcd`.
+ */
 export function nameOf(cluster: string, role: Component): string {
   return `${cluster}-${SUFFIX[role]}`;
 }
@@ -116,7 +129,7 @@ function keyOfZone(zone: string): string {
   return createHash("sha256").update(zone).digest("hex").slice(0, 5);
 }
 
-/** Where a pod of a StatefulSet is found: `<pod>.<service>.<namespace>.svc.<domain>`. */
+/** The DNS name of a StatefulSet's pod: `<pod>.<service>.<namespace>.svc.<domain>`. */
 export function podHost(
   pod: string,
   service: string,
@@ -126,7 +139,7 @@ export function podHost(
 }
 
 export const secretNames = {
-  /** Password of `admin`, where the operator makes it. */
+  /** The password of the user `admin`, if the operator generates it. */
   admin: (cluster: string) => `${cluster}-admin`,
   /** The cluster secret, with which nodes, managers and the operator authenticate each other. */
   cluster: (cluster: string) => `${cluster}-secret`,
@@ -134,11 +147,11 @@ export const secretNames = {
   readOnlyToken: (cluster: string) => `${cluster}-read-only-token`,
   /** The internal CA with its key. No pod mounts it. */
   authority: (cluster: string) => `${cluster}-ca`,
-  /** A role's inner certificate. */
+  /** A role's internal certificate. */
   certificate: (cluster: string, role: CertificateRole) => `${cluster}-tls-${role}`,
   /** The last good certificate for clients, and the last good CAs of client certificates. */
   clients: (cluster: string) => `${cluster}-tls-clients`,
-  /** What cert-manager writes for `spec.tls.certManager`. */
+  /** The Secret that cert-manager writes for `spec.tls.certManager`. */
   issued: (cluster: string) => `${cluster}-tls-issued`,
 } as const;
 

@@ -1,4 +1,4 @@
-/** All objects of a cluster, in the order in which they are applied: what others need comes first. Pure. */
+/** All child objects of a cluster, in the order in which they are applied: dependencies first. Pure. */
 
 import type { Role } from "./child-names.ts";
 import { type ClusterBlueprint, etcdIsManaged, type PlannedChild } from "./cluster-blueprint.ts";
@@ -8,13 +8,13 @@ import { nodeServices } from "./node-services.ts";
 import type { NodePlace } from "./node-spread.ts";
 import { etcdSet, managerSet, nodeSet, type SetChoice } from "./stateful-sets.ts";
 
-/** What of the objects depends on more than the blueprint. */
+/** The inputs for the child objects that the blueprint does not contain. */
 export interface ChildChoices {
-  /** In base64; the administrator's is absent where the user gives a Secret. */
+  /** The values of the generated Secrets, in base64. `admin` is undefined if the user supplies that Secret. */
   readonly secrets: { readonly cluster: SecretChoice; readonly admin: SecretChoice | undefined };
   readonly etcd: SetChoice;
   readonly manager: SetChoice;
-  /** By zone, "" where there are none; empty while there shall be no nodes yet. */
+  /** The nodes' StatefulSets by zone, with the zone "" in a cluster without zones. Empty while no nodes should exist yet. */
   readonly nodes: ReadonlyMap<string, SetChoice>;
   /** The nodes that have a Service of their own. Absent: none. */
   readonly announced?: readonly NodePlace[];

@@ -1,5 +1,6 @@
 /**
- * What the builders make a cluster's objects from: the spec with its defaults, and what was resolved for it.
+ * The input from which a cluster's objects are built: the spec with its defaults, and the values that the operator has resolved
+ * for it.
  * Builders are pure: the same blueprint gives the same objects.
  */
 
@@ -14,7 +15,7 @@ export interface ClusterBlueprint {
   readonly clusterId: string;
   /** Whether the metadata exist already: managers then refuse an empty store. */
   readonly isBootstrapped: boolean;
-  /** Whether a person has asked to fill an empty store from the nodes. */
+  /** Whether a user has asked to rebuild the metadata in an empty store from the nodes. */
   readonly isRebuilding?: boolean;
   /** Whether a PikaTable is being restored, so that its Job must reach the client port. */
   readonly hasRestores?: boolean | undefined;
@@ -22,38 +23,38 @@ export interface ClusterBlueprint {
   readonly hasStandbys?: boolean | undefined;
   /** Whether the cluster's own Service leads to the port for external clients. */
   readonly isServiceExternal?: boolean;
-  /** Resolved: never empty. */
+  /** The version to run. Unlike `spec.version`, it is never empty. */
   readonly version: string;
   readonly image: string;
   readonly etcdImage: string;
   readonly clusterDomain: string;
-  /** Whether the external etcd's Secret has a client certificate beside the authorities. */
+  /** Whether the external etcd's Secret has a client certificate in addition to the CAs. */
   readonly hasEtcdCertificate: boolean;
-  /** Whom managers log in to the external etcd as, in base64; absent where it has no users. */
+  /** The managers' user name for the external etcd, in base64; absent if that etcd needs no login. */
   readonly etcdUser?: string | undefined;
-  /** Fingerprints of the authorities that etcd's `ca.crt` has; undefined where it cannot be read. */
+  /** The fingerprints of the CAs in etcd's `ca.crt`; undefined if it cannot be read. */
   readonly etcdAuthorities: readonly string[] | undefined;
-  /** The size that etcd's quota is a share of; undefined: that in the spec. */
+  /** The volume size from which etcd's quota is derived. Defaults to the size in the spec. */
   readonly etcdQuotaSize?: string | undefined;
-  /** What a node's container may use where the spec says nothing of memory; undefined: no limit, as in older clusters. */
+  /** The memory limit of a node's container, unless the spec sets its memory. Undefined means no limit, as in older clusters. */
   readonly nodeMemoryBytes?: number | undefined;
   /** Whether pods leave their user and groups to the platform, as OpenShift requires. */
   readonly omitsUserIds?: boolean | undefined;
   /** Whether nodes are given the name of their Kubernetes node, which releases before 0.3.0 do not use. */
   readonly reportsMachine?: boolean;
-  /** The engine that nodes convert their data to at startup; undefined: they keep theirs. */
+  /** The engine that nodes convert their data to at startup. If undefined, each node keeps its engine. */
   readonly engine?: PikaCluster["spec"]["nodes"]["storage"]["engine"];
   /** Node options that need a restart, by flag name. */
   readonly nodeFlags: Readonly<Record<string, string>>;
 }
 
-/** The fields of a child that we mean. */
+/** The desired state of a child object, with only the fields that the operator manages. */
 export type ChildIntent = KubeObject & { readonly [field: string]: unknown };
 
 export interface PlannedChild {
   readonly resource: Resource;
   readonly object: ChildIntent;
-  /** Written only if nobody changed it since this version. */
+  /** If set, the child is written only if it still has this resourceVersion. */
   readonly resourceVersion?: string | undefined;
 }
 
@@ -66,7 +67,7 @@ export function childMetadata(
   return { namespace: blueprint.namespace, name, labels: { ...labels } };
 }
 
-/** Whether etcd is ours to run. */
+/** Whether the operator runs the cluster's etcd. */
 export function etcdIsManaged({ spec }: Pick<ClusterBlueprint, "spec">): boolean {
   return spec.etcd?.external === undefined;
 }

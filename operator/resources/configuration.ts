@@ -1,6 +1,4 @@
-/**
- * Secrets and ConfigMaps of a cluster. Secrets keep the value that is there: a new one is made only where there is none.
- */
+/** Secrets and ConfigMaps of a cluster. An existing Secret keeps its value, and a new value is generated only if there is none. */
 
 import { splitSecrets } from "../../node/base/auth/cluster-secret.ts";
 import { readOnlyTokenOf } from "../../node/base/auth/read-only-token.ts";
@@ -12,17 +10,17 @@ import { CONFIG_MAPS } from "./kinds.ts";
 
 /** Key of the administrator's password in the Secret that the operator makes. */
 export const ADMIN_KEY = "password";
-/** Key of the processes' secret; one line, two during a rotation. */
+/** The key that holds the cluster secret. Its value has one line, or two during a rotation. */
 export const CLUSTER_SECRET_KEY = "secret";
 
-/** What a Secret shall hold, and the version of the one that this was read from; absent: it is new. */
+/** A Secret's desired value, and the resourceVersion that the value was read from. `version` is absent for a new Secret. */
 export interface SecretChoice {
-  /** In base64, as it is kept. */
+  /** The value in base64, as Kubernetes stores it. */
   readonly value: string;
   readonly version?: string | undefined;
 }
 
-/** A Secret with one value. What a person changed since it was read is not written over. */
+/** A Secret with one key. Its resourceVersion is a precondition, so a user's concurrent change is not overwritten. */
 function opaqueSecret(
   blueprint: ClusterBlueprint,
   { name, key }: { readonly name: string; readonly key: string },
@@ -33,7 +31,10 @@ function opaqueSecret(
   return { resource: SECRETS, object, ...(version === undefined ? {} : { resourceVersion: version }) };
 }
 
-/** @param choices the administrator's is absent where the user gives a Secret. */
+/**
+ * The Secrets with the cluster secret and the admin password. @param choices `admin` is undefined if the user supplies that
+ * Secret.
+ */
 export function secrets(
   blueprint: ClusterBlueprint,
   choices: { readonly cluster: SecretChoice; readonly admin: SecretChoice | undefined },
@@ -46,8 +47,9 @@ export function secrets(
 }
 
 /**
- * `<c>-read-only-token`: the token of the cluster secret that is in use, and the CA that verifies the managers.
- * Undefined if the cluster secret is empty. @param sources in base64.
+ * The Secret `<cluster>-read-only-token`, with the token derived from the current cluster secret, and the CA that verifies the
+ * managers.
+ * Undefined if the cluster secret is empty. @param sources both values are in base64.
  */
 export function readOnlyTokenSecret(
   place: Pick<ClusterBlueprint, "namespace" | "name">,
@@ -62,8 +64,9 @@ export function readOnlyTokenSecret(
 }
 
 /**
- * What managers read from the environment at each start: the cluster that must be in the store, or, until it is there,
- * the one that they may make. It is no part of the template, so that a pod never starts by what was true earlier.
+ * The ConfigMap from which managers get the cluster id at each start. Before the bootstrap, it names the cluster that they may
+ * create. Afterwards, it names the cluster that the store must contain.
+ * The id is kept out of the pod template, so that a pod of an old revision never starts with an outdated setting.
  */
 export function managerConfig(blueprint: ClusterBlueprint): PlannedChild {
   const { name, clusterId, isBootstrapped, isRebuilding } = blueprint;

@@ -5,16 +5,25 @@ import type { PodPlace, UserTemplate } from "./pods.ts";
 
 const DISRUPTIONS_SINCE = "0.4.0";
 
-/** The pods of older versions stay as they were, so that an upgrade of the operator restarts none. */
+/**
+ * Whether the cluster's version gets the disruption settings. Older versions keep their pod templates, so that an operator
+ * upgrade restarts no pod.
+ */
 export function handlesDisruptions({ version }: PodPlace): boolean {
   return version !== undefined && runsAtLeast({ version }, DISRUPTIONS_SINCE);
 }
 
-/** Kubernetes' default is 300 s. These pods keep no state, so an early replacement costs little. */
+/**
+ * How long a pod tolerates a dead machine. Kubernetes' default is 300 s, but these pods are stateless, so an early replacement
+ * costs little.
+ */
 const DEAD_MACHINE_SECONDS = 30;
 const DEAD_MACHINE_TAINTS = ["node.kubernetes.io/not-ready", "node.kubernetes.io/unreachable"];
 
-/** The template with tolerations that get its pod replaced soon if its machine dies. The user's own for these taints win. */
+/**
+ * Adds short tolerations, so that the pod is replaced soon if its machine dies.
+ * The user's own tolerations for these taints take precedence.
+ */
 export function withQuickReplacement(template: UserTemplate): NonNullable<UserTemplate> {
   const own = template?.tolerations ?? [];
   const isCovered = (taint: string): boolean =>

@@ -14,7 +14,10 @@ const RESERVED_LABELS: readonly string[] = [
   "apps.kubernetes.io/pod-index",
 ];
 
-/** The first would restart pods. The caches drop the second, so it would be written at every reconcile. */
+/**
+ * Inheriting `restartedAt` would restart pods. The caches strip `last-applied-configuration`, so it would look missing and be
+ * written at every reconcile.
+ */
 const RESERVED_ANNOTATIONS: readonly string[] = [RESTARTED_AT, "kubectl.kubernetes.io/last-applied-configuration"];
 
 export function inheritedOf({ inheritedMetadata }: Pick<ClusterBlueprint["spec"], "inheritedMetadata">): Metadata {

@@ -8,11 +8,14 @@ import { type ClusterBlueprint, childMetadata, etcdIsManaged, type PlannedChild 
 import { DISRUPTION_BUDGETS, NETWORK_POLICIES, SERVICE_ACCOUNTS, SERVICES } from "./kinds.ts";
 
 type Fields = Readonly<Record<string, unknown>>;
-/** Without `appProtocol` a service mesh guesses the protocol from the name, and the managers' `http` is TLS. */
+/** Each port declares `appProtocol`. A service mesh would otherwise guess from the name, but the managers' port `http` uses TLS. */
 type Port = readonly [name: string, port: number, appProtocol: "tcp" | "tls" | "http" | "https"];
 type Ports = readonly Port[];
 
-/** RESP, with or without TLS. A mesh must not use its Redis proxy, which lacks many commands. */
+/**
+ * The RESP port, with or without TLS. It is declared as `tcp` so that a mesh does not use its Redis proxy, which lacks many
+ * commands.
+ */
 const CLIENT_PORT: Port = ["redis", PORTS.client, "tcp"];
 
 const ROLE_PORTS: Readonly<Record<Role, Ports>> = {
@@ -33,7 +36,7 @@ function rolesOf(blueprint: ClusterBlueprint): readonly Role[] {
   return etcdIsManaged(blueprint) ? ["etcd", "manager", "node"] : ["manager", "node"];
 }
 
-/** The Service of a role's own processes, and the one that clients use. */
+/** The Service for clients, and a headless Service for each role. */
 export function services(blueprint: ClusterBlueprint): PlannedChild[] {
   return [clientService(blueprint), ...rolesOf(blueprint).map((role) => headlessService(blueprint, role))];
 }
@@ -52,7 +55,7 @@ function clientService(blueprint: ClusterBlueprint): PlannedChild {
         selector: selectorOf(name, "node"),
         ports: servicePorts([CLIENT_PORT]).map((port) => ({ ...port, targetPort })),
         ...(externalTrafficPolicy && type !== "ClusterIP" ? { externalTrafficPolicy } : {}),
-        // PreferSameZone is a newer name for the same, and older API servers refuse it.
+        // Always send PreferClose. PreferSameZone is a newer alias, which older API servers refuse.
         ...(trafficDistribution && { trafficDistribution: "PreferClose" }),
       },
     },
@@ -80,7 +83,7 @@ function servicePorts(ports: Ports): Fields[] {
   return ports.map(([name, port, appProtocol]) => ({ name, port, targetPort: port, protocol: "TCP", appProtocol }));
 }
 
-/** They have no rights, and pods get no token for them. */
+/** A ServiceAccount for each role. The accounts have no permissions, and their tokens are not mounted. */
 export function serviceAccounts(blueprint: ClusterBlueprint): PlannedChild[] {
   const { name } = blueprint;
   return rolesOf(blueprint).map((role) => ({
@@ -93,8 +96,9 @@ export function serviceAccounts(blueprint: ClusterBlueprint): PlannedChild[] {
 }
 
 /**
- * One pod of a role at a time may be taken away, and a broken one always; none of the nodes while one more loss would
- * stop a slot. A role of one pod has no budget: it would only block drains.
+ * A PodDisruptionBudget for each role. One pod may be evicted at a time, and an unhealthy pod always.
+ * No healthy node may be evicted while its loss would make a slot unavailable.
+ * A role with a single pod gets no budget, which would only block drains.
  */
 export function disruptionBudgets(
   blueprint: ClusterBlueprint,
@@ -119,7 +123,7 @@ export function disruptionBudgets(
     }));
 }
 
-/** Who may reach which port. What leaves the pods is not restricted. */
+/** The ingress NetworkPolicies of the cluster's pods. Egress is not restricted. */
 export function networkPolicies(blueprint: ClusterBlueprint): PlannedChild[] {
   if (!blueprint.spec.networkPolicy.enabled) return [];
   return [...rolesOf(blueprint), ...peersOf(blueprint)].map((role) => ({

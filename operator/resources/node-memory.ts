@@ -1,7 +1,8 @@
 /**
- * The memory of a node's container. It follows from its cache and its I/O threads, in clusters that were created since the operator
- * sets it; what the user's template says of memory stands instead. It is no input of pods: where a later release needs
- * another amount, pods get it when they are renewed for something else. Pure.
+ * The default memory of a node's container, derived from its cache size and I/O threads.
+ * Clusters that older operators created get no default, and a memory setting in the user's template overrides it.
+ * The amount is not part of the pods' input hash. If a later release changes it, pods get the new amount when they restart for
+ * another reason. Pure.
  */
 
 import { type OptionTable, readOptions } from "../../node/base/options.ts";
@@ -17,9 +18,9 @@ export interface Resources {
   readonly limits?: Amounts;
 }
 
-/** What a node with these options may use, in whole MiB. The options are valid. */
+/** The memory limit for a node with these options, in bytes, rounded up to a whole MiB. The options must be valid. */
 export function nodeMemoryBytes(config: NodeConfig, table: OptionTable): number {
-  // Threads that a node starts by itself do not count, or the pods of existing clusters would change.
+  // Count only explicitly configured I/O threads. Counting automatic ones would change the pods of existing clusters.
   const threadBytes = Math.max(0, Number(config.ioThreads ?? 0)) * IO_THREAD_BYTES;
   return Math.ceil((memoryLimitFor(cacheBytesOf(config, table)) + threadBytes) / MIB) * MIB;
 }
@@ -31,14 +32,14 @@ function cacheBytesOf({ cacheBytes }: NodeConfig, table: OptionTable): number {
   return Number(values.cacheBytes);
 }
 
-/** The user's resources, with that memory as request and limit where they say nothing of memory. */
+/** The user's resources, with `memoryBytes` as the memory request and limit unless the user has set either. */
 export function withMemory(user: Resources | undefined, memoryBytes: number): Resources {
   if (user?.requests?.memory !== undefined || user?.limits?.memory !== undefined) return user;
   const memory = showBytes(memoryBytes);
   return { ...user, requests: { ...user?.requests, memory }, limits: { ...user?.limits, memory } };
 }
 
-/** As Kubernetes has it, such as 768Mi. */
+/** Formats bytes as a Kubernetes quantity, such as 768Mi. */
 export function showBytes(bytes: number): string {
   return `${Math.ceil(bytes / MIB)}Mi`;
 }

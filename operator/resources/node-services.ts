@@ -10,7 +10,7 @@ import { type ClusterBlueprint, childMetadata, type PlannedChild } from "./clust
 import { SERVICES } from "./kinds.ts";
 import type { NodePlace } from "./node-spread.ts";
 
-/** Kubernetes puts it on each pod of a StatefulSet. */
+/** Kubernetes sets this label on each pod of a StatefulSet. */
 const POD_NAME_LABEL = "statefulset.kubernetes.io/pod-name";
 
 type Cluster = Pick<ClusterBlueprint, "namespace" | "name">;

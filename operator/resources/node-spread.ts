@@ -1,12 +1,13 @@
 /**
- * How many nodes each zone has. Sticky: a node that exists stays where it is; a new one goes to the zone with the
- * fewest, ties by name; one that goes is the highest of the zone with the most. The order of zones means nothing. Pure.
+ * Decides how many nodes each zone has. Existing nodes stay in their zones. A new node goes to the zone with the fewest nodes,
+ * with ties broken by name. Scale-in removes the highest ordinal of the largest zone.
+ * The order of zones in the spec does not matter. Pure.
  */
 
-/** Zone → nodes; the zone is "" where the cluster has none. */
+/** The number of nodes by zone. A cluster without zones has the single zone "". */
 export type NodeSpread = ReadonlyMap<string, number>;
 
-/** A node's StatefulSet is its zone's; `ordinal` is the pod's in it. */
+/** Identifies a node's pod by its zone, and its ordinal in that zone's StatefulSet. */
 export interface NodePlace {
   readonly zone: string;
   readonly ordinal: number;
@@ -16,7 +17,10 @@ export function totalOf(spread: NodeSpread): number {
   return [...spread.values()].reduce((sum, count) => sum + count, 0);
 }
 
-/** @param current what is; zones that are not in `zones` keep their nodes until they are taken away. */
+/**
+ * Adds nodes until there are `total`. @param current the existing spread.
+ * Zones that are not in `zones` keep their nodes until scale-in removes them.
+ */
 export function growSpread(current: NodeSpread, zones: readonly string[], total: number): NodeSpread {
   const names = (zones.length === 0 ? [""] : zones).toSorted();
   const next = new Map([...names.map((name) => [name, 0] as const), ...current]);
@@ -28,7 +32,7 @@ export function growSpread(current: NodeSpread, zones: readonly string[], total:
   return next;
 }
 
-/** The node that goes next where there are more than `total`. */
+/** The next node to remove, if there are more than `total` nodes. */
 function nextToGo(current: NodeSpread, zones: readonly string[], total: number): NodePlace | undefined {
   if (totalOf(current) <= total) return undefined;
   const wanted = new Set(zones.length === 0 ? [""] : zones);
@@ -40,7 +44,7 @@ function nextToGo(current: NodeSpread, zones: readonly string[], total: number):
   return first && { zone: first[0], ordinal: first[1] - 1 };
 }
 
-/** The nodes that are more than `total`, in the order in which they go. */
+/** The nodes to remove in order to reach `total`, in the order of their removal. */
 export function placesToGo(spread: NodeSpread, zones: readonly string[], total: number): NodePlace[] {
   const places: NodePlace[] = [];
   const left = new Map(spread);
@@ -53,8 +57,8 @@ export function placesToGo(spread: NodeSpread, zones: readonly string[], total: 
 }
 
 /**
- * The spread of `total` nodes in which the `added` zones have taken nodes over from the fullest, until none of them has two
- * fewer than another zone.
+ * Rebalances `total` nodes after zones were added. Nodes move from the largest zones to the `added` zones, until each added zone
+ * has at most one node fewer than any other zone.
  */
 export function shareOut(
   current: NodeSpread,

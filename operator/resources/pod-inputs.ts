@@ -1,7 +1,7 @@
 /**
- * When a pod must be renewed (docs/operator.md): the hash of the inputs that it was made from. What the builders render
- * from them is not in it, so a newer operator that renders another template restarts nothing.
- * The shapes here are kept for ever: a field is added only where its absence hashes as before (undefined is dropped).
+ * The hash of a pod's inputs, which decides when the pod must be restarted (docs/operator.md).
+ * The rendered template is not hashed, so a newer operator that renders it differently restarts nothing.
+ * The hashed structure must stay stable. A new field must be undefined for existing clusters, which leaves their hash unchanged.
  */
 
 import { createHash } from "node:crypto";
@@ -11,7 +11,7 @@ import { canonicalJson } from "../kube/core/intent.ts";
 import type { Role } from "./child-names.ts";
 import { type ClusterBlueprint, etcdIsManaged } from "./cluster-blueprint.ts";
 
-/** Grows when what is hashed changes its meaning: every pod is renewed then. */
+/** Increase this when the meaning of the hashed inputs changes. That restarts every pod. */
 const INPUT_FORMAT = 1;
 
 /** SHA-256 of a role's inputs, hex. */
@@ -20,7 +20,7 @@ export function inputHash(blueprint: ClusterBlueprint, role: Role): string {
   return createHash("sha256").update(canonicalJson(inputs)).digest("hex");
 }
 
-/** The size of a volume that etcd's quota is a share of, as the spec has or had it. */
+/** The volume size from which etcd's quota is derived. It comes from the current spec or an earlier one. */
 export function quotaSizeOf({ spec, etcdQuotaSize }: ClusterBlueprint): string {
   return etcdQuotaSize ?? spec.etcd?.managed?.storage.size ?? DEFAULT_ETCD_SIZE;
 }
@@ -36,31 +36,34 @@ function inputsOf(blueprint: ClusterBlueprint, role: Role): Readonly<Record<stri
         podTemplate: dropEmpty(spec.nodes.podTemplate),
         config: blueprint.nodeFlags,
         engine: blueprint.engine,
-        // Which certificate it is, and the mode, change while they run.
+        // Only the presence of a certificate is an input. Nodes pick up a new certificate or TLS mode without a restart.
         clientTls: hasCertificateSource(spec.tls) || undefined,
         clientCertificates: spec.tls.clientCertificates && true,
       };
     case "manager":
       return { version, image, podTemplate: dropEmpty(spec.manager.podTemplate), ...externalInputs(blueprint) };
     case "etcd":
-      // Both are read at etcd's start alone: the authorities that it trusts, though its own certificate is read at each
-      // handshake, and its quota, which is a share of the volume.
+      // etcd reads its trusted CAs and its quota, a share of the volume size, only at startup, so both are inputs.
+      // It rereads its own certificate at each handshake.
       return {
         image: blueprint.etcdImage,
         podTemplate: dropEmpty(spec.etcd?.managed?.podTemplate),
         authorities: blueprint.etcdAuthorities,
-        // Said or not, the default hashes the same.
+        // The default size gives the same hash whether or not the spec states it.
         size: quotaSize === DEFAULT_ETCD_SIZE ? undefined : quotaSize,
       };
   }
 }
 
-/** A template that says nothing is as good as none. */
+/** Makes an empty pod template hash like an absent one. */
 function dropEmpty(template: object | undefined): object | undefined {
   return Object.keys(template ?? {}).length === 0 ? undefined : template;
 }
 
-/** Managers read the Secrets' files again and again, but only at their start which files there are, and the user. */
+/**
+ * The managers' inputs for an external etcd. Managers reload the contents of the credential files, but a change of the user name,
+ * or of which files exist, needs a restart.
+ */
 function externalInputs(blueprint: ClusterBlueprint): Readonly<Record<string, unknown>> {
   if (etcdIsManaged(blueprint)) return {};
   const { spec, hasEtcdCertificate, etcdUser } = blueprint;

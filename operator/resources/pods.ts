@@ -1,6 +1,7 @@
 /**
- * Pod templates: what all roles share, under the Pod Security standard "restricted": no root, a read-only root, no
- * privileges, no service-account token. What the user's template says is laid over it; labels and annotations of ours win.
+ * The parts of the pod template that all roles share. They meet the Pod Security standard "restricted": a non-root user, a
+ * read-only root file system, no privileges, and no service account token.
+ * The user's template is merged on top, but cannot override our labels and annotations.
  */
 
 import { dropAbsent } from "../../node/base/plain-data.ts";
@@ -27,7 +28,7 @@ export type UserTemplate = PikaCluster["spec"]["nodes"]["podTemplate"];
 
 type Fields = Readonly<Record<string, unknown>>;
 
-/** Nobody in particular: the images run as it, and any other number does as well. */
+/** The non-root user id that the images run as. Any other id works too. */
 const USER = 65_532;
 
 export interface PodParts {
@@ -36,7 +37,7 @@ export interface PodParts {
   readonly labels?: Readonly<Record<string, string>>;
   readonly annotations?: Readonly<Record<string, string>>;
   readonly image: string;
-  /** Instead of the image's own program. */
+  /** Overrides the image's entrypoint. */
   readonly command?: readonly string[];
   readonly args: readonly string[];
   readonly env?: readonly Fields[];
@@ -45,7 +46,7 @@ export interface PodParts {
   readonly probes?: { readonly readiness: Fields; readonly liveness?: Fields };
   readonly mounts: readonly { readonly name: string; readonly mountPath: string; readonly readOnly?: boolean }[];
   readonly volumes: readonly Fields[];
-  /** Ends before the others begin; with the user's environment and resources, and /tmp. */
+  /** The init container. It also gets the user's `env` and `resources`, and the /tmp mount. */
   readonly first?: {
     readonly name: string;
     readonly image: string;
@@ -58,7 +59,7 @@ export interface PodParts {
   readonly preStopSeconds?: number;
   /** The main container's memory if the user's template names none. Absent means no limit. */
   readonly memoryBytes?: number | undefined;
-  /** Where its pods must be, if anywhere. */
+  /** The zone that the pods must run in, if any. */
   readonly zone?: string;
 }
 
@@ -77,7 +78,7 @@ export function podTemplate(blueprint: ClusterBlueprint, parts: PodParts & { rea
   return restrictedPod(blueprint, { ...parts, annotations });
 }
 
-/** What of a cluster every pod depends on. */
+/** The fields of a cluster that every pod template depends on. */
 export type PodPlace = Pick<
   ClusterBlueprint,
   "namespace" | "name" | "spec" | "image" | "clusterDomain" | "omitsUserIds"
@@ -124,8 +125,8 @@ export function restrictedPod(
 }
 
 /**
- * The time that Kubernetes' proxies get to learn that a node's pod is ending. Until then they send it new connections, which it
- * would refuse.
+ * The preStop sleep of a node's pod, which gives Kubernetes' proxies time to learn that it is terminating.
+ * Until then they send it new connections, which a stopping node would refuse.
  */
 export const LEAVING_SECONDS = 5;
 
@@ -144,7 +145,7 @@ function mainContainer(parts: PodParts): Fields {
     args: parts.args,
     env: [POD_NAME, ...(parts.env ?? []), ...(template?.env ?? [])],
     ...dropAbsent({ ports: parts.ports, readinessProbe: parts.probes?.readiness }),
-    // What a container said last is what people and the operator read of one that ended.
+    // Use the end of the log as the termination message, which users and the operator read after a container has failed.
     terminationMessagePolicy: "FallbackToLogsOnError",
     ...dropAbsent({ livenessProbe: parts.probes?.liveness, lifecycle: lifecycleOf(parts), resources }),
     securityContext: CONTAINER_SECURITY,
@@ -171,12 +172,12 @@ export function httpProbe(path: string, port: number, limits: Fields): Fields {
   return { httpGet: { path, port }, ...limits };
 }
 
-/** The same over TLS; the kubelet takes any certificate. */
+/** A probe of an HTTPS path. The kubelet does not verify the certificate. */
 export function httpsProbe(path: string, port: number, limits: Fields): Fields {
   return { httpGet: { path, port, scheme: "HTTPS" }, ...limits };
 }
 
-/** Where a role's inner certificate is mounted. */
+/** Where a role's internal certificate is mounted. */
 export const TLS_FOLDER = "/etc/pika/tls";
 export const tlsFiles = {
   ca: `${TLS_FOLDER}/ca.crt`,
@@ -184,7 +185,7 @@ export const tlsFiles = {
   key: `${TLS_FOLDER}/tls.key`,
 };
 
-/** The files of a role's inner certificate. */
+/** The volume and the mount for a role's internal certificate. */
 export function tlsMount({ name }: Pick<ClusterBlueprint, "name">, role: Role) {
   return {
     mounts: [{ name: "tls", mountPath: TLS_FOLDER, readOnly: true }],
@@ -198,7 +199,10 @@ type ClientTlsParts = Required<Pick<PodParts, "annotations" | "mounts" | "volume
 
 const CLIENT_TLS_FOLDER = "/etc/pika/client-tls";
 
-/** What nodes get for TLS to clients. The mode is declared while they run; one that is given none serves both kinds. */
+/**
+ * The flags, annotations and volumes of nodes for client TLS. The actual TLS mode is set at runtime.
+ * Until then, a node accepts both TLS and plain connections.
+ */
 export function clientTlsParts({ name, spec }: ClusterBlueprint): ClientTlsParts {
   if (!hasCertificateSource(spec.tls)) return { flags: {}, annotations: {}, mounts: [], volumes: [] };
   const { clientCertificates } = spec.tls;
@@ -214,7 +218,7 @@ export function clientTlsParts({ name, spec }: ClusterBlueprint): ClientTlsParts
   };
 }
 
-/** For the owner, root, and the group that the pod runs as: nobody else reads a key. */
+/** Only root, which owns the files, and the pod's group may read a mounted Secret. */
 const SECRET_MODE = 0o440;
 
 /** Files of a Secret in a pod. @param item the only key to mount, and its file's name. */
@@ -231,7 +235,7 @@ export const SECRET_FILES = "/etc/pika/secret";
 export const READINESS = { periodSeconds: 2, timeoutSeconds: 2, failureThreshold: 3 };
 export const LIVENESS = { periodSeconds: 10, timeoutSeconds: 5, failureThreshold: 6 };
 
-/** Leaves out the flags without a value. */
+/** Converts flags to `--flag value` arguments, and skips undefined values. */
 export function asArguments(flags: Readonly<Record<string, string | number | undefined>>): string[] {
   return Object.entries(flags).flatMap(([flag, value]) => (value === undefined ? [] : [`--${flag}`, String(value)]));
 }

@@ -31,7 +31,7 @@ export function replicatorDeployment(place: PodPlace, blueprint: ReplicatorBluep
     metadata: childMetadata(place, replicatorName(blueprint.objectName), labels),
     spec: {
       replicas: 1,
-      // The slots obey only the replicator with the highest claim.
+      // Overlapping pods are safe, because the slots obey only the replicator with the highest claim number.
       strategy: REPLACE_AT_ONCE,
       revisionHistoryLimit: 1,
       selector: { matchLabels: { ...selectorOf(place.name, "replicator"), ...ofTable } },

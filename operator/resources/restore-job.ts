@@ -27,11 +27,11 @@ export interface RestoreBlueprint extends ArchiveAccess {
   readonly objectName: string;
   readonly tableName: string;
   readonly restore: RestoreSpec;
-  /** That of the table's cluster, once it is known. */
+  /** The id of the table's cluster, once it is known. */
   readonly clusterId?: string | undefined;
   readonly password: { readonly name: string; readonly key: string } | undefined;
   readonly tls: TargetTls | undefined;
-  /** See restore-token.ts. */
+  /** The table's restore token; see restore-token.ts. */
   readonly token?: string | undefined;
 }
 
@@ -59,7 +59,8 @@ export function restoreJob(place: PodPlace, blueprint: RestoreBlueprint): ChildI
     },
     spec: {
       backoffLimit: UNLIMITED_RETRIES,
-      // A pod on a dead machine never fails. The journal keeps two restores from writing into one table at once.
+      // Replace a pod as soon as it is terminating, because a pod on a dead machine never reaches Failed.
+      // The restore's journal keeps two pods from writing to the table at once.
       podReplacementPolicy: "TerminatingOrFailed",
       template: { ...pod, spec: { ...pod.spec, restartPolicy: "OnFailure" } },
     },
@@ -85,7 +86,7 @@ function partsOf(place: PodPlace, blueprint: RestoreBlueprint): PodParts {
         ? blueprint.clusterId
         : undefined,
     "scratch-dir": SCRATCH_FOLDER,
-    // The kubelet enforces the limit by an eviction, so the file system does not show it.
+    // Pass the ephemeral-storage limit explicitly. The kubelet enforces it by eviction, so the file system does not show it.
     "scratch-size": limitNanos === undefined ? undefined : `${limitNanos / 10n ** 9n}`,
     "target-password-file": password && `${PASSWORD_FOLDER}/password`,
     "target-ca-file": tls?.caKey && `${CA_FOLDER}/ca.crt`,
@@ -93,7 +94,8 @@ function partsOf(place: PodPlace, blueprint: RestoreBlueprint): PodParts {
     "target-cert-file": certificate && `${CERTIFICATE_FOLDER}/tls.crt`,
     "target-key-file": certificate && `${CERTIFICATE_FOLDER}/tls.key`,
   };
-  // The Service that faces outside announces external addresses, which a pod may be unable to reach.
+  // If the client Service is external, use the nodes' headless Service.
+  // Otherwise nodes would announce external addresses, which a pod may be unable to reach.
   const { type, announce } = place.spec.service;
   const service = announce && type !== "ClusterIP" ? nameOf(place.name, "node") : place.name;
   const host = `${service}.${place.namespace}.svc.${place.clusterDomain}`;

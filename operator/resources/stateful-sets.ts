@@ -1,7 +1,8 @@
 /**
- * The StatefulSets of the three roles. All are Parallel (ordered starts deadlock etcd's bootstrap), keep every volume,
- * and rest at RollingUpdate with `partition` = replicas: a template change restarts nothing, and a pod that is
- * re-created keeps its revision until its turn.
+ * The StatefulSets of nodes, managers and etcd. All use Parallel pod management, because ordered starts deadlock etcd's
+ * bootstrap, and all retain their volumes.
+ * Between restarts, the strategy is RollingUpdate with `partition` = replicas.
+ * So a template change restarts nothing, and a recreated pod keeps its revision until the operator updates it.
  */
 
 import { engineFlagsOf } from "../api/v1alpha1/cluster/storage-engines.ts";
@@ -57,21 +58,24 @@ import {
 
 type Fields = Readonly<Record<string, unknown>>;
 
-/** What of a StatefulSet depends on more than the spec. */
+/** The settings of a StatefulSet that the spec alone does not determine. */
 export interface SetChoice {
   /** Pods that shall run: 0 while the cluster is suspended. */
   readonly replicas: number;
-  /** Nodes that the set has, whether or not they run; `replicas` where absent. */
+  /** The number of members of the set, whether or not their pods run. Defaults to `replicas`. */
   readonly members?: number;
-  /** Size in the claim template, which cannot be changed: the one that is there, else the spec's. */
+  /** The size in the existing volume claim template, which is immutable. Defaults to the size in the spec. */
   readonly claimSize?: string;
-  /** The same of its annotations. */
+  /** The annotations of the existing volume claim template, which are immutable too. */
   readonly claimAnnotations?: Readonly<Record<string, string>>;
-  /** A pod is being renewed: pods that are made now get the newest revision. */
+  /** Whether a pod is being restarted for an update. Pods that are created meanwhile get the newest revision. */
   readonly isRenewing?: boolean;
-  /** The last restart that was asked for before the operator restarted pods for it; absent where there was none. */
+  /**
+   * The value for `RESTARTS_SINCE`: the last `kubectl rollout restart` from before the operator supported it.
+   * Absent if there was none.
+   */
   readonly restartsSince?: string;
-  /** The zone of these nodes lacks its share of them. */
+  /** Whether this set's zone has yet to get its share of the nodes. */
   readonly isUnfilled?: boolean;
 }
 
@@ -81,7 +85,10 @@ const MACHINE = { name: "PIKA_MACHINE", valueFrom: { fieldRef: { fieldPath: "spe
 /** The first version whose pods run on IPv6 and behind a service mesh. */
 const ANY_NETWORK_SINCE = "0.3.0";
 
-/** Whether to set an option for that. A user who sets the option's variable keeps their value. */
+/**
+ * Whether to set an option for IPv6 or service mesh support. False if the version is too old, or if the user sets the option's
+ * environment variable.
+ */
 function setsNetworkOption(blueprint: ClusterBlueprint, template: UserTemplate, variable: string): boolean {
   return runsAtLeast(blueprint, ANY_NETWORK_SINCE) && !template?.env?.some(({ name }) => name === variable);
 }
@@ -201,7 +208,7 @@ export function managerSet(blueprint: ClusterBlueprint, choice: SetChoice): Plan
   return planned(statefulSet(blueprint, { role: "manager", name: service, template, choice }));
 }
 
-/** How managers prove themselves to the etcd that we run: by what they show everybody. */
+/** Managers authenticate to the managed etcd with their ordinary internal certificate. */
 const OWN_ETCD_FLAGS = {
   "etcd-ca-file": tlsFiles.ca,
   "etcd-cert-file": tlsFiles.certificate,
@@ -210,7 +217,7 @@ const OWN_ETCD_FLAGS = {
 
 type ExternalEtcd = NonNullable<NonNullable<ClusterBlueprint["spec"]["etcd"]>["external"]>;
 
-/** How managers prove themselves to somebody else's etcd. */
+/** The flags, variables and volumes with which managers authenticate to an external etcd. */
 function etcdCredentials(external: ExternalEtcd, hasCertificate: boolean) {
   const tls = external.tlsSecretRef?.name;
   const auth = external.authSecretRef?.name;
@@ -282,16 +289,25 @@ export function etcdSet(blueprint: ClusterBlueprint, choice: SetChoice): Planned
 
 type EtcdPodTemplate = NonNullable<NonNullable<ClusterBlueprint["spec"]["etcd"]>["managed"]>["podTemplate"];
 
-/** Members would ask each other through the environment's proxy, which seldom leads back into the cluster. */
+/**
+ * Removes the proxy variables. etcd members would otherwise contact each other through the proxy, which can rarely reach the
+ * cluster's pods.
+ */
 function withoutProxies(template: EtcdPodTemplate): EtcdPodTemplate {
   if (template?.env === undefined) return template;
   return { ...template, env: template.env.filter(({ name }) => !/^(https?|all)_proxy$/i.test(name)) };
 }
 
-/** On the volume: where that is emptied under it, etcd does not start by itself. */
+/**
+ * etcd's configuration is on the data volume. If the volume is wiped under a running pod, etcd therefore cannot restart by
+ * itself.
+ */
 const ETCD_CONFIG = `${DATA}/etcd.json`;
 
-/** Decides in the place how the member starts, and leaves etcd its configuration (docs/operator.md, "Managed etcd"). */
+/**
+ * The init container that decides how the etcd member starts, and writes its configuration file (docs/operator.md, "Managed
+ * etcd").
+ */
 function memberContainer(blueprint: ClusterBlueprint, flags: Readonly<Record<string, string | number | boolean>>) {
   const own = {
     "etcd-flags": JSON.stringify(flags),
@@ -316,8 +332,10 @@ function memberContainer(blueprint: ClusterBlueprint, flags: Readonly<Record<str
 }
 
 /**
- * etcd reads certificate and key at each handshake, and the authorities at its start alone: they are an input of its pods.
- * Nodes have certificates of the same authority and must not get in: clients and members are recognized by their names.
+ * etcd's TLS settings. etcd rereads its certificate and key at each handshake, but reads the CAs only at startup, so the CAs are
+ * part of its pods' input hash.
+ * Nodes have certificates from the same CA and must be kept out, so clients and peers also need a specific name in their
+ * certificates.
  */
 function etcdTlsFlags(blueprint: ClusterBlueprint) {
   const { ca, certificate, key } = tlsFiles;
@@ -336,12 +354,16 @@ function etcdTlsFlags(blueprint: ClusterBlueprint) {
     "peer-client-cert-auth": true,
     "peer-cert-allowed-hostname": etcdPeerName(blueprint),
     ...(skipsSourceCheck ? { "peer-skip-client-san-verification": true } : {}),
-    // It would ask this very member with a certificate that is no client's, and fill the log with its refusals.
+    // The gateway would call its own member with a certificate that is not a client certificate, and the rejections would fill
+    // the log.
     "enable-grpc-gateway": false,
   };
 }
 
-/** The share of the volume that the log and a defragmentation leave. etcd itself advises against more than 8 GiB. */
+/**
+ * etcd's quota as a share of its volume. The rest is left for the WAL and for defragmentation.
+ * etcd advises against a quota above 8 GiB.
+ */
 const QUOTA_SHARE = 0.6;
 const MAX_QUOTA_BYTES = 8 * 2 ** 30;
 
@@ -390,7 +412,10 @@ function statefulSet(blueprint: ClusterBlueprint, { role, name, template, choice
 interface StorageSpec {
   readonly size: string;
   readonly storageClassName?: string | undefined;
-  /** For etcd, whose number of members never changes. Its volumes report the number to a cluster that is re-created over them. */
+  /**
+   * The number of etcd members, which never changes. It is recorded on the volume claims, for a cluster that is recreated on the
+   * same volumes.
+   */
   readonly members?: number;
 }
 

@@ -11,10 +11,16 @@ import type { PodParts, PodPlace, UserTemplate } from "./pods.ts";
 export const SCRATCH_FOLDER = "/scratch";
 const DEFAULT_RESOURCES = { requests: { memory: "512Mi" } };
 const EPHEMERAL = "ephemeral-storage";
-/** Only the process knows what it needs. This keeps its pod off a machine that is full. */
+/**
+ * The operator cannot know how much scratch space the process needs.
+ * This request only keeps the pod off a machine whose disk is full.
+ */
 const DEFAULT_SCRATCH_REQUEST = "1Gi";
 
-/** @param own the table's `restore` or `replicaOf`. Without `url`, it reads its cluster's archive. */
+/**
+ * The pod settings of a restore or a replicator. @param own the table's `restore` or `replicaOf`.
+ * If that has no `url`, the pod reads the cluster's own archive.
+ */
 export function tableTemplateOf(
   place: PodPlace,
   own: Pick<RestoreSpec, "url" | "podTemplate">,
@@ -42,7 +48,10 @@ export function findEphemeral(template: UserTemplate, kind: "requests" | "limits
   return amount === undefined ? undefined : String(amount);
 }
 
-/** Where the user sets only a limit, Kubernetes takes that as the request. */
+/**
+ * Adds the default ephemeral-storage request, unless the user sets a request or a limit.
+ * Kubernetes uses a lone limit as the request.
+ */
 export function withScratchRequest(template: UserTemplate): UserTemplate {
   if (findEphemeral(template, "requests") ?? findEphemeral(template, "limits")) return template;
   const requests = { ...(template?.resources?.requests as object | undefined), [EPHEMERAL]: DEFAULT_SCRATCH_REQUEST };
@@ -60,6 +69,6 @@ export function scratchVolume(
     ...dropAbsent({ storageClassName }),
     resources: { requests: { storage: size } },
   };
-  // Without the cluster's label, by which the operator finds the claims that hold data.
+  // This claim must not have the cluster label, because the operator finds the data claims by that label.
   return { name: "scratch", ephemeral: { volumeClaimTemplate: { spec } } };
 }

@@ -1,6 +1,6 @@
 /** The order of program versions. Pure. */
 
-/** By the precedence of Semantic Versioning 2.0, section 11. */
+/** Whether version `a` is newer than `b`, by the precedence rules of Semantic Versioning 2.0, section 11. */
 export function isNewer(a: string, b: string): boolean {
   const [[coreA, restA], [coreB, restB]] = [splitVersion(a), splitVersion(b)];
   const order = compareParts(coreA, coreB);
@@ -24,7 +24,7 @@ function compareParts(a: readonly string[], b: readonly string[]): number {
   return a.length - b.length;
 }
 
-/** Numbers by value, before all words; words by their characters. */
+/** Compares two version identifiers. Numbers compare by value, and sort before other identifiers, which compare as strings. */
 function comparePart(a: string, b: string): number {
   const [isNumberA, isNumberB] = [/^\d+$/.test(a), /^\d+$/.test(b)];
   if (isNumberA && isNumberB) return Number(a) - Number(b);

@@ -19,7 +19,7 @@ const THE_CLUSTER = "{{ $labels.namespace }}/{{ $labels.pika_io_cluster }}";
 const THE_NODE = "{{ $labels.namespace }}/{{ $labels.pod }}";
 const THE_TABLE = `{{ $labels.table }} of ${THE_CLUSTER}`;
 
-/** A standby manager reports 0 for all counts. */
+/** Selects a manager metric as its maximum in each cluster, because standby managers report 0 for all counts. */
 function ofManagers(select: Select): (name: string) => string {
   return (name) => maxBy(CLUSTER, select(`pika_manager_${name}`));
 }
@@ -234,7 +234,6 @@ function backupAlerts(select: Select): Alert[] {
   ];
 }
 
-/** Each must hold for longer than its window, so that one failover or one burst raises no alert. */
 function standbyAlerts(select: Select): Alert[] {
   const standby = (name: string) => maxBy(TABLE, select(`pika_manager_standby_${name}`));
   return [
@@ -258,6 +257,7 @@ function standbyAlerts(select: Select): Alert[] {
   ];
 }
 
+/** An alert's `for` must be longer than its query window, so that a single failover or burst does not fire it. */
 function tableAlerts(select: Select): Alert[] {
   const rate = (labels: string, name: string, ...matchers: string[]) =>
     sumBy(labels, `rate(${select(`pika_table_${name}`, ...matchers)}[2m])`);
@@ -266,8 +266,10 @@ function tableAlerts(select: Select): Alert[] {
   return [
     {
       name: "PikaTableErrors",
-      // Other errors are the application's own, or have an alert of their own. Refused commands count only as errors.
-      // A command waits about 10 s for a leader before it fails, so one connection gets at most 0.1 errors a second.
+      // Only `unavailable` errors count: the others are the application's fault, or have their own alert.
+      // Refused commands are not in `commands_total`.
+      // The threshold is low because a command waits about 10 s for a leader before it fails, so one connection gets at most 0.1
+      // errors a second.
       expr: `${failed} > 0.02 unless ${failed} <= 0.05 * ${rate(TABLE, "commands_total")}`,
       for: "5m",
       severity: "warning",
@@ -295,13 +297,13 @@ function tableAlerts(select: Select): Alert[] {
   ];
 }
 
-/** Every node reports the figures of the whole table. */
+/** These alerts take the maximum over nodes, because every node reports the figures of the whole table. */
 function quotaAlerts(select: Select): Alert[] {
   const table = (name: string) => select(`pika_table_${name}`);
   return [
     {
       name: "PikaTableNearlyFull",
-      // A cache is meant to be at its limit.
+      // Tables that evict are excluded, because a cache is meant to be at its limit.
       expr: `${maxBy(TABLE, `${table("used_bytes")} / ${table("quota_bytes")}`)} > 0.9 unless ${maxBy(TABLE, `${table("evicting")} + ${table("full")}`)} > 0`,
       for: "15m",
       severity: "warning",
@@ -310,7 +312,7 @@ function quotaAlerts(select: Select): Alert[] {
     },
     {
       name: "PikaTableFull",
-      // Clients that delete and write in turn can keep the gauge at 0 whenever it is scraped.
+      // Also check for refused writes: if clients alternate deletes and writes, the `full` gauge can be 0 at every scrape.
       expr: `${maxBy(TABLE, table("full"))} > 0 or ${maxBy(TABLE, `increase(${table("refused_writes_total")}[2m])`)} > 0`,
       for: "5m",
       severity: "critical",
@@ -452,7 +454,8 @@ function overloadAlerts(select: Select): Alert[] {
     },
     {
       name: "PikaEngineStalls",
-      // Stalls come first. Once they slow clients down, PikaWritesSlowed reports the same cause.
+      // Engine stalls precede write throttling. Once clients are throttled, PikaWritesSlowed reports the same cause, so this
+      // alert is suppressed.
       expr: `rate(${node("engine_write_stall_seconds_total")}[5m]) > 0.1 unless min_over_time(${node("write_delay_seconds")}[10m]) > 0.01`,
       for: "15m",
       severity: "warning",

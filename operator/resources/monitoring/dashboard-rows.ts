@@ -43,7 +43,7 @@ const manager = prefixed("pika_manager_", ofCluster);
 const node = prefixed("pika_node_", selectWith(...SCOPE, 'pod=~"$node"'));
 const table = prefixed("pika_table_", selectWith(...SCOPE, 'table=~"$table"'));
 
-/** A redirect is no fault. */
+/** Redirects do not count as errors. */
 const IS_ERROR = 'reason!="redirect"';
 const IS_FAILURE = 'reason=~"unavailable|full"';
 
@@ -54,7 +54,7 @@ const top = (expr: string) => `topk(10, ${expr})`;
 const count = (name: string) => maxBy(CLUSTER, manager(name));
 const ageOf = (name: string) => `time() - (${count(name)} > 0)`;
 
-/** Leaves out what was idle, whose quantile is NaN. */
+/** A histogram quantile. The `> 0` drops idle series, whose quantile is NaN. */
 function quantile(share: number, labels: string, buckets: string): string {
   return `histogram_quantile(${share}, ${rateBy(`${labels}, le`, buckets)}) > 0`;
 }
@@ -85,7 +85,7 @@ export function clusterRows(names: Names): Row[] {
   ];
 }
 
-/** These ignore the variables `table` and `node`, so that a selection hides no problem. */
+/** The health panels ignore the dashboard variables `table` and `node`, so that a selection hides no problem. */
 function healthPanels(): Panel[] {
   const stat = (title: string, expr: string, rest: Pick<Panel, "description" | "unit" | "limits">): Panel => ({
     kind: "stat",

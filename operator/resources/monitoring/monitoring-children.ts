@@ -11,13 +11,13 @@ import { ruleGroupOf } from "./rule-group.ts";
 type Cluster = Pick<ClusterBlueprint, "namespace" | "name" | "spec" | "hasStandbys">;
 
 export interface MonitoringChild {
-  /** The field of `spec.monitoring` that asks for it. */
+  /** The field of `spec.monitoring` that enables this object. */
   readonly field: "serviceMonitor" | "prometheusRule" | "dashboard";
   readonly resource: Resource;
   readonly name: string;
-  /** Where the status records it. Absent for kinds that the operator watches. */
+  /** The field of `status.monitoring` that records the object's name. Absent for kinds that the operator watches. */
   readonly statusField?: keyof MonitoringStatus;
-  /** Undefined if the spec does not ask for it. */
+  /** Builds the object. Undefined if the spec does not enable it. */
   readonly build: (() => ChildIntent) | undefined;
 }
 
@@ -41,7 +41,7 @@ export function monitoringChildren(cluster: Cluster, runbookBaseUrl: string): Mo
   });
   const dashboard = () => ({
     metadata: metadata(`${name}-dashboard`, { grafana_dashboard: "1" }),
-    // Grafana's sidecar writes the keys of all ConfigMaps into one directory.
+    // The key must be unique to the cluster, because Grafana's sidecar writes the keys of all ConfigMaps into one directory.
     data: { [`pika.${namespace}.${name}.json`]: JSON.stringify(dashboardOf({ namespace, name })) },
   });
   return [
@@ -83,7 +83,7 @@ export function monitoringChildren(cluster: Cluster, runbookBaseUrl: string): Mo
 /** Scrapes the pods behind the headless Services, which also list pods that are not ready. */
 function serviceMonitorSpec(name: string): object {
   const common = { path: "/metrics", interval: SCRAPE_INTERVAL };
-  // A manager's port `http` is its API, which only its own cluster reaches.
+  // Do not scrape a manager's port `http`: that is its API, which only its own cluster can reach.
   const withoutManagers = {
     action: "drop",
     sourceLabels: ["__meta_kubernetes_service_label_app_kubernetes_io_component"],
@@ -104,7 +104,7 @@ function serviceMonitorSpec(name: string): object {
   };
 }
 
-/** Only the ServiceMonitor needs it, because nothing else connects to these pods. */
+/** A headless Service for archiver or replicator pods. It exists only for the ServiceMonitor, since nothing else connects to them. */
 function metricsService(cluster: Cluster, role: "archiver" | "replicator"): ChildIntent {
   const { name } = cluster;
   const port = PORTS.archiverHttp;

@@ -20,7 +20,7 @@ export interface RuleGroup {
   readonly rules: readonly Rule[];
 }
 
-/** Recorded by a cluster's own group. The group for all clusters leaves those clusters out. */
+/** A series that a cluster's own rule group records. The group for all clusters skips the clusters that have it. */
 const HAS_OWN_RULES = "pika:cluster_rules:present";
 
 /**
@@ -32,6 +32,7 @@ export function ruleGroupOf(cluster: ClusterName | undefined, runbookBaseUrl: st
     ? selectWith(`namespace="${cluster.namespace}"`, `pika_io_cluster="${cluster.name}"`)
     : selectWith();
   const up = (service: string) => select("up", ...(cluster ? [] : ['pika_io_cluster!=""']), service);
+  // Matches the ServiceMonitor's duplicate of a target that a PodMonitor also scrapes.
   // Only a ServiceMonitor sets the label `service`.
   const secondScrapes = `on (job, instance) (${up('service!=""')} and on (instance) ${up('service=""')})`;
   const alerts = [...clusterAlerts(select), ...nodeAlerts(select).map((alert) => unless(alert, secondScrapes))];
