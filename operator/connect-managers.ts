@@ -1,4 +1,4 @@
-/** Reads what a call of the managers' API needs from files: the cluster's secret, and certificates where it has them. */
+/** Creates a client of the managers' API from credential files: the cluster secret, and certificates if the cluster uses TLS. */
 
 import { existsSync } from "node:fs";
 import { join } from "node:path";
@@ -11,7 +11,7 @@ import type { TlsMaterial } from "../node/base/tls/credentials.ts";
 import type { ManagerAccess } from "./cli/cluster-flags.ts";
 import { ManagerClient, type ManagerClientOptions } from "./manager/api/client.ts";
 
-/** A client of the managers' API for people's commands. */
+/** Creates a client of the managers' API for CLI commands. */
 export function connectManagers(access: ManagerAccess, clock: Clock): ManagerClient {
   const secrets = readCredential(access);
   const tls = readTls(access);

@@ -1,14 +1,15 @@
 /**
- * What the `ETCD_…` variables of a member mean in etcd's configuration file. Beside a file etcd reads no environment, and the
- * file wants values as JSON has them: a duration in nanoseconds, lists as lists, some options in sections. In the
- * environment all of them are text (etcd 3.6, server/embed/config.go). Pure.
- * Refuses what decides who the member is and where its data are: the operator sets that.
+ * Converts a member's `ETCD_…` environment variables to settings of etcd's configuration file, because etcd ignores the
+ * environment when it has such a file. Pure.
+ * Variables are strings, but the file needs typed JSON: durations in nanoseconds, lists as arrays, and some options nested in
+ * sections (etcd 3.6, server/embed/config.go).
+ * Variables for the member's identity and the location of its data are ignored, because the operator sets those.
  */
 
 type Value = string | number | boolean | readonly string[];
 
 export interface EnvironmentSettings {
-  /** As in the file, sections too. */
+  /** The settings in the form of the configuration file, including its nested sections. */
   readonly settings: Readonly<Record<string, Value | Readonly<Record<string, Value>>>>;
   /** Variables that are left out, each with the reason. */
   readonly ignored: readonly string[];
@@ -16,7 +17,7 @@ export interface EnvironmentSettings {
 
 const LISTS = new Set(["cipher-suites", "log-outputs", "peer-cert-allowed-cn"]);
 
-/** Text, also where it looks like a number or a time. */
+/** The settings that stay strings even if the value looks like a number or a duration. */
 const TEXTS = new Set([
   "auth-token",
   "auto-compaction-retention",
@@ -28,7 +29,7 @@ const TEXTS = new Set([
   "experimental-distributed-tracing-service-name",
 ]);
 
-/** The settings that also accept 1 and 0. */
+/** The boolean settings, which also accept 1 and 0. */
 const SWITCHES = new Set([
   "auto-tls",
   "enable-distributed-tracing",
@@ -69,9 +70,12 @@ const PLACES: Readonly<Record<string, readonly [section: string, key: string]>> 
   "socket-reuse-port": ["socket-options", "reuse-port"],
 };
 
-/** Where the members find each other and keep their log is the operator's to say, though it leaves these out. */
+/**
+ * Options that are reserved for the operator although it does not set them: the configuration file, the WAL directory and member
+ * discovery.
+ */
 const OWN = /^(config-file|wal-dir|discovery(-.*)?)$/;
-/** Etcd takes these as flags alone. */
+/** Options that etcd accepts only as flags, and not in its configuration file. */
 const FLAGS_ONLY = new Set(["client-crl-file", "peer-crl-file", "raft-read-timeout", "raft-write-timeout"]);
 
 /** @param given names of the options that the operator sets. */
@@ -117,7 +121,7 @@ const NANOSECONDS: Readonly<Record<string, number>> = {
   h: 3600e9,
 };
 
-/** Nanoseconds of a duration as Go writes it, such as 1m30s; undefined where it is none. */
+/** Parses a Go duration, such as 1m30s, into nanoseconds. Undefined if the text is not a duration. */
 function readDuration(text: string): number | undefined {
   if (!/^(\d+(\.\d+)?(ns|us|µs|ms|s|m|h))+$/.test(text)) return undefined;
   const parts = [...text.matchAll(/(\d+(?:\.\d+)?)(ns|us|µs|ms|s|m|h)/g)];

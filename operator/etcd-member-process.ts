@@ -1,6 +1,4 @@
-/**
- * `pika etcd-member`: what the operator runs before each member of the etcd of a cluster. It ends when etcd may start.
- */
+/** `pika etcd-member`, which runs before each member of a managed etcd, and exits when etcd may start. */
 
 import { readFileSync } from "node:fs";
 import { z } from "zod";
@@ -18,7 +16,7 @@ import { prepareMember } from "./manager/member/prepare-member.ts";
 
 const flagsSchema = z.record(z.string(), z.union([z.string(), z.number(), z.boolean()]));
 
-/** Resolves when etcd may start. @throws OperatingError with what is in the way. */
+/** Resolves when etcd may start. @throws OperatingError that names the blocker. */
 export async function runEtcdMember(
   options: OptionValues<typeof etcdMemberOptions>,
   deps: { readonly signal: AbortSignal; readonly environment: Readonly<Record<string, string | undefined>> },
@@ -53,7 +51,10 @@ export async function runEtcdMember(
   addSettings(options.configFile, settings);
 }
 
-/** Adds to etcd's configuration what sections it has, too. Etcd starts only after this process has ended well. */
+/**
+ * Merges settings into etcd's configuration file, including its existing sections.
+ * Etcd starts only after this process has exited successfully.
+ */
 function addSettings(file: string, added: EnvironmentSettings["settings"]): void {
   const configuration = JSON.parse(readFileSync(file, "utf8")) as Record<string, unknown>;
   for (const [name, value] of Object.entries(added)) {

@@ -1,4 +1,4 @@
-/** The options of `pika manager`: apart from its process, so that the command line need not load that. */
+/** The options of `pika manager`. They have their own file so that the CLI can parse them without loading the manager. */
 
 import { LOG_LEVEL, type OptionTable } from "../node/base/options.ts";
 

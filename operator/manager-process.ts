@@ -23,9 +23,9 @@ import type { StoreMembers } from "./manager/store/store-members.ts";
 import type { managerOptions } from "./manager-options.ts";
 import { mayUseProxy } from "./manager-proxy.ts";
 
-/** A member that does not say in so long how it is is not healthy. */
+/** An etcd member that does not report its status within this time counts as unhealthy. */
 const MEMBER_TIMEOUT_MS = 2000;
-/** The shortest that etcd grants. No slot fails over while the lease of a lost leading manager runs. */
+/** The shortest lease TTL that etcd grants. If the leading manager is lost, no slot can fail over until its lease expires. */
 const ETCD_LEASE_TTL_MS = 2000;
 
 /** Runs a manager until the signal aborts. @throws OperatingError when it cannot start or must not go on. */
@@ -34,7 +34,7 @@ export async function runManager(
   deps: {
     readonly signal: AbortSignal;
     readonly programVersion: string;
-    /** NO_PROXY: hosts that the environment's proxy is not asked for. */
+    /** The value of NO_PROXY: the hosts that bypass the environment's proxy. */
     readonly noProxy?: string;
   },
 ): Promise<void> {
@@ -124,7 +124,7 @@ async function openStore(
     return { store: await EmbeddedMetadataStore.open(options.dataDir, deps.clock) };
   }
   const credentials = readEtcdCredentials(options);
-  // Loaded here only: the client of etcd is a third of what every verb of the program would load.
+  // Imported lazily, because the etcd client would otherwise be a third of the code that every `pika` command loads.
   const { EtcdMetadataStore } = await import("./manager/store/etcd-store.ts");
   const { etcd: endpoints, etcdManaged: isManaged } = options;
   const usesProxy = (address: string) => mayUseProxy(address, { isManaged, noProxy: deps.noProxy ?? "" });

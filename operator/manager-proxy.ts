@@ -1,12 +1,12 @@
 /**
- * Which endpoints of etcd a manager may ask through the proxy of its environment: an etcd that somebody else runs
- * elsewhere. What runs on this machine or belongs to the cluster is always asked directly.
+ * Decides whether a manager may reach an etcd endpoint through the environment's proxy. Only an external etcd on another machine
+ * may be proxied. A managed etcd, or an etcd on this machine, is always reached directly.
  */
 
 import { chooseProxy } from "../node/base/network/proxy-choice.ts";
 
 export interface EtcdPlace {
-  /** Whether it is the cluster's own. */
+  /** Whether this is the cluster's own managed etcd. */
   readonly isManaged: boolean;
   /** The environment's NO_PROXY. */
   readonly noProxy: string;
@@ -15,7 +15,7 @@ export interface EtcdPlace {
 /** @param address host:port, or the host alone. */
 export function mayUseProxy(address: string, { isManaged, noProxy }: EtcdPlace): boolean {
   if (isManaged) return false;
-  // Which proxy it is is known to the gRPC library, so any stands for it here.
+  // The proxy URL is a placeholder. Only the decision matters here, and the gRPC library finds the real proxy itself.
   const environment = { HTTP_PROXY: "http://proxy", NO_PROXY: noProxy };
   return chooseProxy(`http://${address}`, { proxyUrl: undefined, environment }) !== undefined;
 }

@@ -1,6 +1,4 @@
-/**
- * `pika operator` as a process: its credentials, log and metrics. What it does is PikaOperator.
- */
+/** The `pika operator` process: sets up credentials, logging and metrics, and runs a PikaOperator. */
 
 import { readFileSync } from "node:fs";
 import { hostname } from "node:os";
@@ -19,7 +17,10 @@ import type { operatorOptions } from "./operator-options.ts";
 /** Where a pod finds its account's token and the name of its own namespace. */
 const ACCOUNT_DIRECTORY = "/var/run/secrets/kubernetes.io/serviceaccount";
 
-/** Prometheus evaluates an annotation as a template, so braces must not get in. The chart's schema has the same pattern. */
+/**
+ * The URL goes into alert annotations, which Prometheus evaluates as templates, so it may not contain braces.
+ * The chart's schema has the same pattern.
+ */
 const RUNBOOK_BASE_URL = /^(https?:\/\/[-A-Za-z0-9._~:/?=&%@+]+)?$/;
 
 export interface RunOperatorDeps {
@@ -28,7 +29,7 @@ export interface RunOperatorDeps {
   readonly nodeOptions: OptionTable;
   /** KUBERNETES_SERVICE_HOST and _PORT; empty outside of a pod. */
   readonly apiServer: { readonly host: string; readonly port: string };
-  /** For the way to the API server of a kubeconfig; a pod's is never behind a proxy. */
+  /** The proxy settings for reaching the API server of a kubeconfig. In-cluster access never uses a proxy. */
   readonly proxies: ProxyEnvironment;
 }
 
@@ -88,7 +89,7 @@ async function findCredentials(
   clock: Clock,
 ): Promise<Credentials> {
   if (kubeconfig !== "") {
-    // Loaded here only: its library takes 80 MB, and a pod does not need it.
+    // Imported lazily, because the kubeconfig library takes 80 MB, and an operator in a pod does not need it.
     const { KubeconfigCredentials } = await import("./kube/kubeconfig-credentials.ts");
     return new KubeconfigCredentials({ file: kubeconfig, context: "", proxies });
   }
