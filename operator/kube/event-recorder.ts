@@ -18,7 +18,7 @@ import { EventSeries } from "./core/event-series.ts";
 import { microTime } from "./core/lease-record.ts";
 import type { KubeClient } from "./kube-client.ts";
 
-export interface ObjectNews {
+export interface EventInput {
   readonly resource: Resource;
   readonly object: KubeObject;
   readonly type: "Normal" | "Warning";
@@ -32,7 +32,7 @@ export interface ObjectNews {
 
 /** The interface through which events are recorded. */
 export interface EventSink {
-  record(news: ObjectNews): void;
+  record(input: EventInput): void;
 }
 
 const EVENTS: Resource = { group: "", version: "v1", plural: "events", kind: "Event", isNamespaced: true };
@@ -66,15 +66,15 @@ export class EventRecorder implements EventSink {
     this.#deps = deps;
   }
 
-  record(news: ObjectNews): void {
-    const { uid = "" } = news.object.metadata;
-    const key = [uid, news.type, news.reason, news.action, news.message].join("\n");
-    const verdict = this.#series.judge(`${uid} ${news.reason}`, key, this.#deps.clock.monotonicMs());
+  record(input: EventInput): void {
+    const { uid = "" } = input.object.metadata;
+    const key = [uid, input.type, input.reason, input.action, input.message].join("\n");
+    const verdict = this.#series.judge(`${uid} ${input.reason}`, key, this.#deps.clock.monotonicMs());
     if (verdict.kind === "drop") return;
     const send =
       verdict.kind === "create"
-        ? () => this.#create(news, key)
-        : () => this.#update(news, verdict.name, verdict.count).catch((error) => this.#forgetGone(key, error));
+        ? () => this.#create(input, key)
+        : () => this.#update(input, verdict.name, verdict.count).catch((error) => this.#forgetGone(key, error));
     if (!this.#queue.push(send, 1)) this.#series.forget(key);
     this.#draining ??= this.#drain();
   }
@@ -95,9 +95,9 @@ export class EventRecorder implements EventSink {
     this.#draining = undefined;
   }
 
-  async #create(news: ObjectNews, key: string): Promise<void> {
+  async #create(input: EventInput, key: string): Promise<void> {
     const { clock, random, client } = this.#deps;
-    const { name = "", namespace = "default", uid, resourceVersion } = news.object.metadata;
+    const { name = "", namespace = "default", uid, resourceVersion } = input.object.metadata;
     const nowMs = clock.wallMs();
     this.#lastStamp = Math.max(this.#lastStamp + 1, nowMs * 1000 + Math.floor(random() * 1000));
     const about = {
@@ -105,16 +105,16 @@ export class EventRecorder implements EventSink {
       metadata: { namespace, name: `${name.slice(0, 200)}.${this.#lastStamp.toString(16)}` },
       eventTime: microTime(nowMs),
       reportingInstance: this.#options.instance.slice(0, 128),
-      action: news.action,
-      reason: news.reason,
-      type: news.type,
+      action: input.action,
+      reason: input.reason,
+      type: input.type,
     };
-    const message = news.message.slice(0, MAX_NOTE_CHARS);
+    const message = input.message.slice(0, MAX_NOTE_CHARS);
     const object = {
-      apiVersion: apiVersionOf(news.resource),
-      kind: news.resource.kind,
+      apiVersion: apiVersionOf(input.resource),
+      kind: input.resource.kind,
       name,
-      ...(news.object.metadata.namespace === undefined ? {} : { namespace }),
+      ...(input.object.metadata.namespace === undefined ? {} : { namespace }),
       uid,
       resourceVersion,
     };
@@ -151,9 +151,9 @@ export class EventRecorder implements EventSink {
     }
   }
 
-  async #update(news: ObjectNews, name: string, count: number): Promise<void> {
+  async #update(input: EventInput, name: string, count: number): Promise<void> {
     const { clock, client } = this.#deps;
-    const namespace = news.object.metadata.namespace ?? "default";
+    const namespace = input.object.metadata.namespace ?? "default";
     const scope = { namespace, name };
     const nowMs = clock.wallMs();
     const series = { count, lastObservedTime: microTime(nowMs) };

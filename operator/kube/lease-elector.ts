@@ -39,7 +39,7 @@ export interface LeaseElectorDeps {
 }
 
 /** A standby polls the Lease this many times per renewal interval, so that it soon notices a release. */
-const STANDBY_LOOKS = 4;
+const STANDBY_POLLS = 4;
 
 const LEASES: Resource = {
   group: "coordination.k8s.io",
@@ -100,7 +100,7 @@ export class LeaseElector implements Service, Fence {
       try {
         await this.#round(signal);
         this.#forbidden = undefined;
-        if (!this.#isLeading) pauseMs /= STANDBY_LOOKS;
+        if (!this.#isLeading) pauseMs /= STANDBY_POLLS;
       } catch (error) {
         if (!signal.aborted) this.#fail(error);
       }
@@ -111,21 +111,21 @@ export class LeaseElector implements Service, Fence {
 
   #fail(error: unknown): void {
     const message = messageOf(error);
-    const isNews = this.#forbidden === undefined && statusOf(error) === 403;
+    const isNewlyForbidden = this.#forbidden === undefined && statusOf(error) === 403;
     if (statusOf(error) === 403) this.#forbidden = message;
-    this.#deps.logger[isNews ? "warn" : "info"]({ error: message }, "the Lease could not be read or written");
+    this.#deps.logger[isNewlyForbidden ? "warn" : "info"]({ error: message }, "the Lease could not be read or written");
   }
 
   async #round(signal: AbortSignal): Promise<void> {
     const { clock } = this.#deps;
     // The leader knows the Lease from its own last write. A standby must read it.
-    const step = this.#isLeading ? this.#record.step(clock.monotonicMs()) : await this.#look(signal);
+    const step = this.#isLeading ? this.#record.step(clock.monotonicMs()) : await this.#poll(signal);
     if (step === "wait") return this.#lose("another operator holds the Lease");
     try {
       await this.#renew(signal);
     } catch (error) {
-      if (!isOvertaken(error)) throw error;
-      const next = await this.#look(signal);
+      if (!isConflict(error)) throw error;
+      const next = await this.#poll(signal);
       if (next === "wait") return this.#lose("another operator took the Lease");
       // The conflict was with our own earlier renewal, whose response was lost.
       // Renew now, since the deadline leaves no time for a pause.
@@ -141,7 +141,7 @@ export class LeaseElector implements Service, Fence {
   }
 
   /** Reads the Lease, and returns the next step. */
-  async #look(signal?: AbortSignal): Promise<LeaseStep> {
+  async #poll(signal?: AbortSignal): Promise<LeaseStep> {
     const { client, clock } = this.#deps;
     const { namespace, name } = this.#options;
     const read = await client.get<Lease>(LEASES, { namespace, name }, this.#call(signal));
@@ -187,8 +187,8 @@ export class LeaseElector implements Service, Fence {
       await this.#write(false).catch(async (error) => {
         // The stop may have aborted a renewal that the server had already stored.
         // That causes a conflict here, so read the Lease and retry.
-        if (!isOvertaken(error)) throw error;
-        if ((await this.#look()) === "renew") await this.#write(false);
+        if (!isConflict(error)) throw error;
+        if ((await this.#poll()) === "renew") await this.#write(false);
       });
     } catch (error) {
       this.#deps.logger.info({ error: messageOf(error) }, "the Lease could not be released and will expire");
@@ -197,6 +197,6 @@ export class LeaseElector implements Service, Fence {
 }
 
 /** Whether a write failed because the Lease was changed, created or deleted since it was read. */
-function isOvertaken(error: unknown): boolean {
+function isConflict(error: unknown): boolean {
   return statusOf(error) === 409 || statusOf(error) === 404;
 }

@@ -33,14 +33,14 @@ export class ObjectReader {
     const { resource, store, ...options } = call;
     const key = objectKey(scope.namespace, scope.name);
     const cached = store.byKey(key);
-    const isBlind = store.forbidden !== undefined;
+    const isWatchForbidden = store.forbidden !== undefined;
     // A cache miss is always confirmed with the API server, because the caller will create an object that is missing.
-    if (cached && (!isBlind || this.#wasReadLately(resource, key))) return cached;
+    if (cached && (!isWatchForbidden || this.#wasReadLately(resource, key))) return cached;
     const object = await this.#deps.client.get<KubeObject>(resource, scope, options);
-    if (!isBlind) return object;
+    if (!isWatchForbidden) return object;
     this.#remember(resource, key);
     if (object) store.put(object);
-    else if (cached) store.remove(endOf(cached));
+    else if (cached) store.remove(withoutVersion(cached));
     return store.byKey(key);
   }
 
@@ -59,7 +59,7 @@ export class ObjectReader {
 }
 
 /** The object to pass to `store.remove`. It has no resourceVersion, because no watch event reported the version of its deletion. */
-function endOf(object: KubeObject): KubeObject {
+function withoutVersion(object: KubeObject): KubeObject {
   const { resourceVersion: _, ...metadata } = object.metadata;
   return { ...object, metadata };
 }

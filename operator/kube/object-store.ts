@@ -180,7 +180,7 @@ export class ObjectStore<T extends KubeObject = KubeObject> {
     const { uid, resourceVersion } = object.metadata;
     const before = this.#objects.get(key);
     if (isOlderVersion(resourceVersion, before?.metadata.resourceVersion)) return false;
-    this.#bury(key, { uid, resourceVersion });
+    this.#addTombstone(key, { uid, resourceVersion });
     if (!before) return false;
     this.#delete(key, before, object);
     return true;
@@ -207,7 +207,7 @@ export class ObjectStore<T extends KubeObject = KubeObject> {
         for (const [key, object] of this.#objects) {
           const isNewer = isOlderVersion(resourceVersion, object.metadata.resourceVersion);
           if (seen.has(key) || (isNewer && !options.isRollback)) continue;
-          this.#bury(key, { uid: object.metadata.uid, resourceVersion });
+          this.#addTombstone(key, { uid: object.metadata.uid, resourceVersion });
           this.#delete(key, object, object);
         }
         this.#hasSynced = true;
@@ -238,7 +238,7 @@ export class ObjectStore<T extends KubeObject = KubeObject> {
     this.#notify({ kind: "deleted", key, object: this.#trim(last), before });
   }
 
-  #bury(key: string, tombstone: Tombstone): void {
+  #addTombstone(key: string, tombstone: Tombstone): void {
     // Ignore a late deletion event for an earlier object of the same name.
     if (isOlderVersion(tombstone.resourceVersion, this.#tombstones.get(key)?.resourceVersion)) return;
     this.#tombstones.delete(key);

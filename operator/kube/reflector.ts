@@ -49,7 +49,7 @@ const MIN_WATCH_SECONDS = 300;
 const INITIAL_END = "k8s.io/initial-events-end";
 
 /** Thrown to abandon a watch that went silent, or whose initial list was incomplete or stale. */
-class UselessWatch extends Error {}
+class AbandonedWatch extends Error {}
 
 export class Reflector implements Service {
   readonly #options: ReflectorOptions;
@@ -121,7 +121,7 @@ export class Reflector implements Service {
     this.#lastError = message;
     metrics.failed(this.name, error instanceof ApiError ? String(error.status) : "none");
     logger.info({ ...this.#about, step: step.kind, error }, "a watch was interrupted");
-    if (error instanceof UselessWatch) {
+    if (error instanceof AbandonedWatch) {
       if (step.kind === "streamList" && this.#state.isListDue) this.#state.streamRefused();
       else this.#state.watchSilent(clock.monotonicMs());
       return;
@@ -226,7 +226,7 @@ export class Reflector implements Service {
         const { resourceVersion = "" } = event.object.metadata;
         // So far the stream has only made cached objects newer. `finish` also removes objects, so it must not run for a stale
         // list. Whether the server was rolled back is decided by a paginated list, which reports its version before its objects.
-        if (this.#state.judgeList(resourceVersion) !== "take") throw new UselessWatch("the streamed list was stale");
+        if (this.#state.judgeList(resourceVersion) !== "take") throw new AbandonedWatch("the streamed list was stale");
         listing.finish(resourceVersion);
         this.#allow();
         this.#state.listed(resourceVersion, clock.monotonicMs());
@@ -274,7 +274,7 @@ export class Reflector implements Service {
     } finally {
       reader.close();
     }
-    if (!isListed) throw new UselessWatch("the watch ended before its initial list was complete");
+    if (!isListed) throw new AbandonedWatch("the watch ended before its initial list was complete");
     this.#state.watchEnded(clock.monotonicMs());
   }
 }
@@ -297,13 +297,13 @@ class EventReader {
     signal.addEventListener("abort", this.#abort, { once: true });
   }
 
-  /** The next event; undefined at the end. @throws UselessWatch when none comes in time. */
+  /** The next event; undefined at the end. @throws AbandonedWatch when none comes in time. */
   async next(silenceMs: number): Promise<ObjectEvent | undefined> {
     this.#signal.throwIfAborted();
     const { promise, resolve, reject } = Promise.withResolvers<IteratorResult<ObjectEvent>>();
     this.#giveUp = reject;
     const timer = this.#clock.after(silenceMs, () =>
-      reject(new UselessWatch(`the watch received nothing for ${silenceMs} ms`)),
+      reject(new AbandonedWatch(`the watch received nothing for ${silenceMs} ms`)),
     );
     this.#iterator.next().then(resolve, reject);
     try {

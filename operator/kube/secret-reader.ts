@@ -40,9 +40,9 @@ export class SecretReader {
   async read(namespace: string, name: string, options: CallOptions = {}): Promise<Secret | undefined> {
     const { client, clock } = this.#deps;
     const key = objectKey(namespace, name);
-    const isBlind = this.metadata.forbidden !== undefined;
-    if (!isBlind && this.metadata.byKey(key) === undefined) return undefined;
-    const kept = isBlind ? this.#readLately(key) : this.#readAsKnown(key);
+    const isWatchForbidden = this.metadata.forbidden !== undefined;
+    if (!isWatchForbidden && this.metadata.byKey(key) === undefined) return undefined;
+    const kept = isWatchForbidden ? this.#readLately(key) : this.#readAsKnown(key);
     if (kept) return kept;
     const found = await client.get<Secret>(SECRETS, { namespace, name }, options);
     this.#read.delete(key);

@@ -21,7 +21,7 @@ export type StatusResult =
   /** The status was last written less than a second ago. Retry later. */
   | { readonly kind: "TooSoon"; readonly retryAfterMs: number }
   /** The object has changed since it was read. Retry with its current version. */
-  | { readonly kind: "Overtaken"; readonly retryAfterMs: number };
+  | { readonly kind: "Conflict"; readonly retryAfterMs: number };
 
 export interface StatusCall {
   readonly resource: Resource;
@@ -77,7 +77,7 @@ export class StatusWriter {
       call.store.put(written);
     } catch (error) {
       if (statusOf(error) !== 409) throw error;
-      return { kind: "Overtaken", retryAfterMs: MIN_INTERVAL_MS };
+      return { kind: "Conflict", retryAfterMs: MIN_INTERVAL_MS };
     }
     return { kind: "Written" };
   }

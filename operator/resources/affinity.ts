@@ -20,7 +20,7 @@ export function affinityOf(
   pod: { readonly role: Component; readonly zone?: string | undefined; readonly affinity: Fields | undefined },
 ): Fields {
   const { role, zone, affinity } = pod;
-  const chosen = affinity ?? { podAntiAffinity: avoidFellows(selectorOf(cluster, role), zone) };
+  const chosen = affinity ?? { podAntiAffinity: defaultAntiAffinity(selectorOf(cluster, role), zone) };
   return zone === undefined ? chosen : { ...chosen, nodeAffinity: inZone(zone, affinity?.nodeAffinity) };
 }
 
@@ -30,7 +30,7 @@ export function besideArchiver(cluster: string): Fields {
   return { podAffinity: { preferredDuringSchedulingIgnoredDuringExecution: [{ weight: 100, podAffinityTerm }] } };
 }
 
-function avoidFellows(matchLabels: Fields, zone: string | undefined): Fields {
+function defaultAntiAffinity(matchLabels: Fields, zone: string | undefined): Fields {
   const avoid = (topologyKey: string, weight: number): Fields => ({
     weight,
     podAffinityTerm: { topologyKey, labelSelector: { matchLabels } },

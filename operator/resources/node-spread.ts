@@ -33,7 +33,7 @@ export function growSpread(current: NodeSpread, zones: readonly string[], total:
 }
 
 /** The next node to remove, if there are more than `total` nodes. */
-function nextToGo(current: NodeSpread, zones: readonly string[], total: number): NodePlace | undefined {
+function nextToRemove(current: NodeSpread, zones: readonly string[], total: number): NodePlace | undefined {
   if (totalOf(current) <= total) return undefined;
   const wanted = new Set(zones.length === 0 ? [""] : zones);
   const filled = [...current].filter(([, count]) => count > 0);
@@ -45,11 +45,11 @@ function nextToGo(current: NodeSpread, zones: readonly string[], total: number):
 }
 
 /** The nodes to remove in order to reach `total`, in the order of their removal. */
-export function placesToGo(spread: NodeSpread, zones: readonly string[], total: number): NodePlace[] {
+export function placesToRemove(spread: NodeSpread, zones: readonly string[], total: number): NodePlace[] {
   const places: NodePlace[] = [];
   const left = new Map(spread);
   for (;;) {
-    const place = nextToGo(left, zones, total);
+    const place = nextToRemove(left, zones, total);
     if (!place) return places;
     places.push(place);
     left.set(place.zone, place.ordinal);
@@ -66,11 +66,11 @@ export function shareOut(
 ): NodeSpread {
   const { zones, added, total } = desired;
   const next = new Map(current);
-  for (const { zone, ordinal } of placesToGo(current, zones, total)) next.set(zone, ordinal);
+  for (const { zone, ordinal } of placesToRemove(current, zones, total)) next.set(zone, ordinal);
   const countOf = (zone: string) => next.get(zone) ?? 0;
   for (;;) {
     const [taker] = added.toSorted((a, b) => countOf(a) - countOf(b) || (a < b ? -1 : 1));
-    const giver = nextToGo(next, zones, 0);
+    const giver = nextToRemove(next, zones, 0);
     if (taker === undefined || giver === undefined || giver.ordinal <= countOf(taker)) return next;
     next.set(giver.zone, giver.ordinal).set(taker, countOf(taker) + 1);
   }

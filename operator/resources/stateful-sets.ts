@@ -69,7 +69,7 @@ export interface SetChoice {
   /** The annotations of the existing volume claim template, which are immutable too. */
   readonly claimAnnotations?: Readonly<Record<string, string>>;
   /** Whether a pod is being restarted for an update. Pods that are created meanwhile get the newest revision. */
-  readonly isRenewing?: boolean;
+  readonly isRestarting?: boolean;
   /**
    * The value for `RESTARTS_SINCE`: the last `kubectl rollout restart` from before the operator supported it.
    * Absent if there was none.
@@ -384,7 +384,7 @@ interface SetParts {
 }
 
 function statefulSet(blueprint: ClusterBlueprint, { role, name, template, choice }: SetParts): ChildIntent {
-  const updateStrategy = choice.isRenewing
+  const updateStrategy = choice.isRestarting
     ? { type: "OnDelete" }
     : { type: "RollingUpdate", rollingUpdate: { partition: choice.replicas } };
   const metadata = childMetadata(blueprint, name, labelsOf(blueprint.name, role));

@@ -40,6 +40,6 @@ export function findUnready(caches: readonly WatchedCache[]): readonly string[] 
     .filter(({ isSettled }) => !isSettled)
     .map(({ name, lastError }) => `${name}: not listed yet${lastError === undefined ? "" : ` (${lastError})`}`);
   const essential = caches.filter(({ isEssential }) => isEssential);
-  const blind = essential.every(({ isForbidden }) => isForbidden) ? essential : [];
-  return [...unlisted, ...blind.map(({ name, lastError }) => `${name}: permission denied (${lastError})`)];
+  const blocking = essential.every(({ isForbidden }) => isForbidden) ? essential : [];
+  return [...unlisted, ...blocking.map(({ name, lastError }) => `${name}: permission denied (${lastError})`)];
 }

@@ -61,7 +61,7 @@ export class ReflectorState {
   #retryAfterMs = 0;
   #listedAtMs = Number.NEGATIVE_INFINITY;
   #watchSinceMs = 0;
-  #isPolite = true;
+  #hasEndedCleanly = true;
 
   get resourceVersion(): string {
     return this.#resourceVersion;
@@ -87,7 +87,7 @@ export class ReflectorState {
 
   /** @param random in [0, 1). */
   next(nowMs: number, random: number): ReflectorStep {
-    if (!this.#isListDue && this.#isPolite && nowMs - this.#listedAtMs > RELIST_MS * (1 - random / 4)) {
+    if (!this.#isListDue && this.#hasEndedCleanly && nowMs - this.#listedAtMs > RELIST_MS * (1 - random / 4)) {
       this.#isListDue = true;
     }
     const failureMs = this.#failures === 0 ? 0 : backoffMs(BACKOFF, this.#failures - 1, random);
@@ -131,22 +131,22 @@ export class ReflectorState {
   /** Records the resourceVersion of a watch event or a bookmark. */
   progressed(resourceVersion: string | undefined, nowMs: number): void {
     if (isOlderVersion(this.#resourceVersion || "0", resourceVersion)) this.#resourceVersion = resourceVersion ?? "";
-    this.#healed(nowMs);
+    this.#resetBackoffIfHealthy(nowMs);
   }
 
   /** The server ended the watch, as it does every few minutes. */
   watchEnded(nowMs: number): void {
-    this.#healed(nowMs);
-    this.#isPolite = true;
+    this.#resetBackoffIfHealthy(nowMs);
+    this.#hasEndedCleanly = true;
     if (nowMs - this.#watchSinceMs < MIN_WATCH_MS) this.#failures++;
     else this.#failures = 0;
   }
 
   /** Records that a watch went silent. The connection is assumed dead, but the resourceVersion is still valid. */
   watchSilent(nowMs: number): void {
-    this.#healed(nowMs);
+    this.#resetBackoffIfHealthy(nowMs);
     this.#failures++;
-    this.#isPolite = false;
+    this.#hasEndedCleanly = false;
   }
 
   /** Switches to ordinary lists for good, because the server refused a streamed list or did not deliver it in time. */
@@ -157,14 +157,14 @@ export class ReflectorState {
 
   /** Records that the step `during` failed. */
   failed(failure: ReflectorFailure, during: ReflectorStep): void {
-    this.#isPolite = false;
+    this.#hasEndedCleanly = false;
     this.#retryAfterMs = failure.retryAfterMs ?? 0;
     if (failure.status === 410) {
       if (during.kind === "list") this.#isPaged = false;
       else this.#isListDue = true;
       return;
     }
-    if (during.kind === "streamList" && this.#isListDue && failure.status >= 400 && !isPassing(failure.status)) {
+    if (during.kind === "streamList" && this.#isListDue && failure.status >= 400 && !isTransient(failure.status)) {
       this.streamRefused();
       return;
     }
@@ -182,7 +182,7 @@ export class ReflectorState {
     if (during.kind === "watch" && failure.status === 404) this.#isListDue = true;
   }
 
-  #healed(nowMs: number): void {
+  #resetBackoffIfHealthy(nowMs: number): void {
     if (nowMs - this.#watchSinceMs < HEALTHY_WATCH_MS) return;
     this.#listsInRow = 0;
     this.#failures = 0;
@@ -195,6 +195,6 @@ export class ReflectorState {
  * 500 is not transient here: a server with an old etcd uses it to reject a streamed list ("the required storage feature
  * RequestWatchProgress is disabled").
  */
-function isPassing(status: number): boolean {
+function isTransient(status: number): boolean {
   return [401, 403, 404, 429, 502, 503, 504].includes(status);
 }

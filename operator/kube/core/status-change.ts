@@ -12,7 +12,7 @@ export interface Condition {
   readonly message: string;
   readonly observedGeneration?: number;
   /**
-   * When `status` last changed, in RFC 3339 with whole seconds. For the types in `OF_ONE_GENERATION`, a new generation also
+   * When `status` last changed, in RFC 3339 with whole seconds. For the types in `PER_GENERATION_TYPES`, a new generation also
    * resets it.
    */
   readonly lastTransitionTime?: string;
@@ -26,7 +26,7 @@ export interface ConditionedStatus {
  * The condition types whose transition time is reset by each new generation, even if their status stays the same.
  * The progress deadline runs from that time. A Deployment's Progressing condition likewise restarts with each new template.
  */
-const OF_ONE_GENERATION: ReadonlySet<string> = new Set(["Reconciling"]);
+const PER_GENERATION_TYPES: ReadonlySet<string> = new Set(["Reconciling"]);
 
 /**
  * The reasons for waits that have no deadline. When such a wait ends, the transition time is reset, so that the next step gets
@@ -45,17 +45,17 @@ export function withTransitionTimes<S extends ConditionedStatus>(
   const conditions = next.conditions
     .map((condition) => {
       const before = previous?.conditions?.find(({ type }) => type === condition.type);
-      const since = before && isStill(before, condition) ? before.lastTransitionTime : undefined;
+      const since = before && keepsTransitionTime(before, condition) ? before.lastTransitionTime : undefined;
       return { ...condition, lastTransitionTime: since ?? now };
     })
     .sort((a, b) => (a.type < b.type ? -1 : 1));
   return { ...next, conditions };
 }
 
-function isStill(before: Condition, { type, status, reason, observedGeneration }: Condition): boolean {
-  const isTimedAnew = UNTIMED_REASONS.has(before.reason) && before.reason !== reason;
-  const isOfAnother = OF_ONE_GENERATION.has(type) && (before.observedGeneration !== observedGeneration || isTimedAnew);
-  return before.status === status && !isOfAnother;
+function keepsTransitionTime(before: Condition, { type, status, reason, observedGeneration }: Condition): boolean {
+  const hasLeftUntimedWait = UNTIMED_REASONS.has(before.reason) && before.reason !== reason;
+  const isTimeReset = PER_GENERATION_TYPES.has(type) && (before.observedGeneration !== observedGeneration || hasLeftUntimedWait);
+  return before.status === status && !isTimeReset;
 }
 
 /**
@@ -79,12 +79,12 @@ function comparable(status: ConditionedStatus): unknown {
 /** The messages of these reasons quote errors of the API server and its webhooks. */
 const QUOTING_REASONS = new Set(["EvictionBlocked", "Failed", "Forbidden", "InvalidSpec", "PodsRefused"]);
 /** A UUID, a time of day, or a word of five or more characters with a digit, such as a request id or a port. */
-const PASSING_WORDS = /[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}|\d\d:\d\d:\d\d(\.\d+)?|\b(?=[a-z]*\d)[a-z\d]{5,}/gi;
+const VOLATILE_WORDS = /[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}|\d\d:\d\d:\d\d(\.\d+)?|\b(?=[a-z]*\d)[a-z\d]{5,}/gi;
 
 /** Masks the ids and times in a quoted error. Otherwise each retry would have a new message, and would write the status. */
 function withoutIds(condition: Condition): Condition {
   if (!QUOTING_REASONS.has(condition.reason)) return condition;
-  return { ...condition, message: condition.message.replaceAll(PASSING_WORDS, "#") };
+  return { ...condition, message: condition.message.replaceAll(VOLATILE_WORDS, "#") };
 }
 
 function dropAbsent(value: unknown): unknown {

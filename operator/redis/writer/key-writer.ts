@@ -97,7 +97,7 @@ export class KeyWriter {
         isPikaBefore4(this.#plan.target) && Number(await unlessRefused(call(channel, ["XLEN", key]))) > 0;
       if (!isStream) return false;
     }
-    return !(await this.#isUnfinished(key));
+    return !(await this.#isPartial(key));
   }
 
   /** Deletes the key, and the pieces that an interrupted copy has left of it. Returns whether the target had the key. */
@@ -225,7 +225,7 @@ export class KeyWriter {
    * Undefined if that attempt left a partial value.
    */
   async #checkKept({ key, mayBeWritten }: KeyTask): Promise<CopyOutcome | undefined> {
-    if (await this.#isUnfinished(key)) return undefined;
+    if (await this.#isPartial(key)) return undefined;
     return mayBeWritten ? "copied" : "kept";
   }
 
@@ -306,7 +306,7 @@ export class KeyWriter {
   }
 
   /** Whether an earlier attempt left a partial value under the final key name. */
-  #isUnfinished(key: Buffer): Promise<boolean> | false {
+  #isPartial(key: Buffer): Promise<boolean> | false {
     if (this.#plan.canRename && this.#plan.target.distribution === undefined) return false;
     const { marker } = placeValue(key, this.#plan);
     // A user who may not read the marker cannot have written it.

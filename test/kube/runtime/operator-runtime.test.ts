@@ -191,7 +191,7 @@ describe.runIf(hasControlPlane())("the operator's runtime on a real API server",
     const another = { ...live, metadata: { ...written?.metadata, name: "service", namespace, uid: STRANGE_UID } };
     await expect(runtime.status.write(another, saying("of another"), call)).rejects.toMatchObject({ status: 422 });
     const older = { ...live, metadata: { ...live.metadata, uid: OTHER_UID } };
-    expect(await runtime.status.write(older, saying("of before"), call)).toMatchObject({ kind: "Overtaken" });
+    expect(await runtime.status.write(older, saying("of before"), call)).toMatchObject({ kind: "Conflict" });
     expect(await read()).toEqual(written);
   });
 

@@ -2,13 +2,13 @@ import { beforeEach, expect, test } from "vitest";
 import { silentLogger } from "../../../node/base/log.ts";
 import { Prng } from "../../../node/base/prng.ts";
 import { ApiError } from "../../../operator/kube/api-error.ts";
-import { EventRecorder, type ObjectNews } from "../../../operator/kube/event-recorder.ts";
+import { type EventInput, EventRecorder } from "../../../operator/kube/event-recorder.ts";
 import { KubeClient } from "../../../operator/kube/kube-client.ts";
 import { VirtualClock } from "../../support/clocks/virtual-clock.ts";
 import { MemoryApi } from "../../support/operator/memory-api.ts";
 
 const resource = { group: "pika.io", version: "v1alpha1", plural: "things", kind: "Thing", isNamespaced: true };
-const news = (message: string): ObjectNews => ({
+const eventInput = (message: string): EventInput => ({
   resource,
   object: { metadata: { namespace: "ns", name: "a", uid: "u", resourceVersion: "5" } },
   type: "Warning",
@@ -30,7 +30,7 @@ beforeEach(() => {
 });
 
 test("an event says what happened to which object", async () => {
-  recorder.record(news("node 3 holds slots"));
+  recorder.record(eventInput("node 3 holds slots"));
   await recorder.flush();
   const [path] = [...api.objects.keys()];
   expect(path).toMatch(/^\/api\/v1\/namespaces\/ns\/events\/a\.[0-9a-f]{13}$/);
@@ -47,14 +47,14 @@ test("an event says what happened to which object", async () => {
 
 test("an event has the older fields, by which kubectl describe, Lens and k9s order events", async () => {
   clock.advance(1500);
-  recorder.record(news("x"));
+  recorder.record(eventInput("x"));
   await recorder.flush();
   const [event] = [...api.objects.values()];
   const time = "2026-01-01T00:00:01Z";
   const source = { component: "pika.io/operator" };
   expect(event).toMatchObject({ firstTimestamp: time, lastTimestamp: time, count: 1, source });
   clock.advance(60_000);
-  recorder.record(news("x"));
+  recorder.record(eventInput("x"));
   await recorder.flush();
   const [later] = [...api.objects.values()];
   expect(later).toMatchObject({ firstTimestamp: time, lastTimestamp: "2026-01-01T00:01:01Z", count: 2 });
@@ -62,7 +62,7 @@ test("an event has the older fields, by which kubectl describe, Lens and k9s ord
 
 test("events of one second are in their order by their names", async () => {
   const words = Array.from({ length: 20 }, (_, i) => `event ${i}`);
-  for (const word of words) recorder.record(news(word));
+  for (const word of words) recorder.record(eventInput(word));
   await recorder.flush();
   const sorted = [...api.objects].toSorted(([a], [b]) => (a < b ? -1 : 1));
   expect(sorted.map(([, event]) => event.message)).toEqual(words);
@@ -72,10 +72,10 @@ test("where only the rights of an earlier operator are given, events are told as
   api.before = ({ path }) => {
     if (path.startsWith("/api/v1/")) throw new ApiError("forbidden", { status: 403, reason: "Forbidden" });
   };
-  recorder.record(news("x"));
+  recorder.record(eventInput("x"));
   await recorder.flush();
   clock.advance(60_000);
-  recorder.record(news("x"));
+  recorder.record(eventInput("x"));
   await recorder.flush();
   const [[path, event] = []] = [...api.objects];
   expect(path).toMatch(/^\/apis\/events\.k8s\.io\/v1\/namespaces\/ns\/events\/a\./);
@@ -85,11 +85,11 @@ test("where only the rights of an earlier operator are given, events are told as
 });
 
 test("repetitions become a series of the same event", async () => {
-  recorder.record(news("x"));
+  recorder.record(eventInput("x"));
   await recorder.flush();
   for (let i = 0; i < 10; i++) {
     clock.advance(10_000);
-    recorder.record(news("x"));
+    recorder.record(eventInput("x"));
   }
   await recorder.flush();
   expect(api.objects.size).toBe(1);
@@ -97,13 +97,13 @@ test("repetitions become a series of the same event", async () => {
 });
 
 test("an event that is gone is made anew", async () => {
-  recorder.record(news("x"));
+  recorder.record(eventInput("x"));
   await recorder.flush();
   api.objects.clear();
   clock.advance(60_000);
-  recorder.record(news("x"));
+  recorder.record(eventInput("x"));
   await recorder.flush();
-  recorder.record(news("x"));
+  recorder.record(eventInput("x"));
   await recorder.flush();
   expect(api.objects.size).toBe(1);
 });
@@ -113,7 +113,7 @@ test("a server that refuses does no harm", async () => {
   api.before = () => {
     if (failures-- > 0) throw new Error("away");
   };
-  for (let i = 0; i < 5; i++) recorder.record(news(`x${i}`));
+  for (let i = 0; i < 5; i++) recorder.record(eventInput(`x${i}`));
   await recorder.flush();
   expect(api.objects.size).toBe(2);
 });
@@ -122,7 +122,7 @@ test("a storm is cut: by object, and by what waits", async () => {
   const gate = Promise.withResolvers<void>();
   api.gate = gate.promise;
   for (let i = 0; i < 5000; i++) {
-    const one = news("x");
+    const one = eventInput("x");
     recorder.record({ ...one, object: { metadata: { ...one.object.metadata, uid: `u${i}` } } });
   }
   gate.resolve();
@@ -131,7 +131,7 @@ test("a storm is cut: by object, and by what waits", async () => {
 });
 
 test("a long text is cut to what the API takes; an object without namespace has its events in default", async () => {
-  recorder.record({ ...news("y".repeat(5000)), object: { metadata: { name: "n", uid: "u" } } });
+  recorder.record({ ...eventInput("y".repeat(5000)), object: { metadata: { name: "n", uid: "u" } } });
   await recorder.flush();
   const [event] = [...api.objects.values()];
   expect(String(event?.message)).toHaveLength(1024);
@@ -139,10 +139,10 @@ test("a long text is cut to what the API takes; an object without namespace has 
 });
 
 test("what is told again and again keeps nothing else of the same object from being told", async () => {
-  for (let i = 0; i < 100; i++) recorder.record({ ...news(`${i} slots have no leader`), reason: "SlotsWithoutLeader" });
-  recorder.record({ ...news("node 3 is back"), reason: "NodeBack" });
+  for (let i = 0; i < 100; i++) recorder.record({ ...eventInput(`${i} slots have no leader`), reason: "SlotsWithoutLeader" });
+  recorder.record({ ...eventInput("node 3 is back"), reason: "NodeBack" });
   await recorder.flush();
-  const reasons = [...api.objects.values()].map((event) => (event as unknown as ObjectNews).reason);
+  const reasons = [...api.objects.values()].map((event) => (event as unknown as EventInput).reason);
   expect(reasons.filter((reason) => reason === "NodeBack")).toHaveLength(1);
   expect(reasons).toHaveLength(21);
 });

@@ -76,7 +76,7 @@ test("not over what another one wrote that was not seen yet", async () => {
   const other = { ...seen, status: ready("True", "of another operator") };
   api.put(PATH, other);
   expect(await writer.write(seen, ready("False"), { resource, store })).toEqual({
-    kind: "Overtaken",
+    kind: "Conflict",
     retryAfterMs: MIN_INTERVAL_MS,
   });
   expect(api.objects.get(PATH)).toMatchObject({ status: ready("True", "of another operator") });

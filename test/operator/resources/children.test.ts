@@ -76,7 +76,7 @@ describe("the objects of a cluster", () => {
       networkPolicy: { clients: [] },
     };
     const zones = new Map([
-      ["a", { replicas: 2, isRenewing: true }],
+      ["a", { replicas: 2, isRestarting: true }],
       ["b", { replicas: 1, claimSize: "512Mi" }],
     ]);
     const children = childrenOf(blueprintOf(spec, { nodeFlags: { "cache-bytes": "64Mi" } }), zones);

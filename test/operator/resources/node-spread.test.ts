@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { growSpread, placesToGo, shareOut, totalOf } from "../../../operator/resources/node-spread.ts";
+import { growSpread, placesToRemove, shareOut, totalOf } from "../../../operator/resources/node-spread.ts";
 
 const zoneNames = fc.uniqueArray(fc.constantFrom("a", "b", "c", "d"), { maxLength: 4 });
 
@@ -24,9 +24,9 @@ test("the one that goes is the highest of the zone with the most, first of zones
     ["b", 3],
     ["old", 1],
   ]);
-  expect(placesToGo(spread, ["a", "b"], 5)).toEqual([{ zone: "old", ordinal: 0 }]);
-  expect(placesToGo(spread, ["a", "b", "old"], 5)).toEqual([{ zone: "b", ordinal: 2 }]);
-  expect(placesToGo(spread, ["a", "b", "old"], 6)).toEqual([]);
+  expect(placesToRemove(spread, ["a", "b"], 5)).toEqual([{ zone: "old", ordinal: 0 }]);
+  expect(placesToRemove(spread, ["a", "b", "old"], 5)).toEqual([{ zone: "b", ordinal: 2 }]);
+  expect(placesToRemove(spread, ["a", "b", "old"], 6)).toEqual([]);
 });
 
 test("added zones end at most one node below any other, and none of their new nodes is among those that go", () => {
@@ -40,7 +40,7 @@ test("added zones end at most one node below any other, and none of their new no
       const taken = added.map((zone) => [zone, shares.get(zone) ?? 0] as const);
       for (const [, count] of taken) expect(count).toBeGreaterThanOrEqual(Math.max(...shares.values()) - 1);
       const after = new Map([...before, ...taken]);
-      for (const { zone, ordinal } of placesToGo(after, zones, total)) after.set(zone, ordinal);
+      for (const { zone, ordinal } of placesToRemove(after, zones, total)) after.set(zone, ordinal);
       expect(after).toEqual(new Map([...shares, ...taken]));
     }),
   );

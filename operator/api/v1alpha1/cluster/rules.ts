@@ -31,26 +31,26 @@ function growsOnly(size: string): string {
 }
 
 /** The remedy in messages about an immutable field. */
-const PUT_BACK = "restore the previous value, or create a new cluster and copy the data with pika import";
+const REVERT_REMEDY = "restore the previous value, or create a new cluster and copy the data with pika import";
 const KEEP_SIZE = "can only grow, because volumes cannot shrink: set the current size or a larger one";
 
 export const CLUSTER_SPEC_RULES: readonly ValidationRule[] = [
   { rule: growsOnly(NODE_SIZE), message: `spec.nodes.storage.size ${KEEP_SIZE}` },
   {
     rule: isUnchanged(HAS_ZONES),
-    message: `spec.nodes.zones cannot go from none to some or back, since the nodes' names depend on it: ${PUT_BACK}`,
+    message: `spec.nodes.zones cannot go from none to some or back, since the nodes' names depend on it: ${REVERT_REMEDY}`,
   },
   {
     rule: isUnchanged(IS_EXTERNAL),
-    message: `spec.etcd cannot change between managed and external, since the metadata is there: ${PUT_BACK}`,
+    message: `spec.etcd cannot change between managed and external, since the metadata is there: ${REVERT_REMEDY}`,
   },
   {
     rule: isUnchanged(ETCD_PREFIX),
-    message: `spec.etcd.external.prefix cannot be changed, since the metadata is under it: ${PUT_BACK}`,
+    message: `spec.etcd.external.prefix cannot be changed, since the metadata is under it: ${REVERT_REMEDY}`,
   },
   {
     rule: isUnchanged(ETCD_REPLICAS),
-    message: `spec.etcd.managed.replicas is fixed when the cluster is created: ${PUT_BACK}`,
+    message: `spec.etcd.managed.replicas is fixed when the cluster is created: ${REVERT_REMEDY}`,
   },
   { rule: growsOnly(ETCD_SIZE), message: `spec.etcd.managed.storage.size ${KEEP_SIZE}` },
 ];
@@ -93,7 +93,7 @@ function keepsClassOnceBound(field: string, className: string, role: "nodes" | "
     rule:
       `${isUnchanged(wanted)} || (has(oldSelf.status) && has(oldSelf.status.volumes) && has(${known}) && ` +
       `((has(${known}.wasBound) && !${known}.wasBound) || (${wanted}) == (${inUse})))`,
-    message: `${field} cannot be changed, set or removed unless status.volumes.${role}.wasBound is false, since volumes keep their class: ${PUT_BACK}`,
+    message: `${field} cannot be changed, set or removed unless status.volumes.${role}.wasBound is false, since volumes keep their class: ${REVERT_REMEDY}`,
   };
 }
 

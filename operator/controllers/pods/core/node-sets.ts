@@ -68,7 +68,7 @@ export function setChoice(
   return {
     replicas: spec.suspend ? 0 : members,
     members,
-    isRenewing: openSets.has(set?.metadata.name ?? ""),
+    isRestarting: openSets.has(set?.metadata.name ?? ""),
     ...(claimSize === undefined ? {} : { claimSize }),
     ...(claimAnnotations === undefined ? {} : { claimAnnotations }),
     ...(restartsSince === undefined ? {} : { restartsSince }),

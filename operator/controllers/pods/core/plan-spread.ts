@@ -13,7 +13,7 @@ import type { NodeReply, TableHolding } from "../../../../node/meta/api/manager-
 import { countNeededPromises } from "../../../../node/meta/lease-rules.ts";
 import { FAILOVER_LEVEL } from "../../../../node/meta/protocol-version.ts";
 import { CLUSTER_ID, RETIRING_NODE } from "../../../resources/child-names.ts";
-import { growSpread, type NodePlace, type NodeSpread, placesToGo, totalOf } from "../../../resources/node-spread.ts";
+import { growSpread, type NodePlace, type NodeSpread, placesToRemove, totalOf } from "../../../resources/node-spread.ts";
 import { adoptedClaims } from "../../cluster/core/identity.ts";
 import type { ClusterObservation } from "../../core/cluster-observation.ts";
 import { judgeBlockers } from "../../status/core/balance.ts";
@@ -96,7 +96,7 @@ function planSurplus(observation: ClusterObservation, grown: NodeSpread, awaited
   const still = { spread: grown, steps: [], leaving: new Map<string, string>() };
   if (spec.suspend) return still;
   const wantedCount = wantedNodeCount(observation);
-  const [first, ...others] = placesToGo(grown, zones, wantedCount);
+  const [first, ...others] = placesToRemove(grown, zones, wantedCount);
   const pod = first && podNameOf(observation, first);
   if (manager.kind === "Unavailable") {
     return pod === undefined ? still : { ...still, blocked: { pod, why: "no manager can report its replicas" } };
