@@ -379,7 +379,8 @@ export class TableReconciler implements Reconciler {
       done: { reason: "Ready", message: "" },
       failures: [blocker.reason],
     };
-    const conditions = progressConditions(progress);
+    const kept = live.status?.conditions?.filter(({ type }) => !["Ready", "Reconciling", "Stalled"].includes(type));
+    const conditions = [...progressConditions(progress), ...(kept ?? [])];
     const tooSoonMs = await this.#write(
       live,
       { status: { ...live.status, observedGeneration: generation, conditions }, notices: [] },

@@ -97,7 +97,7 @@ function scene({ metadata = {}, spec = {}, suspend = false, status }: Scene = {}
     const stored = api.objects.get(PATH);
     tables.put(api.put(PATH, { ...stored, metadata: { ...stored?.metadata, generation: 2 } }) as unknown as LiveTable);
   };
-  return { api, edit, world, told, known, events, messages, step, said, now, clock };
+  return { api, clusters, edit, world, told, known, events, messages, step, said, now, clock };
 }
 
 describe("a table that a manager refuses", () => {
@@ -262,4 +262,23 @@ describe("a table that is being deleted with its data", () => {
     expect(it.said()).toEqual(["Reconciling Suspended: its PikaCluster is suspended"]);
     expect(it.now()?.metadata.finalizers).toEqual([TABLE_FINALIZER]);
   });
+});
+
+test("a PikaTable keeps its other conditions while the operator may not list PikaClusters", async () => {
+  const kept = [
+    { type: "Available", status: "True", reason: "AllSlotsLed" },
+    { type: "ReplicationHealthy", status: "False", reason: "ReplicasBehind" },
+    { type: "ReadOnly", status: "True", reason: "WritesStopped" },
+  ].map((condition) => ({ ...condition, message: "", lastTransitionTime: "2026-01-01T00:00:00Z" }));
+  const ready = { type: "Ready", status: "True", reason: "Ready", message: "" };
+  const { clusters, events, step, now } = scene({ status: { conditions: [ready, ...kept] } });
+  clusters.forbid("the role is missing");
+  await step();
+  await step();
+  expect(now()?.status?.conditions).toMatchObject([
+    { type: "Ready", status: "False", reason: "Forbidden" },
+    { type: "Reconciling", reason: "Forbidden" },
+    ...kept,
+  ]);
+  expect(events).toEqual(["Forbidden"]);
 });
