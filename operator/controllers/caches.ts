@@ -3,7 +3,7 @@
  * label that every one of ours has, users' Secrets by name.
  */
 
-import { type KubeObject, keyOf, objectKey, type Resource } from "../kube/core/api-object.ts";
+import { type KubeObject, keyOf, namespaceOf, objectKey, type Resource } from "../kube/core/api-object.ts";
 import type { ObjectStore, StoreChange } from "../kube/object-store.ts";
 import { SECRETS, type SecretReader } from "../kube/secret-reader.ts";
 import { CLUSTER_LABEL, secretNames } from "../resources/child-names.ts";
@@ -54,6 +54,13 @@ export interface NamespaceCaches {
   readonly secrets: SecretReader;
   /** By the plural of their kind. */
   readonly children: ReadonlyMap<string, ObjectStore<KubeObject>>;
+}
+
+/** Returns the cache of a kind of child. @throws if the kind is not in `CHILD_KINDS`. */
+export function storeOf({ children }: NamespaceCaches, { plural }: Resource): ObjectStore<KubeObject> {
+  const store = children.get(plural);
+  if (!store) throw new Error(`there is no cache of ${plural}`);
+  return store;
 }
 
 function clusterKeys(object: KubeObject): readonly string[] {
@@ -136,6 +143,8 @@ function makeCaches(runtime: OperatorRuntime, namespace: string | undefined): Na
 /** Called with a PikaCluster's or PikaTable's key and whether a person changed it. */
 type Wake = (key: string, isEdit: boolean) => void;
 
+export type ReconciledKind = "clusters" | "tables" | "backups";
+
 export class Caches {
   readonly #byNamespace: ReadonlyMap<string, NamespaceCaches>;
 
@@ -152,16 +161,12 @@ export class Caches {
     return caches;
   }
 
-  clusterKeys(): string[] {
-    return [...this.#byNamespace.values()].flatMap(({ clusters }) => [...clusters.keys()]);
+  keys(kind: ReconciledKind): string[] {
+    return [...this.#byNamespace.values()].flatMap((caches) => [...caches[kind].keys()]);
   }
 
-  tableKeys(): string[] {
-    return [...this.#byNamespace.values()].flatMap(({ tables }) => [...tables.keys()]);
-  }
-
-  backupKeys(): string[] {
-    return [...this.#byNamespace.values()].flatMap(({ backups }) => [...backups.keys()]);
+  has(kind: ReconciledKind, key: string): boolean {
+    return this.of(namespaceOf(key))[kind].byKey(key) !== undefined;
   }
 
   /** Determines which PikaBackups a change is about, and wakes the PikaCluster of one that comes or goes. */

@@ -8,20 +8,12 @@
 import { messageOf } from "../../node/base/errors.ts";
 import { statusOf } from "../kube/api-error.ts";
 import type { ChildWriter, Owner } from "../kube/child-writer.ts";
-import { apiVersionOf, controllerUidOf, type KubeObject, keyOf, type Resource } from "../kube/core/api-object.ts";
+import { apiVersionOf, type KubeObject, keyOf, type Resource } from "../kube/core/api-object.ts";
 import type { Metadata } from "../kube/core/inherited-keys.ts";
 import { SECRETS } from "../kube/secret-reader.ts";
-import { NODE_LABEL } from "../resources/child-names.ts";
 import type { PlannedChild } from "../resources/cluster-blueprint.ts";
-import {
-  CONFIG_MAPS,
-  DISRUPTION_BUDGETS,
-  NETWORK_POLICIES,
-  PIKA_CLUSTERS,
-  SERVICES,
-  STATEFUL_SETS,
-} from "../resources/kinds.ts";
-import { BY_CLUSTER, type NamespaceCaches } from "./caches.ts";
+import { CONFIG_MAPS, PIKA_CLUSTERS, STATEFUL_SETS } from "../resources/kinds.ts";
+import { type NamespaceCaches, storeOf } from "./caches.ts";
 import { type Blocker, fail, retry } from "./core/task.ts";
 import { forbiddenOf } from "./forbidden.ts";
 
@@ -43,7 +35,7 @@ export function ownerOf(object: KubeObject, resource = PIKA_CLUSTERS): Owner {
   return { apiVersion: apiVersionOf(resource), kind: resource.kind, name, uid };
 }
 
-export async function applyChildren(
+export async function applyInOrder(
   children: readonly PlannedChild[],
   call: {
     readonly writer: ChildWriter;
@@ -61,8 +53,7 @@ export async function applyChildren(
   let isConfigStale = false;
   for (const { resource, object, resourceVersion } of children) {
     if (isConfigStale && resource === STATEFUL_SETS) continue;
-    const store = caches.children.get(resource.plural);
-    if (!store) throw new Error(`there is no cache of ${resource.plural}`);
+    const store = storeOf(caches, resource);
     const what = `${resource.kind} ${keyOf(object)}`;
     const isNewSet = resource === STATEFUL_SETS && store.byKey(keyOf(object)) === undefined;
     if (isNewSet && !(await ownerExists())) return { written, blocker: OWNER_GONE };
@@ -81,54 +72,6 @@ export async function applyChildren(
     }
   }
   return { written, blocker };
-}
-
-/** Whether one of the children is not there, as far as the caches know. */
-export function isAnyMissing(children: readonly PlannedChild[], caches: NamespaceCaches): boolean {
-  return children.some(
-    ({ resource, object }) => caches.children.get(resource.plural)?.byKey(keyOf(object)) === undefined,
-  );
-}
-
-/** Kinds of which a cluster may have fewer than before; they hold nothing. */
-const REMOVABLE = [NETWORK_POLICIES, DISRUPTION_BUDGETS, SERVICES];
-
-/** Among Services, only those of single nodes come and go. */
-function mayGo(resource: Resource, { metadata }: KubeObject): boolean {
-  return resource !== SERVICES || metadata.labels?.[NODE_LABEL] !== undefined;
-}
-
-/** Removes what was planned once and is not any more: a policy that were left would go on to bar clients. */
-export async function removeStrays(
-  planned: readonly PlannedChild[],
-  call: {
-    readonly writer: ChildWriter;
-    readonly caches: NamespaceCaches;
-    readonly cluster: KubeObject;
-    readonly signal: AbortSignal;
-  },
-): Promise<Blocker | undefined> {
-  const { writer, caches, cluster, signal } = call;
-  const owner = ownerOf(cluster);
-  let blocker: Blocker | undefined;
-  for (const resource of REMOVABLE) {
-    const store = caches.children.get(resource.plural);
-    const kept = new Set(planned.filter((child) => child.resource === resource).map(({ object }) => keyOf(object)));
-    for (const child of store?.byIndex(BY_CLUSTER, keyOf(cluster)) ?? []) {
-      const isOurs = controllerUidOf(child) === owner.uid && child.metadata.deletionTimestamp === undefined;
-      if (!store || !isOurs || kept.has(keyOf(child)) || !mayGo(resource, child)) continue;
-      try {
-        await writer.remove(child, { owner, resource, store, signal });
-      } catch (error) {
-        // It changed meanwhile: that comes as an event.
-        if (statusOf(error) === 409) continue;
-        const refusal = refusalOf(error);
-        if (!refusal) throw error;
-        blocker ??= refusal;
-      }
-    }
-  }
-  return blocker;
 }
 
 export function refusalOf(error: unknown): Blocker | undefined {

@@ -8,7 +8,7 @@ import { statusOf } from "../kube/api-error.ts";
 import type { Resource } from "../kube/core/api-object.ts";
 import type { ObjectStore } from "../kube/object-store.ts";
 import { CLAIMS, PIKA_CLUSTERS, PODS, STATEFUL_SETS } from "../resources/kinds.ts";
-import type { NamespaceCaches } from "./caches.ts";
+import { type NamespaceCaches, storeOf } from "./caches.ts";
 import { type Blocker, retry } from "./core/task.ts";
 
 /** Rights are given by people. */
@@ -16,17 +16,12 @@ const FORBIDDEN_RETRY_MS = 10_000;
 
 /** What a PikaCluster is decided from as a whole. Other children are asked for by their names. */
 export function findForbidden(caches: NamespaceCaches): Blocker | undefined {
-  const sets = caches.children.get(STATEFUL_SETS.plural);
-  const needed = [
-    [PODS, caches.pods],
-    [CLAIMS, caches.claims],
-    [STATEFUL_SETS, sets],
-  ] as const;
-  for (const [resource, store] of needed) {
-    const found = store && describeForbidden(resource, store);
-    if (found) return found;
-  }
-  return undefined;
+  const sets = storeOf(caches, STATEFUL_SETS);
+  return (
+    describeForbidden(PODS, caches.pods) ??
+    describeForbidden(CLAIMS, caches.claims) ??
+    describeForbidden(STATEFUL_SETS, sets)
+  );
 }
 
 /** Whether PikaClusters may be seen: else one that is not here may exist. */
@@ -43,6 +38,13 @@ export function describeForbidden({ plural }: Resource, store: Pick<ObjectStore,
 /** What the API server refused for want of a right; undefined for other failures. */
 export function forbiddenOf(error: unknown): Blocker | undefined {
   return statusOf(error) === 403 ? retry("Forbidden", messageOf(error), FORBIDDEN_RETRY_MS) : undefined;
+}
+
+/** Returns the blocker for a request that the API server has forbidden. @throws any other error. */
+export function forbiddenOrThrow(error: unknown): Blocker {
+  const forbidden = forbiddenOf(error);
+  if (!forbidden) throw error;
+  return forbidden;
 }
 
 /** Whether a role is to blame, and no quota, policy or StorageClass: those refuse with the same status. */

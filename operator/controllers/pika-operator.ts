@@ -5,12 +5,12 @@
 
 import type { Service } from "../../node/base/lifecycle.ts";
 import type { OptionTable } from "../../node/base/options.ts";
-import { keyOf, namespaceOf } from "../kube/core/api-object.ts";
+import { keyOf } from "../kube/core/api-object.ts";
 import { ManagerClient } from "../manager/api/client.ts";
-import type { Controller } from "../runtime/controller.ts";
+import type { Controller, Reconciler } from "../runtime/controller.ts";
 import { OperatorRuntime, type OperatorRuntimeDeps } from "../runtime/operator-runtime.ts";
-import { BackupReconciler, type BackupReconcilerDeps } from "./backup/reconciler.ts";
-import { Caches } from "./caches.ts";
+import { BackupReconciler } from "./backup/reconciler.ts";
+import { Caches, type ReconciledKind } from "./caches.ts";
 import { ClusterObserver, clusterCaller } from "./cluster/observer.ts";
 import { ClusterReconciler } from "./cluster/reconciler.ts";
 import { ManagerPoller } from "./manager-poller.ts";
@@ -19,7 +19,6 @@ import { MachineZoneReader } from "./pods/machine-zones.ts";
 import { ClusterMetrics } from "./status/cluster-metrics.ts";
 import { TableReconciler } from "./table/reconciler.ts";
 import { OrphanVolumes } from "./volumes/orphan-volumes.ts";
-import { VolumeReplacer } from "./volumes/volume-replacer.ts";
 
 export interface PikaOperatorOptions {
   /** None: all. */
@@ -85,62 +84,33 @@ export class PikaOperator implements Service {
     const metrics = new ClusterMetrics(deps.metrics);
     const orphans = new OrphanVolumes(clock);
     const settings = { programVersion, image, etcdImage, clusterDomain, omitsUserIds, nodeOptions, runbookBaseUrl };
-    const hasCluster = (key: string) => caches.of(namespaceOf(key)).clusters.byKey(key) !== undefined;
-    const clusters = runtime.control(
-      { name: "pikacluster", concurrency: CONCURRENCY },
-      {
-        reconciler: new ClusterReconciler({
-          runtime,
-          caches,
-          observer,
-          connections,
-          poller,
-          orphans,
-          replacer: new VolumeReplacer({ runtime, clock, readsNodes }),
-          settings,
-          clock,
-          metrics,
-        }),
-        keys: () => caches.clusterKeys(),
-        has: hasCluster,
-      },
-    );
-    const tables = runtime.control(
-      { name: "pikatable", concurrency: CONCURRENCY },
-      {
-        reconciler: new TableReconciler({
-          runtime,
-          caches,
-          observer,
-          poller,
-          clock,
-          clusterDomain,
-          omitsUserIds,
-          programVersion,
-        }),
-        keys: () => caches.tableKeys(),
-        has: (key) => caches.of(namespaceOf(key)).tables.byKey(key) !== undefined,
-      },
-    );
-    controlBackups({ runtime, caches, observer, poller, clock }, clusters);
+    const shared = { runtime, caches, observer, poller, settings, clock };
+    const control = (name: string, kind: ReconciledKind, reconciler: Reconciler): Controller =>
+      runtime.control(
+        { name, concurrency: CONCURRENCY },
+        { reconciler, keys: () => caches.keys(kind), has: (key) => caches.has(kind, key) },
+      );
+    const clusterDeps = { ...shared, connections, orphans, metrics, readsNodes };
+    const clusters = control("pikacluster", "clusters", new ClusterReconciler(clusterDeps));
+    const tables = control("pikatable", "tables", new TableReconciler(shared));
+    const backups = control("pikabackup", "backups", new BackupReconciler(shared));
+    const enqueue = (controller: Controller) => (key: string, isEdit: boolean) =>
+      controller.add(key, isEdit ? "edit" : "change");
+    caches.onBackupChange(enqueue(backups), enqueue(clusters));
     // Whether a pod may be renewed is judged by a look that is newer than what was seen of the pods.
     const invalidate = (key: string): void => {
-      if (hasCluster(key)) poller.invalidate(clusterCaller(key));
+      if (caches.has("clusters", key)) poller.invalidate(clusterCaller(key));
     };
     caches.onPodChange(invalidate);
     // An earlier answer may still list a table that was deleted with its PikaTable, which would look orphaned.
     caches.onTableGone(invalidate);
     // Who does not lead, and led once, reconciles nothing: what it measured would raise an alert one day.
     caches.onClusterGone((cluster) => {
-      const { namespace = "", name = "" } = cluster.metadata;
-      metrics.forget({ namespace, name });
+      metrics.forget(keyOf(cluster));
       poller.forget(keyOf(cluster));
       orphans.note(cluster);
     });
-    caches.onChange(
-      (key, isEdit) => clusters.add(key, isEdit ? "edit" : "change"),
-      (key, isEdit) => tables.add(key, isEdit ? "edit" : "change"),
-    );
+    caches.onChange(enqueue(clusters), enqueue(tables));
   }
 
   start(): Promise<void> {
@@ -151,20 +121,4 @@ export class PikaOperator implements Service {
     await this.runtime.stop();
     this.#connections.close();
   }
-}
-
-function controlBackups(deps: BackupReconcilerDeps, clusters: Controller): void {
-  const { runtime, caches } = deps;
-  const backups = runtime.control(
-    { name: "pikabackup", concurrency: CONCURRENCY },
-    {
-      reconciler: new BackupReconciler(deps),
-      keys: () => caches.backupKeys(),
-      has: (key) => caches.of(namespaceOf(key)).backups.byKey(key) !== undefined,
-    },
-  );
-  caches.onBackupChange(
-    (key, isEdit) => backups.add(key, isEdit ? "edit" : "change"),
-    (key) => clusters.add(key, "change"),
-  );
 }

@@ -25,7 +25,7 @@ export type StatusResult =
 
 export interface StatusCall {
   readonly resource: Resource;
-  readonly store: ObjectStore<KubeObject>;
+  readonly store: Pick<ObjectStore, "put">;
   readonly signal?: AbortSignal;
 }
 

@@ -16,7 +16,7 @@ import { inheritedOf } from "../../resources/inherited-metadata.ts";
 import { DEPLOYMENTS, PIKA_BACKUPS, SERVICE_ACCOUNTS } from "../../resources/kinds.ts";
 import type { OperatorRuntime } from "../../runtime/operator-runtime.ts";
 import { BY_CLUSTER, type NamespaceCaches } from "../caches.ts";
-import { applyChildren, ownerOf, refusalOf } from "../child-applier.ts";
+import { applyInOrder, ownerOf, refusalOf } from "../child-applier.ts";
 import type { ClusterObservation } from "../core/cluster-observation.ts";
 import { type Blocker, retry, waitFor } from "../core/task.ts";
 import { describeForbidden } from "../forbidden.ts";
@@ -86,7 +86,7 @@ async function run({ live }: ClusterObservation, backup: BackupSpec, call: Archi
   if (typeof hash !== "string") return hash;
   // Until a manager has led, the Secrets that the pod mounts may not exist.
   if (live.status?.epoch === undefined) return undefined;
-  const { blocker } = await applyChildren(archiverChildren(blueprint, backup, hash), {
+  const { blocker } = await applyInOrder(archiverChildren(blueprint, backup, hash), {
     writer: runtime.children,
     caches,
     owner: ownerOf(live),

@@ -3,39 +3,28 @@
  * A PikaBackup has no finalizer: deleting it only lets retention delete the backup.
  */
 
-import type { Clock } from "../../../node/base/clock.ts";
 import { OperatingError } from "../../../node/base/errors.ts";
 import type { NamedBackup } from "../../../node/meta/api/backup-api.ts";
 import { specInForce } from "../../api/v1alpha1/cluster/stored-spec.ts";
-import { type KubeObject, keyOf, namespaceOf, objectKey } from "../../kube/core/api-object.ts";
-import type { ObjectStore } from "../../kube/object-store.ts";
+import { keyOf, namespaceOf, objectKey } from "../../kube/core/api-object.ts";
 import { PIKA_BACKUPS } from "../../resources/kinds.ts";
 import type { ReconcileResult, Reconciler } from "../../runtime/controller.ts";
-import type { OperatorRuntime } from "../../runtime/operator-runtime.ts";
-import { BY_CLUSTER, type Caches } from "../caches.ts";
-import type { ClusterObserver } from "../cluster/observer.ts";
+import { BY_CLUSTER } from "../caches.ts";
 import type { LiveCluster } from "../core/cluster-observation.ts";
 import { POLL_MS } from "../core/task.ts";
-import type { ManagerPoller } from "../manager-poller.ts";
 import { eventsOfProgress } from "../status/core/status-events.ts";
+import { publishStatus } from "../status/status-publisher.ts";
+import type { ReconcilerDeps } from "../step-runner.ts";
 import { tableDeadlineMs } from "../table/core/table-status.ts";
 import { backupStatusOf, isOfOtherCluster, type LiveBackup } from "./core/named-backups.ts";
-
-export interface BackupReconcilerDeps {
-  readonly runtime: OperatorRuntime;
-  readonly caches: Caches;
-  readonly observer: ClusterObserver;
-  readonly poller: ManagerPoller;
-  readonly clock: Clock;
-}
 
 /** A backup that is ready or has failed rarely changes. */
 const FINISHED_POLL_MS = 60_000;
 
 export class BackupReconciler implements Reconciler {
-  readonly #deps: BackupReconcilerDeps;
+  readonly #deps: ReconcilerDeps;
 
-  constructor(deps: BackupReconcilerDeps) {
+  constructor(deps: ReconcilerDeps) {
     this.#deps = deps;
   }
 
@@ -50,14 +39,9 @@ export class BackupReconciler implements Reconciler {
     const siblings = live.status?.time === undefined ? backups.byIndex(BY_CLUSTER, clusterKey) : [];
     const deadlineMs = tableDeadlineMs(cluster);
     const status = backupStatusOf({ live, cluster, siblings, known, deadlineMs, nowMs: clock.wallMs() });
-    const store = backups as unknown as ObjectStore<KubeObject>;
-    const result = await runtime.status.write(live, status, { resource: PIKA_BACKUPS, store, signal });
-    if ("retryAfterMs" in result) return { requeueAfterMs: result.retryAfterMs };
-    if (result.kind === "Written") {
-      for (const event of eventsOfProgress(live.status, status)) {
-        runtime.events.record({ resource: PIKA_BACKUPS, object: live, ...event });
-      }
-    }
+    const target = { runtime, resource: PIKA_BACKUPS, live, store: backups, eventsOf: eventsOfProgress, signal };
+    const retryMs = await publishStatus({ status, notices: [] }, target);
+    if (retryMs !== undefined) return { requeueAfterMs: retryMs };
     const idleDelayMs = poller.idleDelayMs(clusterKey);
     if (status.time !== undefined || known?.state === "failed")
       return { requeueAfterMs: FINISHED_POLL_MS + idleDelayMs };

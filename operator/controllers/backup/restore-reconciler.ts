@@ -12,40 +12,32 @@ import { archiveOfRestore, findProxyVariables, type RestoreSpec } from "../../ap
 import { specInForce } from "../../api/v1alpha1/cluster/stored-spec.ts";
 import { statusOf } from "../../kube/api-error.ts";
 import type { ChildCall } from "../../kube/child-writer.ts";
-import { controllerUidOf, objectKey, type Resource } from "../../kube/core/api-object.ts";
+import { controllerUidOf, type Resource } from "../../kube/core/api-object.ts";
 import { SECRETS, type Secret } from "../../kube/secret-reader.ts";
-import { secretNames, TABLE_LABEL } from "../../resources/child-names.ts";
+import { secretNames } from "../../resources/child-names.ts";
 import { runsAtLeast } from "../../resources/cluster-blueprint.ts";
 import { CLUSTER_SECRET_KEY } from "../../resources/configuration.ts";
 import { inheritedOf } from "../../resources/inherited-metadata.ts";
-import { JOBS, PIKA_TABLES } from "../../resources/kinds.ts";
+import { JOBS } from "../../resources/kinds.ts";
 import { restoreJob, restoreJobName, type TargetTls } from "../../resources/restore-job.ts";
-import type { OperatorRuntime } from "../../runtime/operator-runtime.ts";
-import { BY_CLUSTER, type NamespaceCaches } from "../caches.ts";
-import { CONFLICT_RETRY_MS, ownerOf, refusalOf } from "../child-applier.ts";
+import { CONFLICT_RETRY_MS, refusalOf } from "../child-applier.ts";
 import { SUSPENDED } from "../core/conditions.ts";
 import { type Blocker, fail, retry, waitFor } from "../core/task.ts";
 import { describeForbidden } from "../forbidden.ts";
 import type { TablePlan } from "../table/core/plan-table.ts";
 import { type TableObservation, tableNameOf } from "../table/core/table-observation.ts";
+import { podsOfTable, type TableChildDeps, tableChildCall } from "../table/table-children.ts";
 import { textsOf } from "../tls/certificate-reader.ts";
 import { findPemFault } from "../tls/core/pem-fault.ts";
 import { hashArchiveSecrets } from "./archive-secrets.ts";
 import { type Job, type JobFacts, judgeRestore, RESTORING } from "./core/judge-restore.ts";
 import { findOtherRestore, isJobSpent, isRestoreDue, planJob } from "./core/plan-restore.ts";
 
-export interface RestoreDeps {
-  readonly runtime: Pick<OperatorRuntime, "children" | "reader" | "isLeading">;
-  readonly caches: NamespaceCaches;
-  readonly omitsUserIds?: boolean | undefined;
-  readonly signal: AbortSignal;
-}
-
 /** The plan, which stays unfinished while the table is closed for a restore. */
 export async function ensureRestore(
   observation: TableObservation,
   plan: TablePlan,
-  deps: RestoreDeps,
+  deps: TableChildDeps,
 ): Promise<TablePlan> {
   const isDue = isRestoreDue(observation, plan.known);
   let wait = isDue ? undefined : findOtherRestore(plan.known);
@@ -66,10 +58,10 @@ export async function ensureRestore(
 
 class RestoreReconciler {
   readonly #observation: TableObservation;
-  readonly #deps: RestoreDeps;
+  readonly #deps: TableChildDeps;
   readonly #namespace: string;
 
-  constructor(observation: TableObservation, deps: RestoreDeps) {
+  constructor(observation: TableObservation, deps: TableChildDeps) {
     this.#observation = observation;
     this.#deps = deps;
     this.#namespace = observation.live.metadata.namespace ?? "";
@@ -191,19 +183,10 @@ class RestoreReconciler {
   }
 
   #facts(): JobFacts {
-    const { live, spec } = this.#observation;
-    const pods = this.#deps.caches.pods.byIndex(BY_CLUSTER, objectKey(this.#namespace, spec.clusterRef.name));
-    return {
-      job: this.#job(),
-      pods: pods.filter(({ metadata }) => metadata.labels?.[TABLE_LABEL] === live.metadata.name),
-    };
+    return { job: this.#job(), pods: podsOfTable(this.#observation, this.#deps) };
   }
 
   #call(resource: Resource): ChildCall {
-    const store = this.#deps.caches.children.get(resource.plural);
-    if (!store) throw new Error(`there is no cache of ${resource.plural}`);
-    const owner = ownerOf(this.#observation.live, PIKA_TABLES);
-    // Blocking the owner's deletion would need one more permission.
-    return { owner, resource, store, signal: this.#deps.signal, blocksOwner: false };
+    return tableChildCall(this.#observation.live, resource, this.#deps);
   }
 }

@@ -10,7 +10,7 @@ import { messageOf, OperatingError } from "../../../node/base/errors.ts";
 import type { MonitoringStatus } from "../../api/v1alpha1/cluster/monitoring.ts";
 import { statusOf } from "../../kube/api-error.ts";
 import type { ChildCall } from "../../kube/child-writer.ts";
-import { controllerUidOf, keyOf } from "../../kube/core/api-object.ts";
+import { controllerUidOf } from "../../kube/core/api-object.ts";
 import { ObjectStore } from "../../kube/object-store.ts";
 import { inheritedOf } from "../../resources/inherited-metadata.ts";
 import { type MonitoringChild, monitoringChildren } from "../../resources/monitoring/monitoring-children.ts";
@@ -53,8 +53,7 @@ interface Outcome {
 
 export class MonitoringReconciler {
   readonly #deps: MonitoringDeps;
-  /** By the key of the PikaCluster. */
-  readonly #checked = new Map<string, Checked>();
+  #checked: Checked | undefined;
 
   constructor(deps: MonitoringDeps) {
     this.#deps = deps;
@@ -67,18 +66,13 @@ export class MonitoringReconciler {
     if (live.status?.clusterID === undefined) return undefined;
     const { clock } = this.#deps;
     const { uid, generation } = live.metadata;
-    const found = this.#checked.get(keyOf(live));
-    const last = found?.uid === uid ? found : undefined;
+    const last = this.#checked?.uid === uid ? this.#checked : undefined;
     if (last && last.generation === generation && clock.monotonicMs() < last.dueMs) return last.facts;
     // The status with the last check's names may not have been written yet.
     const facts = await this.#check(cluster, { ...live.status.monitoring, ...last?.facts.names }, signal);
     const dueMs = clock.monotonicMs() + (facts.faults.length > 0 ? FAULT_RETRY_MS : MONITORING_POLL_MS);
-    this.#checked.set(keyOf(live), { uid, generation, dueMs, facts });
+    this.#checked = { uid, generation, dueMs, facts };
     return facts;
-  }
-
-  forget(key: string): void {
-    this.#checked.delete(key);
   }
 
   async #check(

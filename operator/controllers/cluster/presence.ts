@@ -14,3 +14,15 @@ export async function readUncached(
   const now = await runtime.client.get(PIKA_CLUSTERS, { namespace, name }, { signal });
   return now?.metadata.uid === uid && now?.metadata.deletionTimestamp === undefined ? now : undefined;
 }
+
+/** Asks the API server whether the PikaCluster still exists with the generation that was planned from. */
+export async function isSpecCurrent({ cluster, runtime, signal }: ClusterCall): Promise<boolean> {
+  return (await readUncached(cluster, runtime, signal))?.metadata.generation === cluster.metadata.generation;
+}
+
+/** The arguments of a request that is made for a PikaCluster. */
+export interface ClusterCall {
+  readonly runtime: Pick<OperatorRuntime, "isLeading" | "events" | "client">;
+  readonly cluster: KubeObject;
+  readonly signal: AbortSignal;
+}

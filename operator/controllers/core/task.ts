@@ -1,8 +1,8 @@
-/** The result of a task of a reconcile (docs/operator.md, "Flow"). Pure. */
+/** The results of a plan's tasks and of a reconcile's steps, and the choice of the one that `Ready` reports (docs/operator.md, "Flow"). Pure. */
 
 import type { AnyReason } from "./reasons/reported-reason.ts";
 
-/** `clients` is incomplete while clients' commands fail. Of the others, the first that is incomplete decides `Ready`. */
+/** The checks of a cluster's plan. The first incomplete task decides `Ready`, except that `clients` is reported ahead of it. */
 export type TaskName =
   | "validate"
   | "identity"
@@ -29,7 +29,7 @@ export type TaskResult =
   | { readonly kind: "Wait"; readonly reason: AnyReason; readonly message: string }
   /** No event will come, so the operator polls. */
   | { readonly kind: "Retry"; readonly reason: AnyReason; readonly message: string; readonly afterMs: number }
-  /** The spec alone makes it impossible: Stalled. */
+  /** The spec cannot work, so the object is `Stalled` at once. */
   | { readonly kind: "Fail"; readonly reason: AnyReason; readonly message: string };
 
 export interface TaskOutcome {
@@ -37,13 +37,14 @@ export interface TaskOutcome {
   readonly result: TaskResult;
 }
 
+/** The reason why a task or a step is not complete. */
 export type Blocker = Exclude<TaskResult, { readonly kind: "Complete" }>;
 
 export const COMPLETE: TaskResult = { kind: "Complete" };
 
 /** The managers cannot be watched. They are polled at this interval while something is in progress. */
 export const POLL_MS = 1000;
-/** The interval for a blocker, which usually waits for a person. */
+/** The retry interval for a problem that usually needs a person to fix it. */
 export const BLOCKED_RETRY_MS = 5000;
 
 export function waitFor(reason: AnyReason, message: string): Blocker {
@@ -54,24 +55,24 @@ export function retry(reason: AnyReason, message: string, afterMs: number = POLL
   return { kind: "Retry", reason, message, afterMs };
 }
 
-/** The level rises ten minutes after an upgrade, which is as long as the default deadline. So this wait has no deadline. */
+/** The feature level rises ten minutes after an upgrade, which is as long as the default deadline. So this wait has no deadline. */
 export const WAITING_FOR_LEVEL = "WaitingForFeatureLevel";
 
-/** A conversion takes as long as the node's data need, so this wait has no deadline either. */
+/** The time to convert a node's storage engine depends on its data, so this wait has no deadline. */
 export const CONVERTING_ENGINE = "ConvertingEngine";
 
 export function hasDeadline(reason: string | undefined): boolean {
   return reason !== WAITING_FOR_LEVEL && reason !== CONVERTING_ENGINE;
 }
 
-/** The poll at rest finds the new level. */
+/** Waits for the feature level that `field` needs. The regular poll of the managers notices when the level rises. */
 export function waitForLevel(field: string, level: number): Blocker {
   const remedy =
     "it rises once the PikaCluster has run a spec.version that knows it for ten healthy minutes, unless spec.featureLevel holds it";
   return waitFor(WAITING_FOR_LEVEL, `${field} needs feature level ${level}: ${remedy}`);
 }
 
-/** Reasons of what the spec makes impossible as things are. Another object may change that. */
+/** The reasons why a spec cannot work. They last until the spec or another object changes. */
 const FINAL_REASONS = [
   "BackupFailed",
   "Conflict",
@@ -92,6 +93,11 @@ export function fail(reason: (typeof FINAL_REASONS)[number], message: string): B
   return { kind: "Fail", reason, message };
 }
 
+/** Returns the delay that a `Retry` asks for, and undefined for any other result. */
+export function retryDelayMs(result: TaskResult | undefined): number | undefined {
+  return result?.kind === "Retry" ? result.afterMs : undefined;
+}
+
 /**
  * The delays in ms after which the tasks want another reconcile. After a refusal by the API server there is no immediate
  * retry, because it would be refused again.
@@ -102,21 +108,22 @@ export function retriesOf(outcomes: readonly TaskOutcome[], stepBlocker: Blocker
 }
 
 /**
- * What decides `Ready`; undefined if all is done. The cause is an invalid spec, else what blocked the plan (`trouble`), else
- * the first incomplete task. Harm to clients comes before it in the message.
+ * Returns the blocker that `Ready` reports, or undefined if all is done. An invalid spec has precedence, then the blocker
+ * of a step, then the first incomplete task. If clients' commands fail, the message says so first.
  */
 export function chooseBlocker(outcomes: readonly TaskOutcome[], stepBlocker?: Blocker): Blocker | undefined {
   const incomplete = outcomes.flatMap(({ task, result }) => (result.kind === "Complete" ? [] : [{ task, result }]));
   const harm = incomplete.find(({ task }) => task === "clients")?.result;
   const first = incomplete.find(({ task }) => task !== "clients");
   const other = first?.task === "validate" ? first.result : (stepBlocker ?? first?.result);
-  // Pods that do not run explain the harm, and their reason says what to fix.
+  // A blocked step or a node pod that is down may be why commands fail, and its reason says what to fix.
   return putHarmFirst(harm, other, stepBlocker !== undefined || first?.task === "nodes");
 }
 
 /**
- * Joins harm to clients with whatever else a resource waits for. A failure stays as it is, because it must keep `Stalled`.
- * @param isCause whether `other` may be the cause of the harm. It then keeps its reason.
+ * Joins `harm`, the blocker that says that clients' commands fail, with another blocker of the same object.
+ * If `other` is a `Fail`, it is returned unchanged, so that the object stays `Stalled`.
+ * @param isCause whether `other` may be the cause of the harm. The result then has the reason of `other`.
  */
 export function putHarmFirst(
   harm: Blocker | undefined,

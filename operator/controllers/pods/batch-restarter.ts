@@ -10,21 +10,22 @@ import { listSome } from "../../../node/base/text/list-some.ts";
 import type { RestartBatchReply } from "../../../node/meta/api/restarts-api.ts";
 import { isOtherUid, statusOf } from "../../kube/api-error.ts";
 import { nameOf, RESTARTING_LABEL, selectorOf } from "../../resources/child-names.ts";
-import { DISRUPTION_BUDGETS, PIKA_CLUSTERS, PODS } from "../../resources/kinds.ts";
+import { DISRUPTION_BUDGETS, PODS } from "../../resources/kinds.ts";
+import { recordEvent } from "../cluster/cluster-events.ts";
 import type { Pod } from "../core/cluster-observation.ts";
 import { type BatchPlan, findChangedPod } from "./core/plan-batch.ts";
 import type { RestartCall } from "./restart-call.ts";
 
 /** @throws if the API server does not answer, or refuses anything but an eviction. */
 export async function restartBatch(first: Pod, plan: BatchPlan, call: RestartCall): Promise<void> {
-  const alone = (why: string) => record(call, "Normal", `${podName(first)} restarts alone: ${why}`);
+  const alone = (why: string) => recordRestart(call, "Normal", `${podName(first)} restarts alone: ${why}`);
   const reply = await reserve(first, plan, call);
   if (typeof reply === "string") return alone(reply);
   const chosen = plan.candidates.filter((pod) => reply.nodes.includes(podName(pod)));
   if (chosen.length === 0) return alone(`no other node may go: ${reply.limit ?? "the managers know none of them"}`);
   if (!call.runtime.isLeading) return;
   await closeBudget(call);
-  await Promise.all(chosen.map((pod) => label(pod, "true", call)));
+  await Promise.all(chosen.map((pod) => setRestartingLabel(pod, "true", call)));
   const change = findChangedPod(first, plan, await listNodePods(call));
   if (change !== undefined) return alone(change);
   if (!call.runtime.isLeading) return;
@@ -33,13 +34,7 @@ export async function restartBatch(first: Pod, plan: BatchPlan, call: RestartCal
   if (names.length === 0) return;
   const figures = `${names.length + 1} of at most ${plan.maxUnavailable} nodes are down, and ${reply.staying + chosen.length - names.length} of ${reply.members} stay`;
   const rest = reply.limit === undefined ? "" : `; others wait: ${reply.limit}`;
-  record(call, "Normal", `restarting ${listSome(names)} together with ${podName(first)}: ${figures}${rest}`);
-}
-
-/** Puts the pods of an abandoned batch back under the budget, which counts them as down until then. */
-export async function unlabelPods(pods: readonly Pod[], call: Pick<RestartCall, "runtime" | "signal">): Promise<void> {
-  const left = pods.filter(({ metadata }) => metadata.labels?.[RESTARTING_LABEL] && !metadata.deletionTimestamp);
-  await Promise.all(left.map((pod) => label(pod, null, call)));
+  recordRestart(call, "Normal", `restarting ${listSome(names)} together with ${podName(first)}: ${figures}${rest}`);
 }
 
 /** The managers' choice, or why there is none. */
@@ -67,7 +62,7 @@ async function closeBudget({ runtime, cluster, signal }: RestartCall): Promise<v
   await runtime.client.merge(DISRUPTION_BUDGETS, { scope, body: { spec: { maxUnavailable: 0 } }, signal });
 }
 
-async function label(
+export async function setRestartingLabel(
   { metadata: { namespace = "", name = "", uid } }: Pod,
   value: string | null,
   { runtime, signal }: Pick<RestartCall, "runtime" | "signal">,
@@ -95,14 +90,13 @@ async function evict(pod: Pod, call: RestartCall): Promise<boolean> {
     return await call.runtime.client.evict(PODS, pod, { signal: call.signal });
   } catch (error) {
     if (statusOf(error) === undefined) throw error;
-    record(call, "Warning", `${podName(pod)} is left out of its batch: ${messageOf(error)}`);
+    recordRestart(call, "Warning", `${podName(pod)} is left out of its batch: ${messageOf(error)}`);
     return false;
   }
 }
 
-function record({ runtime, cluster }: RestartCall, type: "Normal" | "Warning", message: string): void {
-  const event = { type, reason: "Renewing", action: "Update", message } as const;
-  runtime.events.record({ resource: PIKA_CLUSTERS, object: cluster, ...event });
+export function recordRestart(call: RestartCall, type: "Normal" | "Warning", message: string): void {
+  recordEvent(call, { type, reason: "Renewing", action: "Update", message });
 }
 
 function podName({ metadata }: Pod): string {

@@ -7,8 +7,8 @@
 import { codeOf, messageOf, OperatingError } from "../../../node/base/errors.ts";
 import type { NodeStepReply } from "../../../node/meta/api/node-steps-api.ts";
 import type { KubeObject } from "../../kube/core/api-object.ts";
-import { PIKA_CLUSTERS } from "../../resources/kinds.ts";
 import type { OperatorRuntime } from "../../runtime/operator-runtime.ts";
+import { recordEvent } from "../cluster/cluster-events.ts";
 import { type Blocker, retry } from "../core/task.ts";
 import type { ManagerPort } from "../manager-port.ts";
 import { DRAIN_OWNER, type NodeStep } from "./core/plan-spread.ts";
@@ -70,7 +70,7 @@ function ask({ kind, node }: NodeStep, port: ManagerPort, expectedEpoch: number)
   return port.drain(node.id, { expectedEpoch, isDraining: kind === "drain", owner: DRAIN_OWNER });
 }
 
-function report({ kind, node }: NodeStep, reply: NodeStepReply, { runtime, cluster }: StepCall): void {
+function report({ kind, node }: NodeStep, reply: NodeStepReply, call: StepCall): void {
   const held = reply.node.replicas;
   const events = {
     drain: [
@@ -81,12 +81,5 @@ function report({ kind, node }: NodeStep, reply: NodeStepReply, { runtime, clust
     retire: ["Retired", `${node.name} has left the cluster permanently`],
   } as const;
   const [reason, message] = events[kind];
-  runtime.events.record({
-    resource: PIKA_CLUSTERS,
-    object: cluster,
-    type: "Normal",
-    reason,
-    action: "Scale",
-    message,
-  });
+  recordEvent(call, { type: "Normal", reason, action: "Scale", message });
 }

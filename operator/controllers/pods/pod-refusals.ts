@@ -63,36 +63,29 @@ function normalizeRefusal(message: string): string {
 const MISSING_MS = 10_000;
 
 export class MissingPods {
-  /** By cluster and StatefulSet: since when a pod is missing, ms since 1970. */
-  readonly #sinceMs = new Map<string, ReadonlyMap<string, number>>();
+  /** Since when each StatefulSet has lacked a pod, in ms since 1970, by its name. */
+  #sinceMs = new Map<string, number>();
 
   /** Why StatefulSets lack pods for a while, by their names. */
   async explain(
-    key: string,
     { sets, pods, nowMs }: Pick<ClusterObservation, "sets" | "pods" | "nowMs">,
     call: Call,
   ): Promise<ReadonlyMap<string, string>> {
-    const before = this.#sinceMs.get(key);
     const now = new Map<string, number>();
     const refusals = new Map<string, string>();
     for (const set of sets) {
       const { name = "" } = set.metadata;
       const missing = findMissing(set, pods);
       if (missing === undefined) continue;
-      const sinceMs = before?.get(name) ?? nowMs;
+      const sinceMs = this.#sinceMs.get(name) ?? nowMs;
       now.set(name, sinceMs);
       if (nowMs - sinceMs < MISSING_MS) continue;
       // Only the words are lacking where the API server does not answer.
       const refusal = await findRefusal({ set, name: missing }, call).catch(() => undefined);
       if (refusal !== undefined) refusals.set(name, refusal);
     }
-    if (now.size === 0) this.#sinceMs.delete(key);
-    else this.#sinceMs.set(key, now);
+    this.#sinceMs = now;
     return refusals;
-  }
-
-  forget(key: string): void {
-    this.#sinceMs.delete(key);
   }
 }
 

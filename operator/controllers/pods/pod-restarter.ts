@@ -7,14 +7,14 @@
 import { codeOf, messageOf } from "../../../node/base/errors.ts";
 import type { RestartSafetyReply } from "../../../node/meta/api/manager-api.ts";
 import { statusOf } from "../../kube/api-error.ts";
-import { PIKA_CLUSTERS, PODS } from "../../resources/kinds.ts";
+import { PODS } from "../../resources/kinds.ts";
 import type { OperatorRuntime } from "../../runtime/operator-runtime.ts";
-import { readUncached } from "../cluster/presence.ts";
+import { isSpecCurrent } from "../cluster/presence.ts";
 import { type Blocker, POLL_MS, retry } from "../core/task.ts";
 import { forbiddenOf, isRightMissing } from "../forbidden.ts";
 import { isTransient } from "../manager-poller.ts";
 import type { ManagerPort } from "../manager-port.ts";
-import { restartBatch } from "./batch-restarter.ts";
+import { recordRestart, restartBatch } from "./batch-restarter.ts";
 import type { PodRestart } from "./core/plan-update.ts";
 import { findRefusal } from "./pod-refusals.ts";
 import type { RestartCall } from "./restart-call.ts";
@@ -52,13 +52,12 @@ async function foreseeRefusal(
 
 /** Why it was not evicted, if it was not. */
 export async function restartPod(step: PodRestart, call: RestartCall): Promise<Blocker | undefined> {
-  const { runtime, cluster, signal } = call;
+  const { runtime, signal } = call;
   const name = step.pod.metadata.name ?? "";
   const { blocker, interrupted } = await judgeRestart(step, call);
   if (blocker) return blocker;
   // A stale cache would restart pods into an old spec. Restarts are rare, so the extra read costs little.
-  const now = await readUncached(cluster, runtime, signal);
-  if (now?.metadata.generation !== cluster.metadata.generation) {
+  if (!(await isSpecCurrent(call))) {
     return retry("Updating", "the PikaCluster was changed meanwhile");
   }
   if (!(await podExists(step.pod, runtime, signal))) return undefined;
@@ -66,14 +65,7 @@ export async function restartPod(step: PodRestart, call: RestartCall): Promise<B
   const eviction = await evict(step, call, false);
   if (!eviction.isDone) return eviction.blocker;
   const pause = interrupted > 0 ? `; ${interrupted} slots without another in-sync replica are interrupted` : "";
-  runtime.events.record({
-    resource: PIKA_CLUSTERS,
-    object: cluster,
-    type: interrupted > 0 ? "Warning" : "Normal",
-    reason: "Renewing",
-    action: "Update",
-    message: `restarting ${name}${pause}`,
-  });
+  recordRestart(call, interrupted > 0 ? "Warning" : "Normal", `restarting ${name}${pause}`);
   if (step.batch && interrupted === 0) await restartBatch(step.pod, step.batch, call);
   return undefined;
 }

@@ -11,32 +11,23 @@ import { specInForce } from "../../api/v1alpha1/cluster/stored-spec.ts";
 import type { ReplicaOfSpec } from "../../api/v1alpha1/table/replica-of.ts";
 import { statusOf } from "../../kube/api-error.ts";
 import type { ChildCall } from "../../kube/child-writer.ts";
-import { controllerUidOf, objectKey } from "../../kube/core/api-object.ts";
+import { controllerUidOf } from "../../kube/core/api-object.ts";
 import type { ArchiveAccess } from "../../resources/archive-access.ts";
-import { TABLE_LABEL } from "../../resources/child-names.ts";
 import { inheritedOf } from "../../resources/inherited-metadata.ts";
-import { CLAIMS, DEPLOYMENTS, PIKA_TABLES } from "../../resources/kinds.ts";
+import { CLAIMS, DEPLOYMENTS } from "../../resources/kinds.ts";
 import { replicatorDeployment, replicatorName } from "../../resources/replicator.ts";
-import type { OperatorRuntime } from "../../runtime/operator-runtime.ts";
 import { hashArchiveSecrets } from "../backup/archive-secrets.ts";
 import { type Deployment, diagnoseDeployment } from "../backup/core/backup-status.ts";
-import { BY_CLUSTER, type NamespaceCaches } from "../caches.ts";
-import { ownerOf, refusalOf } from "../child-applier.ts";
+import { refusalOf } from "../child-applier.ts";
 import type { Pod } from "../core/cluster-observation.ts";
 import { SUSPENDED, type Why } from "../core/conditions.ts";
 import { describeForbidden } from "../forbidden.ts";
 import { podsOf } from "../pods/core/node-sets.ts";
 import type { TablePlan } from "../table/core/plan-table.ts";
 import { type TableObservation, tableNameOf } from "../table/core/table-observation.ts";
+import { podsOfTable, type TableChildDeps, tableChildCall } from "../table/table-children.ts";
 import { isStandbyDue, ownStandbyOf } from "./core/plan-standby.ts";
 import { awaitStandby } from "./core/standby-status.ts";
-
-export interface ReplicatorDeps {
-  readonly runtime: Pick<OperatorRuntime, "children" | "client" | "isLeading">;
-  readonly caches: NamespaceCaches;
-  readonly omitsUserIds?: boolean | undefined;
-  readonly signal: AbortSignal;
-}
 
 const FIELD = "spec.replicaOf";
 /** Without the credentials that the spec names, the AWS SDK would wait for those of the machine. */
@@ -46,7 +37,7 @@ const NO_MACHINE_CREDENTIALS = { name: "AWS_EC2_METADATA_DISABLED", value: "true
 export async function ensureReplicator(
   observation: TableObservation,
   plan: TablePlan,
-  deps: ReplicatorDeps,
+  deps: TableChildDeps,
 ): Promise<TablePlan> {
   const replicatorFault = await new ReplicatorReconciler(observation, deps).ensure(plan.known).catch(describeFailure);
   const wait = awaitStandby(observation, { ...plan, replicatorFault });
@@ -66,10 +57,10 @@ function describeFailure(error: unknown): Why | undefined {
 
 class ReplicatorReconciler {
   readonly #observation: TableObservation;
-  readonly #deps: ReplicatorDeps;
+  readonly #deps: TableChildDeps;
   readonly #namespace: string;
 
-  constructor(observation: TableObservation, deps: ReplicatorDeps) {
+  constructor(observation: TableObservation, deps: TableChildDeps) {
     this.#observation = observation;
     this.#deps = deps;
     this.#namespace = observation.live.metadata.namespace ?? "";
@@ -153,19 +144,11 @@ class ReplicatorReconciler {
     return deployment && controllerUidOf(deployment) === uid ? deployment : undefined;
   }
 
-  #pods(): Pod[] {
-    const { live, spec } = this.#observation;
-    const pods = this.#deps.caches.pods.byIndex(BY_CLUSTER, objectKey(this.#namespace, spec.clusterRef.name));
-    return podsOf({ pods }, "replicator").filter(
-      ({ metadata }) => metadata.labels?.[TABLE_LABEL] === live.metadata.name,
-    );
+  #pods(): readonly Pod[] {
+    return podsOf({ pods: podsOfTable(this.#observation, this.#deps) }, "replicator");
   }
 
   #call(): ChildCall {
-    const store = this.#deps.caches.children.get(DEPLOYMENTS.plural);
-    if (!store) throw new Error("there is no cache of deployments");
-    const owner = ownerOf(this.#observation.live, PIKA_TABLES);
-    // Blocking the owner's deletion would need one more permission.
-    return { owner, resource: DEPLOYMENTS, store, signal: this.#deps.signal, blocksOwner: false };
+    return tableChildCall(this.#observation.live, DEPLOYMENTS, this.#deps);
   }
 }

@@ -14,11 +14,16 @@ export class ClusterMetrics {
   }
 
   /** @param notAfterMs ms since 1970. */
-  setCertificateExpiry(cluster: { readonly namespace: string; readonly name: string }, notAfterMs: number): void {
-    this.#expiry.set({ cluster_namespace: cluster.namespace, cluster: cluster.name }, notAfterMs / 1000);
+  setCertificateExpiry(key: string, notAfterMs: number): void {
+    this.#expiry.set(labelsOf(key), notAfterMs / 1000);
   }
 
-  forget(cluster: { readonly namespace: string; readonly name: string }): void {
-    this.#expiry.remove({ cluster_namespace: cluster.namespace, cluster: cluster.name });
+  forget(key: string): void {
+    this.#expiry.remove(labelsOf(key));
   }
+}
+
+function labelsOf(key: string): Record<"cluster_namespace" | "cluster", string> {
+  const [namespace = "", name = ""] = key.split("/");
+  return { cluster_namespace: namespace, cluster: name };
 }

@@ -4,7 +4,7 @@
  */
 
 import type { NodeReply } from "../../../node/meta/api/manager-api.ts";
-import { type KubeObject, keyOf } from "../../kube/core/api-object.ts";
+import type { KubeObject } from "../../kube/core/api-object.ts";
 import type { EventRecorder } from "../../kube/event-recorder.ts";
 import { PIKA_CLUSTERS } from "../../resources/kinds.ts";
 
@@ -13,8 +13,8 @@ const RECENT_MS = 60_000;
 
 export class PauseReporter {
   readonly #events: Pick<EventRecorder, "record">;
-  /** By cluster and node: when the pause ended that was seen last. */
-  readonly #seen = new Map<string, Map<string, number>>();
+  /** When the last known pause of each node ended, by node id. Undefined before the first report. */
+  #seen: ReadonlyMap<string, number> | undefined;
 
   constructor(events: Pick<EventRecorder, "record">) {
     this.#events = events;
@@ -22,8 +22,7 @@ export class PauseReporter {
 
   /** @param nowMs since 1970. */
   report(cluster: KubeObject, nodes: readonly NodeReply[], nowMs: number): void {
-    const key = keyOf(cluster);
-    const seen = this.#seen.get(key);
+    const seen = this.#seen;
     const now = new Map<string, number>();
     for (const { id, name, lastPause } of nodes) {
       if (lastPause === null) continue;
@@ -35,10 +34,6 @@ export class PauseReporter {
       const event = { type: "Normal", reason: "NodeBack", action: "Update", message } as const;
       this.#events.record({ resource: PIKA_CLUSTERS, object: cluster, ...event });
     }
-    this.#seen.set(key, now);
-  }
-
-  forget(key: string): void {
-    this.#seen.delete(key);
+    this.#seen = now;
   }
 }

@@ -11,27 +11,21 @@ import type { ChildCall } from "../../kube/child-writer.ts";
 import { controllerUidOf, objectKey } from "../../kube/core/api-object.ts";
 import { SECRETS, type Secret } from "../../kube/secret-reader.ts";
 import { inheritedOf } from "../../resources/inherited-metadata.ts";
-import { PIKA_TABLES } from "../../resources/kinds.ts";
 import type { OperatorRuntime } from "../../runtime/operator-runtime.ts";
-import { BY_CLUSTER, type NamespaceCaches } from "../caches.ts";
-import { CONFLICT_RETRY_MS, ownerOf, refusalOf } from "../child-applier.ts";
+import { BY_CLUSTER } from "../caches.ts";
+import { CONFLICT_RETRY_MS, refusalOf } from "../child-applier.ts";
 import { type Blocker, retry } from "../core/task.ts";
 import { textsOf } from "../tls/certificate-reader.ts";
 import { type Binding, isOrphanOf, listBindings, planBinding, servedCertificateOf } from "./core/plan-binding.ts";
 import type { TablePlan } from "./core/plan-table.ts";
 import type { TableObservation } from "./core/table-observation.ts";
-
-interface BindingDeps {
-  readonly runtime: OperatorRuntime;
-  readonly caches: NamespaceCaches;
-  readonly signal: AbortSignal;
-}
+import { type TableChildDeps, tableChildCall } from "./table-children.ts";
 
 /** The plan, with the names of the Secrets that there are afterwards and with the first thing that stands in their way. */
 export async function ensureBindings(
   observation: TableObservation,
   plan: TablePlan,
-  deps: BindingDeps,
+  deps: TableChildDeps,
 ): Promise<TablePlan> {
   const reconciler = new BindingReconciler(observation, deps);
   const bindings = listBindings(observation, plan);
@@ -53,17 +47,14 @@ class BindingReconciler {
   readonly #namespace: string;
   readonly #call: ChildCall;
 
-  constructor(observation: TableObservation, { runtime, caches, signal }: BindingDeps) {
+  constructor(observation: TableObservation, deps: TableChildDeps) {
     const { live } = observation;
-    const store = caches.children.get(SECRETS.plural);
-    if (!store) throw new Error("there is no cache of secrets");
     const { binding, userBindings = [] } = live.status ?? {};
     this.names = new Set([binding, ...userBindings].flatMap((each) => each?.name ?? []));
     this.#observation = observation;
-    this.#runtime = runtime;
+    this.#runtime = deps.runtime;
     this.#namespace = live.metadata.namespace ?? "";
-    // To block its owner's deletion would need one more right, and nobody waits for this Secret to go.
-    this.#call = { owner: ownerOf(live, PIKA_TABLES), resource: SECRETS, store, signal, blocksOwner: false };
+    this.#call = tableChildCall(live, SECRETS, deps);
   }
 
   /** What is wrong with one Secret does not stop the others. */

@@ -1,49 +1,56 @@
 /**
- * Deletes the claims of retired nodes, as planned. Only this file and volume-replacer.ts delete a bound claim.
- * Each goes by UID and version, under a fresh Lease, and after the API server itself was asked for the PikaCluster and the
- * pod: a cache may be behind.
+ * Deletes the claims of retired nodes, and claims that were never bound. Only this file and volume-replacer.ts delete a bound claim.
+ * Each deletion names a UID and a version, and needs a fresh Lease. A cache may be stale, so the operator first asks the
+ * API server for the PikaCluster, and for the pod of a retired node.
  */
 
 import { statusOf } from "../../kube/api-error.ts";
-import type { KubeObject } from "../../kube/core/api-object.ts";
-import { CLAIMS, PIKA_CLUSTERS, PODS } from "../../resources/kinds.ts";
-import type { OperatorRuntime } from "../../runtime/operator-runtime.ts";
-import { readUncached } from "../cluster/presence.ts";
+import type { KubeObject, Resource } from "../../kube/core/api-object.ts";
+import { CLAIMS, PODS, STATEFUL_SETS } from "../../resources/kinds.ts";
+import { recordEvent } from "../cluster/cluster-events.ts";
+import { type ClusterCall, isSpecCurrent } from "../cluster/presence.ts";
 import type { Claim } from "../core/cluster-observation.ts";
 import { claimNameOf } from "../pods/core/node-places.ts";
+import type { UnboundPlan } from "./core/unbound-claims.ts";
 
-export interface RemovalCall {
-  readonly runtime: Pick<OperatorRuntime, "isLeading" | "events" | "client">;
-  readonly cluster: KubeObject;
-  readonly signal: AbortSignal;
+/** Deletes the claims of retired nodes. A claim that has changed since the plan is left for the next reconcile. */
+export async function removeClaims(claims: readonly Claim[], call: ClusterCall): Promise<void> {
+  const { runtime, signal } = call;
+  // A newer spec may ask to retain the volumes.
+  if (!(await isSpecCurrent(call))) return;
+  for (const claim of claims) {
+    const { namespace = "", name = "" } = claim.metadata;
+    const pod = await runtime.client.get(PODS, { namespace, name: name.replace(claimNameOf(""), "") }, { signal });
+    if (pod !== undefined || !(await remove(CLAIMS, claim, call))) continue;
+    const message = `deleted the volume ${name} of a removed node, because spec.nodes.storage.onScaleIn is Delete`;
+    recordEvent(call, { type: "Normal", reason: "VolumeDeleted", action: "Scale", message });
+  }
 }
 
-/** What changed meanwhile is left for the next look. */
-export async function removeClaims(claims: readonly Claim[], call: RemovalCall): Promise<void> {
-  const { runtime, cluster, signal } = call;
-  // What is wanted now may be that the volumes stay.
-  const now = await readUncached(cluster, runtime, signal);
-  if (now?.metadata.generation !== cluster.metadata.generation) return;
-  for (const { metadata } of claims) {
-    const { namespace = "", name = "", uid, resourceVersion } = metadata;
-    if (uid === undefined || resourceVersion === undefined) continue;
-    const pod = name.replace(claimNameOf(""), "");
-    const isPodThere = (await runtime.client.get(PODS, { namespace, name: pod }, { signal })) !== undefined;
-    if (isPodThere || !runtime.isLeading) continue;
-    try {
-      const isDeleted = await runtime.client.delete(CLAIMS, { namespace, name }, { uid, resourceVersion, signal });
-      if (!isDeleted) continue;
-    } catch (error) {
-      if (statusOf(error) !== 409) throw error;
-      continue;
-    }
-    runtime.events.record({
-      resource: PIKA_CLUSTERS,
-      object: cluster,
-      type: "Normal",
-      reason: "VolumeDeleted",
-      action: "Scale",
-      message: `deleted the volume ${name} of a removed node, because spec.nodes.storage.onScaleIn is Delete`,
-    });
+/** Deletes the StatefulSets and claims that core/unbound-claims.ts has planned to replace. A claim that was bound meanwhile stays. */
+export async function removeUnbound({ sets, claims }: UnboundPlan, call: ClusterCall): Promise<void> {
+  if (sets.length + claims.length === 0) return;
+  if (!(await isSpecCurrent(call))) return;
+  for (const set of sets) await remove(STATEFUL_SETS, set, call);
+  for (const claim of claims) {
+    if (!(await remove(CLAIMS, claim, call))) continue;
+    const message = `deleted the claim ${claim.metadata.name}, which was never bound and does not match the spec`;
+    recordEvent(call, { type: "Normal", reason: "ClaimReplaced", action: "Reconcile", message });
+  }
+}
+
+/** Deletes the object only in the version that was observed. */
+async function remove(
+  resource: Resource,
+  { metadata }: KubeObject,
+  { runtime, signal }: ClusterCall,
+): Promise<boolean> {
+  const { namespace = "", name = "", uid, resourceVersion } = metadata;
+  if (uid === undefined || resourceVersion === undefined || !runtime.isLeading) return false;
+  try {
+    return await runtime.client.delete(resource, { namespace, name }, { uid, resourceVersion, signal });
+  } catch (error) {
+    if (statusOf(error) === 409) return false;
+    throw error;
   }
 }

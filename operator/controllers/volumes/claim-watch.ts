@@ -10,27 +10,22 @@ interface Sighting {
 
 export class ClaimWatch {
   readonly #clock: Clock;
-  /** By cluster, then by the name of the claim. */
-  readonly #sightings = new Map<string, ReadonlyMap<string, Sighting>>();
+  /** The last seen sizes of each claim, by its name. */
+  #sightings = new Map<string, Sighting>();
 
   constructor(clock: Clock) {
     this.#clock = clock;
   }
 
   /** For how long neither the request nor the capacity of each claim has changed, by its name. */
-  watch(key: string, claims: ClusterObservation["claims"]): Map<string, number> {
+  watch(claims: ClusterObservation["claims"]): Map<string, number> {
     const nowMs = this.#clock.monotonicMs();
-    const known = this.#sightings.get(key);
     const sightings = claims.map(({ metadata: { name = "", uid }, spec, status }): [string, Sighting] => {
       const sizes = `${uid} ${spec?.resources?.requests?.storage} ${status?.capacity?.storage}`;
-      const before = known?.get(name);
+      const before = this.#sightings.get(name);
       return [name, before?.sizes === sizes ? before : { sizes, sinceMs: nowMs }];
     });
-    this.#sightings.set(key, new Map(sightings));
+    this.#sightings = new Map(sightings);
     return new Map(sightings.map(([name, { sinceMs }]) => [name, nowMs - sinceMs]));
-  }
-
-  forget(key: string): void {
-    this.#sightings.delete(key);
   }
 }

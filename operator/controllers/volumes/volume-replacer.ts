@@ -6,7 +6,7 @@
 
 import type { Clock } from "../../../node/base/clock.ts";
 import { statusOf } from "../../kube/api-error.ts";
-import { type KubeObject, keyOf } from "../../kube/core/api-object.ts";
+import type { KubeObject } from "../../kube/core/api-object.ts";
 import { CLAIMS, NODES, PIKA_CLUSTERS, PODS, VOLUMES } from "../../resources/kinds.ts";
 import type { OperatorRuntime } from "../../runtime/operator-runtime.ts";
 import { readUncached } from "../cluster/presence.ts";
@@ -45,25 +45,21 @@ type Bound = StrandedPod & { readonly claim: Claim };
 
 export class VolumeReplacer {
   readonly #deps: VolumeReplacerDeps;
-  /** Since when each pod is stranded, by cluster and UID. The time is monotonic, and a new operator starts it again. */
-  readonly #sinceMs = new Map<string, ReadonlyMap<string | undefined, number>>();
+  /** Since when each pod is stranded, by its UID. The time is monotonic, and a new operator starts it again. */
+  #sinceMs = new Map<string | undefined, number>();
 
   constructor(deps: VolumeReplacerDeps) {
     this.#deps = deps;
-  }
-
-  forget(key: string): void {
-    this.#sinceMs.delete(key);
   }
 
   /** Takes the next step for each stranded pod. Returns what the first of them waits for. */
   async replace(call: ReplacementCall): Promise<Blocker | undefined> {
     const { observation } = call;
     const stranded = findStrandedPods(observation);
-    const [key, nowMs] = [keyOf(observation.live), this.#deps.clock.monotonicMs()];
-    const known = this.#sinceMs.get(key);
-    const sinceMs = new Map(stranded.map(({ pod: { metadata } }) => [metadata.uid, known?.get(metadata.uid) ?? nowMs]));
-    this.#sinceMs.set(key, sinceMs);
+    const nowMs = this.#deps.clock.monotonicMs();
+    const known = this.#sinceMs;
+    const sinceMs = new Map(stranded.map(({ pod: { metadata } }) => [metadata.uid, known.get(metadata.uid) ?? nowMs]));
+    this.#sinceMs = sinceMs;
     const waitMs = 1000 * (observation.spec.failover.replaceAfterSeconds ?? Number.POSITIVE_INFINITY);
     let first: Blocker | undefined;
     for (const one of stranded) {

@@ -74,8 +74,7 @@ test("of a pod that is missing for ten seconds the words are known, and not aske
     ({ metadata: { name, ownerReferences: [{ uid: "s" }], ...more } }) as Pod;
   const two = [pod("demo-nodes-0"), pod("demo-nodes-2")];
   const asking = call(refuse(403, QUOTA));
-  const explain = (nowMs: number, pods: readonly Pod[]) =>
-    missing.explain("team/demo", { sets: [set], pods, nowMs }, asking);
+  const explain = (nowMs: number, pods: readonly Pod[]) => missing.explain({ sets: [set], pods, nowMs }, asking);
   expect(await explain(0, two)).toEqual(new Map());
   expect(await explain(9999, two)).toEqual(new Map());
   expect(asking.asked).toEqual([]);
@@ -83,5 +82,4 @@ test("of a pod that is missing for ten seconds the words are known, and not aske
   expect(asking.asked).toEqual(["demo-nodes-1"]);
   expect(await explain(11_000, [...two, pod("demo-nodes-1", { deletionTimestamp: "x" })])).toEqual(new Map());
   expect(await explain(12_000, two)).toEqual(new Map());
-  missing.forget("team/demo");
 });

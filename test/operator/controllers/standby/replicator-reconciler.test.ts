@@ -4,13 +4,11 @@ import { describe, expect, test } from "vitest";
 import type { TableReply } from "../../../../node/meta/api/manager-api.ts";
 import type { StandbyStatus } from "../../../../node/meta/api/standby-api.ts";
 import { tableSpec } from "../../../../operator/api/v1alpha1/pika-table.ts";
-import {
-  ensureReplicator,
-  type ReplicatorDeps,
-} from "../../../../operator/controllers/standby/replicator-reconciler.ts";
+import { ensureReplicator } from "../../../../operator/controllers/standby/replicator-reconciler.ts";
 import { eventsOfTable } from "../../../../operator/controllers/status/core/status-events.ts";
 import { planTable } from "../../../../operator/controllers/table/core/plan-table.ts";
 import type { TableObservation, TableStatus } from "../../../../operator/controllers/table/core/table-observation.ts";
+import type { TableChildDeps } from "../../../../operator/controllers/table/table-children.ts";
 import type { KubeObject } from "../../../../operator/kube/core/api-object.ts";
 import { ObjectStore } from "../../../../operator/kube/object-store.ts";
 import { CLUSTER_ID, hashPassword, leads, NOW_MS, observe } from "../../../support/operator/cluster-observations.ts";
@@ -78,7 +76,7 @@ class Reconciles {
     return [...reasons, ...events.map(({ type, reason }) => `${type}:${reason}`)].join(" ");
   }
 
-  #deps(): ReplicatorDeps {
+  #deps(): TableChildDeps {
     const labels = { "app.kubernetes.io/component": "replicator", "pika.io/table": "orders" };
     const pod = { metadata: { labels }, status: { containerStatuses: [{ state: { running: {} } }] } };
     const children = {
@@ -97,7 +95,7 @@ class Reconciles {
       secrets: { read: async () => undefined },
     };
     const runtime = { isLeading: true, children, client: { get: async () => undefined } };
-    return { runtime, caches } as unknown as ReplicatorDeps;
+    return { runtime, caches } as unknown as TableChildDeps;
   }
 }
 

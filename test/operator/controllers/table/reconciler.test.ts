@@ -6,9 +6,10 @@ import type { TableReply } from "../../../../node/meta/api/manager-api.ts";
 import { BY_CLUSTER } from "../../../../operator/controllers/caches.ts";
 import type { LiveCluster } from "../../../../operator/controllers/core/cluster-observation.ts";
 import { ManagerPoller } from "../../../../operator/controllers/manager-poller.ts";
+import type { ReconcilerDeps } from "../../../../operator/controllers/step-runner.ts";
 import { TABLE_FINALIZER } from "../../../../operator/controllers/table/core/plan-table.ts";
 import type { LiveTable } from "../../../../operator/controllers/table/core/table-observation.ts";
-import { TableReconciler, type TableReconcilerDeps } from "../../../../operator/controllers/table/reconciler.ts";
+import { TableReconciler } from "../../../../operator/controllers/table/reconciler.ts";
 import { KubeClient } from "../../../../operator/kube/kube-client.ts";
 import { ObjectStore } from "../../../../operator/kube/object-store.ts";
 import { StatusWriter } from "../../../../operator/kube/status-writer.ts";
@@ -79,9 +80,9 @@ function scene({ metadata = {}, spec = {}, suspend = false, status }: Scene = {}
     observer: { reach: async () => port },
     poller: new ManagerPoller(clock),
     clock,
-    clusterDomain: "cluster.local",
+    settings: { clusterDomain: "cluster.local" },
   };
-  const reconciler = new TableReconciler(deps as unknown as TableReconcilerDeps);
+  const reconciler = new TableReconciler(deps as unknown as ReconcilerDeps);
   /** After how long it wants to come again; the time is then. */
   const step = async (): Promise<number | undefined> => {
     const { requeueAfterMs } = await reconciler.reconcile("team/orders", new AbortController().signal);

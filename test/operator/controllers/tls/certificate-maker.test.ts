@@ -2,7 +2,7 @@
 
 import { X509Certificate } from "node:crypto";
 import { beforeEach, describe, expect, test } from "vitest";
-import { applyChildren } from "../../../../operator/controllers/child-applier.ts";
+import { applyInOrder } from "../../../../operator/controllers/child-applier.ts";
 import { makeCertificates } from "../../../../operator/controllers/tls/certificate-maker.ts";
 import { CertificateReader, splitPem, textsOf } from "../../../../operator/controllers/tls/certificate-reader.ts";
 import { joinNames } from "../../../../operator/controllers/tls/core/certificate-facts.ts";
@@ -77,7 +77,7 @@ async function once(): Promise<CertificatePlan> {
   const common = { writer, owner, signal };
   const children = await makeCertificates(plan, { ...common, place: PLACE, observation, secrets, nowMs, store });
   const caches = { children: new Map([["secrets", store]]) } as never;
-  await applyChildren(children, { ...common, caches, ownerExists: async () => true });
+  await applyInOrder(children, { ...common, caches, ownerExists: async () => true });
   return plan;
 }
 

@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
-import { type RemovalCall, removeClaims } from "../../../../operator/controllers/volumes/claim-remover.ts";
+import type { ClusterCall } from "../../../../operator/controllers/cluster/presence.ts";
+import { removeClaims } from "../../../../operator/controllers/volumes/claim-remover.ts";
 import { ApiError } from "../../../../operator/kube/api-error.ts";
 
 const claims = [{ metadata: { namespace: "team", name: "data-demo-nodes-2", uid: "u", resourceVersion: "5" } }];
@@ -42,7 +43,7 @@ async function remove(scene: Scene, given: readonly object[] = claims) {
     cluster,
     signal: new AbortController().signal,
   };
-  await removeClaims(given as never, call as unknown as RemovalCall);
+  await removeClaims(given as never, call as unknown as ClusterCall);
   return { deleted, asked, told };
 }
 

@@ -1,26 +1,24 @@
-/** Sends the planned patches of inherited labels and annotations to pods and claims. */
+/** Patches the labels and annotations of `spec.inheritedMetadata` onto a cluster's pods and claims. */
 
-import { messageOf } from "../../../node/base/errors.ts";
-import { isOtherUid, statusOf } from "../../kube/api-error.ts";
-import { keyOf } from "../../kube/core/api-object.ts";
-import { PODS } from "../../resources/kinds.ts";
-import type { OperatorRuntime } from "../../runtime/operator-runtime.ts";
-import type { NamespaceCaches } from "../caches.ts";
-import { type Blocker, retry } from "../core/task.ts";
-import type { InheritanceChange } from "./core/plan-inheritance.ts";
+import { messageOf } from "../../../../node/base/errors.ts";
+import { isOtherUid, statusOf } from "../../../kube/api-error.ts";
+import { keyOf } from "../../../kube/core/api-object.ts";
+import { PODS } from "../../../resources/kinds.ts";
+import { type Blocker, retry } from "../../core/task.ts";
+import type { StepResult } from "../../step-runner.ts";
+import type { PlannedCluster } from "../context.ts";
+import { planInheritance } from "../core/plan-inheritance.ts";
 
-/** A person has to change the role or the admission policy. */
+/** A refused patch is retried slowly, because a person has to change the role or the admission policy. */
 const REFUSED_RETRY_MS = 10_000;
 
 /**
  * Returns the first refusal. An object that has changed or gone is skipped, since its event starts another reconcile.
  * @throws if the API server does not answer.
  */
-export async function patchMetadata(
-  changes: readonly InheritanceChange[],
-  call: { readonly runtime: OperatorRuntime; readonly caches: NamespaceCaches; readonly signal: AbortSignal },
-): Promise<Blocker | undefined> {
-  const { runtime, caches, signal } = call;
+export async function inheritMetadata(context: PlannedCluster): Promise<StepResult> {
+  const { runtime, caches, observation, plan, signal } = context;
+  const changes = plan.blueprint ? planInheritance(observation, plan.blueprint.clusterId) : [];
   let blocker: Blocker | undefined;
   for (const { resource, object, patch } of changes) {
     if (!runtime.isLeading) break;

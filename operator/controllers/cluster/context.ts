@@ -1,0 +1,61 @@
+/** The context that the steps of a PikaCluster share, and the conditions under which they run. */
+
+import { keyOf } from "../../kube/core/api-object.ts";
+import type { ArchiverFacts } from "../backup/core/backup-status.ts";
+import type { LiveCluster } from "../core/cluster-observation.ts";
+import type { ManagerConnections, ManagerPort } from "../manager-port.ts";
+import type { ClusterMetrics } from "../status/cluster-metrics.ts";
+import type { MonitoringFacts } from "../status/core/monitoring-status.ts";
+import type { ReconcilerDeps, StepContext } from "../step-runner.ts";
+import type { ClaimFacts } from "../volumes/core/volume-growth.ts";
+import type { OrphanVolumes } from "../volumes/orphan-volumes.ts";
+import type { ClusterMemory } from "./cluster-memory.ts";
+import type { ClusterPlan, PlanInput } from "./core/plan-cluster.ts";
+import { clusterCaller } from "./observer.ts";
+
+export interface ClusterDeps extends ReconcilerDeps {
+  readonly connections: ManagerConnections;
+  readonly orphans: OrphanVolumes;
+  readonly metrics: ClusterMetrics;
+  /** Whether the operator may ask for Kubernetes nodes. */
+  readonly readsNodes: boolean;
+}
+
+export interface ClusterContext extends StepContext, Pick<ClusterDeps, "metrics"> {
+  readonly live: LiveCluster;
+  readonly memory: ClusterMemory;
+  /** `spec.progressDeadlineSeconds` in ms, or 0 until the spec is parsed. */
+  deadlineMs: number;
+}
+
+/** The context after `observeAndPlan`. Later steps fill in the optional fields. */
+export interface PlannedCluster extends ClusterContext, PlanInput {
+  /** The PikaCluster as it was planned: refused parts of its spec have their last accepted values. */
+  readonly cluster: LiveCluster;
+  readonly claims: ClaimFacts & { readonly refused: Set<string> };
+  plan: ClusterPlan;
+  areChildrenApplied?: boolean;
+  archiver?: ArchiverFacts | undefined;
+  monitoring?: MonitoringFacts | undefined;
+}
+
+export const isPlanned = (context: ClusterContext): context is PlannedCluster => "plan" in context;
+
+export const isLeading = ({ runtime }: PlannedCluster): boolean => runtime.isLeading;
+
+/** A plan has a blueprint if the spec is usable and the cluster id is stored. Only such a plan lists all children. */
+export const hasBlueprint = ({ plan }: PlannedCluster): boolean => plan.blueprint !== undefined;
+
+/** A plan has no children if nothing may be written, for example because this operator sees an outdated spec. */
+export const hasChildren = ({ plan }: PlannedCluster): boolean => plan.children.length > 0;
+
+/** Returns a client of the cluster's managers, or undefined until the operator's credentials exist. */
+export function connectManagers({ observer, observation }: PlannedCluster): ManagerPort | undefined {
+  return observer.connect(observation.live, observation.spec, observation.clusterSecret);
+}
+
+/** Like `connectManagers`, but each write invalidates the cached poll, so that the next reconcile sees its effect. */
+export function connectForWrites(context: PlannedCluster): ManagerPort | undefined {
+  const port = connectManagers(context);
+  return port && context.poller.trackWrites(port, clusterCaller(keyOf(context.live)));
+}

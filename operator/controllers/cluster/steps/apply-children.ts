@@ -1,0 +1,49 @@
+/** Issues the internal certificates that are due, and applies their Secrets and the planned children. */
+
+import { keyOf, objectKey } from "../../../kube/core/api-object.ts";
+import { SECRETS } from "../../../kube/secret-reader.ts";
+import { secretNames } from "../../../resources/child-names.ts";
+import { inheritedOf } from "../../../resources/inherited-metadata.ts";
+import { storeOf } from "../../caches.ts";
+import { applyInOrder, OWNER_GONE, ownerOf } from "../../child-applier.ts";
+import { type StepResult, stop } from "../../step-runner.ts";
+import { makeCertificates } from "../../tls/certificate-maker.ts";
+import { recordEvent } from "../cluster-events.ts";
+import type { PlannedCluster } from "../context.ts";
+import { readUncached } from "../presence.ts";
+
+/** Stops the reconcile if the PikaCluster turns out to be deleted. */
+export async function applyChildren(context: PlannedCluster): Promise<StepResult> {
+  const { runtime, caches, settings, live, observation, plan, signal } = context;
+  const ownerExists = async (): Promise<boolean> => (await readUncached(live, runtime, signal)) !== undefined;
+  // The caches may show that a deleted cluster's children are gone before they show that the cluster is.
+  // The Secrets of certificates are not among the plan's children, and may be deleted first.
+  const hasCertificateWork = plan.certificates?.authority !== undefined || (plan.certificates?.steps.length ?? 0) > 0;
+  const isAnyMissing = plan.children.some(({ resource, object }) => !storeOf(caches, resource).byKey(keyOf(object)));
+  if ((hasCertificateWork || isAnyMissing) && !(await ownerExists())) return stop(OWNER_GONE);
+
+  const { namespace = "", name = "" } = live.metadata;
+  const { certificates, certificateSecrets: secrets, nowMs, spec } = observation;
+  const call = { writer: runtime.children, caches, owner: ownerOf(live), inherited: inheritedOf(spec), signal };
+  const place = { namespace, name, clusterDomain: settings.clusterDomain };
+  const issuer = { ...call, place, observation: certificates, secrets, nowMs, store: storeOf(caches, SECRETS) };
+  const issued = plan.certificates ? await makeCertificates(plan.certificates, issuer) : [];
+  const { blocker, written } = await applyInOrder([...issued, ...plan.children], { ...call, ownerExists });
+  if (blocker === OWNER_GONE) return stop(blocker);
+  reportRenewals(context, written);
+  context.areChildrenApplied = blocker === undefined;
+  return blocker;
+}
+
+/** Records one event for the certificates that were renewed. The first certificates of a cluster get no event. */
+function reportRenewals(context: PlannedCluster, written: readonly string[]): void {
+  const { namespace = "", name = "" } = context.live.metadata;
+  const renewed = (context.plan.certificates?.steps ?? [])
+    .filter(({ version, issuer }) => version !== undefined && issuer !== undefined)
+    .filter(({ role }) => written.includes(`Secret ${objectKey(namespace, secretNames.certificate(name, role))}`));
+  const [first] = renewed;
+  if (!first) return;
+  const roles = renewed.map(({ role }) => role).join(", ");
+  const message = `issued certificates for ${roles}, valid until ${new Date(first.notAfterMs).toISOString()}: ${first.why}`;
+  recordEvent(context, { type: "Normal", reason: "CertificatesRenewed", action: "Reconcile", message });
+}

@@ -1,0 +1,12 @@
+/** Drains and retires the nodes that a scale-in removes, and cancels drains that are no longer needed. */
+
+import { stepNodes } from "../../pods/node-stepper.ts";
+import type { StepResult } from "../../step-runner.ts";
+import { connectForWrites, type PlannedCluster } from "../context.ts";
+
+export async function drainNodes(context: PlannedCluster): Promise<StepResult> {
+  const { manager } = context.observation;
+  const steps = context.plan.spread?.steps ?? [];
+  const port = steps.length > 0 && connectForWrites(context);
+  if (port && manager.kind === "Leads") return stepNodes(steps, { ...context, port, epoch: manager.status.epoch });
+}

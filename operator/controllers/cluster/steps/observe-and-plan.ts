@@ -1,0 +1,63 @@
+/** Observes a PikaCluster and plans its changes. The only object that this step writes is cert-manager's Certificate. */
+
+import { randomHex, sha256 } from "../../../../node/base/auth/mac.ts";
+import type { ClusterObservation } from "../../core/cluster-observation.ts";
+import { findForbidden, forbiddenOrThrow } from "../../forbidden.ts";
+import { type StepResult, stop } from "../../step-runner.ts";
+import { ensureIssuance } from "../../tls/issuance-reconciler.ts";
+import type { ClusterContext, PlannedCluster } from "../context.ts";
+import { listCertifiedHosts } from "../core/external-addresses.ts";
+import { planCluster } from "../core/plan-cluster.ts";
+import { type SettledSpec, settleSpec, settleWithout } from "../core/settle-spec.ts";
+import { findSecretFault, SECRET_FIELDS } from "../core/validate-cluster.ts";
+
+const PASSWORD_SIZE_BYTES = 16;
+const SECRET_SIZE_BYTES = 32;
+
+/** Makes the context a `PlannedCluster`. Stops the reconcile if the spec or a cache cannot be read. */
+export async function observeAndPlan(context: ClusterContext): Promise<StepResult> {
+  const { runtime, settings, memory, signal } = context;
+  const settled = settleSpec(context.live, settings);
+  if (!("spec" in settled)) return stop(settled);
+  context.deadlineMs = settled.spec.progressDeadlineSeconds * 1000;
+  const forbidden = findForbidden(context.caches);
+  if (forbidden) return stop(forbidden);
+
+  const seen = await observe(context, settled);
+  const observation = { ...seen, refusals: await memory.missingPods.explain(seen, { client: runtime.client, signal }) };
+  const fresh = {
+    clusterId: randomHex(16),
+    clusterSecret: btoa(randomHex(SECRET_SIZE_BYTES)),
+    adminSecret: btoa(randomHex(PASSWORD_SIZE_BYTES)),
+  };
+  const input = { ...context, observation, fresh, hashPassword: sha256 };
+  const claims = { refused: new Set<string>(), unchangedMs: memory.claims.watch(seen.claims) };
+  Object.assign(context, { ...input, cluster: seen.live, claims, plan: planCluster(input) } satisfies PlannedCluster);
+}
+
+/**
+ * Observes the cluster. If an edit names an unusable Secret, it refuses that edit and observes again without it.
+ * @param issuing the observation with the refused edit, whose Certificate must stay until cert-manager has issued it.
+ */
+async function observe(
+  context: ClusterContext,
+  settled: SettledSpec,
+  issuing?: ClusterObservation,
+): Promise<ClusterObservation> {
+  const { observer, runtime, settings, signal } = context;
+  let seen: ClusterObservation;
+  try {
+    seen = await observer.observe(settled.live, settled.spec, signal);
+  } catch (error) {
+    const next = settleWithout(settled, { blocker: forbiddenOrThrow(error), suspects: SECRET_FIELDS }, settings);
+    if (!next) throw error;
+    return observe(context, next, issuing);
+  }
+  // Apply the Certificate before planning, because the plan has no children until the Certificate's Secret exists.
+  const names = { clusterDomain: settings.clusterDomain, externalHosts: listCertifiedHosts(seen) };
+  const issuance = issuing ? issuing.issuance : await ensureIssuance(seen, { runtime, ...names, signal });
+  const observation = { ...seen, refused: settled.refused, issuance };
+  const fault = findSecretFault(observation);
+  const next = fault && settleWithout(settled, fault, settings);
+  return next ? observe(context, next, observation) : observation;
+}

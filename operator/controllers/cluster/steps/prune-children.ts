@@ -1,0 +1,32 @@
+/** Deletes the children that are no longer planned. A leftover NetworkPolicy, for example, would still block clients. */
+
+import { statusOf } from "../../../kube/api-error.ts";
+import { controllerUidOf, keyOf } from "../../../kube/core/api-object.ts";
+import { NODE_LABEL } from "../../../resources/child-names.ts";
+import { DISRUPTION_BUDGETS, NETWORK_POLICIES, SERVICES } from "../../../resources/kinds.ts";
+import { BY_CLUSTER, storeOf } from "../../caches.ts";
+import { ownerOf, refusalOf } from "../../child-applier.ts";
+import type { Blocker } from "../../core/task.ts";
+import type { StepResult } from "../../step-runner.ts";
+import type { PlannedCluster } from "../context.ts";
+
+export async function pruneChildren({ runtime, caches, live, plan, signal }: PlannedCluster): Promise<StepResult> {
+  let blocker: Blocker | undefined;
+  for (const resource of [NETWORK_POLICIES, DISRUPTION_BUDGETS, SERVICES]) {
+    const store = storeOf(caches, resource);
+    const kept = new Set(plan.children.filter((one) => one.resource === resource).map(({ object }) => keyOf(object)));
+    for (const child of store.byIndex(BY_CLUSTER, keyOf(live))) {
+      const isOurs = controllerUidOf(child) === live.metadata.uid && child.metadata.deletionTimestamp === undefined;
+      // The only Services that are pruned are those of single nodes.
+      const isPrunable = resource !== SERVICES || child.metadata.labels?.[NODE_LABEL] !== undefined;
+      if (!isOurs || !isPrunable || kept.has(keyOf(child))) continue;
+      await runtime.children.remove(child, { owner: ownerOf(live), resource, store, signal }).catch((error) => {
+        const refusal = refusalOf(error);
+        // A conflict means that the child has changed, and its watch event starts another reconcile.
+        if (!refusal && statusOf(error) !== 409) throw error;
+        blocker ??= refusal;
+      });
+    }
+  }
+  return blocker;
+}

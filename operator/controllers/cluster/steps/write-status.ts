@@ -1,0 +1,48 @@
+/** Ends every reconcile of a PikaCluster: writes the status, updates the metrics, and asks for the requeue. */
+
+import { keyOf } from "../../../kube/core/api-object.ts";
+import { PIKA_CLUSTERS } from "../../../resources/kinds.ts";
+import type { ClusterStatus } from "../../core/cluster-observation.ts";
+import { deadlineLeftMs, isBriefOutage } from "../../core/conditions.ts";
+import type { StatusReport } from "../../core/health/notices.ts";
+import { chooseBlocker, POLL_MS, retriesOf } from "../../core/task.ts";
+import { progressOf, reportCluster } from "../../status/core/cluster-status.ts";
+import { eventsOfCluster } from "../../status/core/status-events.ts";
+import { publishStatus, refuse } from "../../status/status-publisher.ts";
+import { type ClusterContext, isPlanned, type PlannedCluster } from "../context.ts";
+
+export async function writeClusterStatus(context: ClusterContext): Promise<void> {
+  const { live, caches, metrics, outcome, deadlineMs } = context;
+  // If no certificates were planned, the expiry in the status keeps the metric alive, even in a restarted operator.
+  const certificates = isPlanned(context) ? context.plan.certificates : undefined;
+  const notAfterMs = certificates?.notAfterMs ?? Date.parse(live.status?.tls?.notAfter ?? "");
+  if (!Number.isNaN(notAfterMs)) metrics.setCertificateExpiry(keyOf(live), notAfterMs);
+
+  if (isPlanned(context)) await writePlanned(context);
+  else outcome.requeue(await publish(context, refuse(context, { blocker: outcome.blocker, deadlineMs })));
+
+  // A new cluster can get its children as soon as its id is stored.
+  const hasId = caches.clusters.byKey(keyOf(live))?.status?.clusterID !== undefined;
+  if (hasId && live.status?.clusterID === undefined) outcome.requeue(0);
+}
+
+async function writePlanned(context: PlannedCluster): Promise<void> {
+  const { plan, memory, poller, outcome } = context;
+  const { live, manager, nowMs } = context.observation;
+  if (manager.kind === "Leads") memory.pauses.report(live, manager.nodes, nowMs);
+  const input = { ...context, blocker: chooseBlocker(plan.outcomes, outcome.blocker) };
+  const progress = progressOf(input);
+  const retryMs = isBriefOutage(progress, manager) ? POLL_MS : await publish(context, reportCluster(input));
+  // The next plan depends on the stored status, so an earlier reconcile would gain nothing.
+  if (retryMs !== undefined) return outcome.requeue(retryMs);
+  const retriesMs = retriesOf(plan.outcomes, outcome.blocker);
+  outcome.requeue(...retriesMs, deadlineLeftMs(progress), poller.idleDelayMs(keyOf(live)));
+}
+
+async function publish(context: ClusterContext, report: StatusReport<ClusterStatus>): Promise<number | undefined> {
+  const store = context.caches.clusters;
+  const live = store.byKey(keyOf(context.live)) ?? context.live;
+  // Another operator has stored a cluster id meanwhile, so this plan is void. Reconcile again at once.
+  if (live.status?.clusterID !== context.live.status?.clusterID) return 0;
+  return publishStatus(report, { ...context, resource: PIKA_CLUSTERS, live, store, eventsOf: eventsOfCluster });
+}

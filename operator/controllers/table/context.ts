@@ -1,0 +1,44 @@
+/** The context that the steps of a PikaTable share, and the conditions under which they run. */
+
+import { objectKey } from "../../kube/core/api-object.ts";
+import type { Step, StepContext } from "../step-runner.ts";
+import type { TablePlan } from "./core/plan-table.ts";
+import { clusterNameOf, type LiveTable, type TableObservation, type TableSpec } from "./core/table-observation.ts";
+import type { TableChildDeps } from "./table-children.ts";
+
+export interface TableContext extends StepContext {
+  live: LiveTable;
+  spec?: TableSpec;
+}
+
+/** The context after `parseSpec`. */
+export type ParsedTable = TableContext & { readonly spec: TableSpec };
+
+/** The context after `observeAndPlan`. */
+export interface PlannedTable extends ParsedTable {
+  readonly observation: TableObservation;
+  plan: TablePlan;
+  /** Whether this reconcile has sent the spec to the managers, even if they refused it. */
+  isSent?: boolean;
+}
+
+export const hasSpec = (context: TableContext): context is ParsedTable => context.spec !== undefined;
+
+export const isPlanned = (context: TableContext): context is PlannedTable => "plan" in context;
+
+export const isBeingDeleted = ({ live }: TableContext): boolean => live.metadata.deletionTimestamp !== undefined;
+
+/** Returns `namespace/name` of the table's PikaCluster, even if the rest of the spec is invalid. */
+export function clusterKeyOf(live: LiveTable): string {
+  return objectKey(live.metadata.namespace, clusterNameOf(live));
+}
+
+/** Makes a step of a function that applies children of the table, and returns the plan with their state and blocker. */
+export function amendPlan(
+  ensure: (observation: TableObservation, plan: TablePlan, deps: TableChildDeps) => Promise<TablePlan>,
+): Step<PlannedTable> {
+  return async (context) => {
+    const deps = { ...context, omitsUserIds: context.settings.omitsUserIds };
+    context.plan = await ensure(context.observation, context.plan, deps);
+  };
+}

@@ -1,0 +1,24 @@
+/** Reads and sets a PikaTable's finalizer. A table has the finalizer only while it has data to be deleted with it. */
+
+import { PIKA_TABLES } from "../../resources/kinds.ts";
+import type { TableContext } from "./context.ts";
+import { TABLE_FINALIZER } from "./core/plan-table.ts";
+import type { LiveTable } from "./core/table-observation.ts";
+
+/** Returns the PikaTable as it is stored afterwards. Only the leading operator changes it. */
+export async function setFinalizer(
+  { live, runtime, caches, signal }: TableContext,
+  isWanted: boolean,
+): Promise<LiveTable> {
+  if (!runtime.isLeading || isWanted === hasFinalizer(live)) return live;
+  const { namespace = "", name = "", resourceVersion, uid, finalizers = [] } = live.metadata;
+  const others = finalizers.filter((finalizer) => finalizer !== TABLE_FINALIZER);
+  const body = { metadata: { uid, resourceVersion, finalizers: isWanted ? [...others, TABLE_FINALIZER] : others } };
+  const written = await runtime.client.merge<LiveTable>(PIKA_TABLES, { scope: { namespace, name }, body, signal });
+  caches.tables.put(written);
+  return written;
+}
+
+export function hasFinalizer({ metadata }: LiveTable): boolean {
+  return metadata.finalizers?.includes(TABLE_FINALIZER) ?? false;
+}

@@ -1,0 +1,45 @@
+/** Deletes the data of a deleted PikaTable, and then removes the finalizer. Always stops the reconcile. */
+
+import { codeOf } from "../../../../node/base/errors.ts";
+import { PIKA_TABLES } from "../../../resources/kinds.ts";
+import type { LiveCluster } from "../../core/cluster-observation.ts";
+import { type Blocker, POLL_MS } from "../../core/task.ts";
+import { findForbiddenClusters } from "../../forbidden.ts";
+import { type StepResult, stop } from "../../step-runner.ts";
+import { clusterKeyOf, type ParsedTable } from "../context.ts";
+import { waitForManager } from "../core/plan-table.ts";
+import { type LiveTable, tableNameOf } from "../core/table-observation.ts";
+import { setFinalizer } from "../finalizer.ts";
+import { callManagers, pollManagers } from "../manager-calls.ts";
+
+export async function deleteTable(context: ParsedTable): Promise<StepResult> {
+  const { live, caches, outcome } = context;
+  const cluster = caches.clusters.byKey(clusterKeyOf(live));
+  // Without a cluster, the finalizer remains only if this operator may not list clusters or has lost its Lease.
+  const blocker = cluster ? await deleteData(context, cluster) : (findForbiddenClusters(caches) ?? "postponed");
+  if (blocker === "postponed") outcome.requeue(POLL_MS);
+  else if (blocker) return stop(blocker);
+  else await setFinalizer(context, false);
+  return stop();
+}
+
+/** Returns undefined if this PikaTable has no data left to delete, and "postponed" for a wait too brief to report. */
+async function deleteData(context: ParsedTable, cluster: LiveCluster): Promise<Blocker | "postponed" | undefined> {
+  const { live, spec, runtime, caches, signal } = context;
+  if (spec.deletionPolicy !== "Delete") return undefined;
+  const view = await pollManagers(context, cluster);
+  if (!runtime.isLeading) return "postponed";
+  if (view.kind === "Unavailable") return view.isBrief ? "postponed" : waitForManager(view);
+  const { namespace = "", name = "", uid = "", generation } = live.metadata;
+  const known = view.tables.find((table) => table.name === tableNameOf(live));
+  if (known?.owner !== uid) return undefined;
+  // Bypass the cache: the user may have switched to Retain during the poll, or while the watch was silent.
+  const current = await runtime.client.get<LiveTable>(PIKA_TABLES, { namespace, name }, { signal });
+  if (current) caches.tables.put(current);
+  if (current?.metadata.uid !== uid || current.metadata.generation !== generation) return "postponed";
+  return callManagers(context, cluster, (port) =>
+    port.deleteTable(known.name, { owner: uid, generation: known.generation }).catch((error) => {
+      if (codeOf(error) !== "NotFound") throw error;
+    }),
+  );
+}

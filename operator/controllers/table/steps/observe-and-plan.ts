@@ -1,0 +1,40 @@
+/**
+ * Observes a PikaTable and plans its changes, which makes the context a `PlannedTable`.
+ * Stops the reconcile if the operator may not list PikaClusters.
+ */
+
+import { sha256 } from "../../../../node/base/auth/mac.ts";
+import { BY_CLUSTER } from "../../caches.ts";
+import { findForbiddenClusters } from "../../forbidden.ts";
+import { type StepResult, stop } from "../../step-runner.ts";
+import { clusterKeyOf, type ParsedTable, type PlannedTable, type TableContext } from "../context.ts";
+import { planTable } from "../core/plan-table.ts";
+import type { TableObservation, TableSpec } from "../core/table-observation.ts";
+import { pollManagers } from "../manager-calls.ts";
+import { readPasswordSecrets } from "../password-secrets.ts";
+
+export async function observeAndPlan(context: ParsedTable): Promise<StepResult> {
+  const forbidden = findForbiddenClusters(context.caches);
+  if (forbidden) return stop(forbidden);
+  const observation = await observeTable(context, context.spec);
+  Object.assign(context, { ...context, observation, plan: planTable(observation, sha256) } satisfies PlannedTable);
+}
+
+export async function observeTable(context: TableContext, spec: TableSpec): Promise<TableObservation> {
+  const { live, caches, clock, settings, signal } = context;
+  const { namespace = "" } = live.metadata;
+  const cluster = caches.clusters.byKey(clusterKeyOf(live));
+  const secrets = await readPasswordSecrets(spec, (name) => caches.secrets.read(namespace, name, { signal }));
+  const siblings = caches.tables.byIndex(BY_CLUSTER, clusterKeyOf(live));
+  const manager = await pollManagers(context, cluster);
+  return {
+    live,
+    spec,
+    cluster,
+    siblings,
+    ...secrets,
+    manager,
+    clusterDomain: settings.clusterDomain,
+    nowMs: clock.wallMs(),
+  };
+}

@@ -1,0 +1,49 @@
+/** Parses a PikaTable's spec. If the spec does not fit the schema, applies only its credentials and stops. */
+
+import { sha256 } from "../../../../node/base/auth/mac.ts";
+import { tableSpec } from "../../../api/v1alpha1/pika-table.ts";
+import { isNewer } from "../../../resources/version-order.ts";
+import { failOnSchema } from "../../core/spec-fault.ts";
+import { type StepResult, stop } from "../../step-runner.ts";
+import { ensureBindings } from "../binding-reconciler.ts";
+import { clusterKeyOf, isBeingDeleted, type TableContext } from "../context.ts";
+import { planCredentials } from "../core/plan-table.ts";
+import { sendPlan } from "../manager-calls.ts";
+import { observeTable } from "./observe-and-plan.ts";
+
+const CREDENTIAL_FIELDS = [
+  "clusterRef",
+  "tableName",
+  "passwordSecretRef",
+  "users",
+  "connectionSecret",
+  "connectionSecretOmitsSsl",
+];
+
+export async function parseSpec(context: TableContext): Promise<StepResult> {
+  const parsed = tableSpec.safeParse(context.live.spec);
+  if (!parsed.success) {
+    if (!isBeingDeleted(context)) await applyCredentials(context);
+    return stop(failOnSchema(parsed.error));
+  }
+  context.spec = parsed.data;
+}
+
+/**
+ * Applies the users and the password of a spec whose other fields this operator does not understand.
+ * Newer managers are left alone, because they may store fields that this operator's request would erase.
+ */
+async function applyCredentials(context: TableContext): Promise<void> {
+  const { live, runtime, poller, settings, outcome } = context;
+  const fields = Object.entries(live.spec ?? {}).filter(([field]) => CREDENTIAL_FIELDS.includes(field));
+  const spec = tableSpec.safeParse(Object.fromEntries(fields)).data;
+  if (!spec) return;
+  const observation = await observeTable(context, spec);
+  const version = observation.cluster?.status?.version;
+  if (runtime.isLeading && version !== undefined && !isNewer(version, settings.programVersion)) {
+    const plan = planCredentials(observation, sha256);
+    await ensureBindings(observation, plan, context);
+    await sendPlan({ ...context, spec, observation, plan });
+  }
+  outcome.requeue(poller.idleDelayMs(clusterKeyOf(live)));
+}

@@ -1,0 +1,20 @@
+/**
+ * Removes the finalizer if the table's PikaCluster is deleted, or if the table is being deleted without its data.
+ * The deletion then completes even if no operator runs. Stops the reconcile of a deleted table that has no finalizer.
+ */
+
+import { findForbiddenClusters } from "../../forbidden.ts";
+import { type StepResult, stop } from "../../step-runner.ts";
+import { clusterKeyOf, isBeingDeleted, type TableContext } from "../context.ts";
+import { hasFinalizer, setFinalizer } from "../finalizer.ts";
+
+export async function releaseFinalizer(context: TableContext): Promise<StepResult> {
+  const { live, caches } = context;
+  const { deletionPolicy } = (live.spec ?? {}) as { readonly deletionPolicy?: unknown };
+  const isRetained = isBeingDeleted(context) && deletionPolicy !== "Delete";
+  const cluster = caches.clusters.byKey(clusterKeyOf(live));
+  // A cluster that the operator may not list can still exist. Without the finalizer, the data would stay in it forever.
+  const isClusterGone = cluster ? cluster.metadata.deletionTimestamp !== undefined : !findForbiddenClusters(caches);
+  if (isRetained || isClusterGone) context.live = await setFinalizer(context, false);
+  if (isBeingDeleted(context) && !hasFinalizer(context.live)) return stop();
+}

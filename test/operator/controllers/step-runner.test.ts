@@ -1,0 +1,62 @@
+import { expect, test } from "vitest";
+import { retry, waitFor } from "../../../operator/controllers/core/task.ts";
+import {
+  deferErrors,
+  Outcome,
+  reportErrors,
+  runReconcile,
+  type Step,
+  type StepContext,
+  stop,
+  when,
+} from "../../../operator/controllers/step-runner.ts";
+import { ApiError } from "../../../operator/kube/api-error.ts";
+
+type Context = StepContext & { readonly log: string[] };
+
+const mark =
+  (name: string): Step<Context> =>
+  ({ log }) =>
+    void log.push(name);
+const blocked: Step<Context> = () => waitFor("WaitingForNodes", "0 of 3");
+const broken: Step<Context> = () => Promise.reject(new Error("timeout"));
+const forbidden: Step<Context> = () => Promise.reject(new ApiError("no role", { status: 403, reason: "Forbidden" }));
+const [a, b] = [mark("a"), mark("b")];
+
+test.each<[string, Step<Context>[], string]>([
+  [
+    "later steps run after a blocker, and the first blocker is reported",
+    [blocked, a, () => retry("Updating", ""), b],
+    "a, b, status WaitingForNodes",
+  ],
+  ["a group is skipped unless its condition holds", [when(() => false, [a]), b], "b, status Ready"],
+  [
+    "a stop within a group ends the whole list, and its blocker is reported",
+    [blocked, when<Context>(() => true, [() => stop(retry("Terminating", "")), a]), b],
+    "status Terminating",
+  ],
+  ["a missing permission stops the list", [forbidden, a], "status Forbidden"],
+  ["an error outside a group leaves the status unchanged", [broken, a], "threw timeout"],
+  [
+    "reportErrors reports an error, and throws it after the status",
+    [blocked, reportErrors([broken, a]), b],
+    "b, status Failed, threw timeout",
+  ],
+  ["reportErrors does not throw a missing permission", [reportErrors([forbidden, a]), b], "b, status Forbidden"],
+  ["deferErrors keeps an error out of the status", [deferErrors([broken, a]), b], "b, status Ready, threw timeout"],
+])("%s", async (_title, steps, expected) => {
+  const log: string[] = [];
+  const writeStatus = async ({ outcome }: Context) => void log.push(`status ${outcome.blocker?.reason ?? "Ready"}`);
+  const context = { log, outcome: new Outcome() } as Context;
+  await runReconcile(context, steps, writeStatus).catch(({ message }) => log.push(`threw ${message}`));
+  expect(log.join(", ")).toBe(expected);
+});
+
+test("a reconcile is requeued after the shortest requested delay, and not at all without a request", async () => {
+  const run = (...delaysMs: (number | undefined)[]) => {
+    const steps = delaysMs.map((delayMs) => (context: Context) => context.outcome.requeue(delayMs));
+    return runReconcile({ outcome: new Outcome() } as Context, steps, async () => {});
+  };
+  expect(await run(5000, 0, undefined, 1000)).toEqual({ requeueAfterMs: 0 });
+  expect(await run(undefined)).toEqual({});
+});
