@@ -215,7 +215,7 @@ export class Archiver {
       stop.signal.addEventListener("abort", () => clock.after(this.#options.finishMs, () => giveUp.abort()));
       const ended = archiver
         .run({ stop: stop.signal, giveUp: giveUp.signal })
-        .catch(this.#failed.reject)
+        .then(() => logger.info({ table: table.name, folder }, "stopped archiving a table"), this.#failed.reject)
         .finally(() => this.#tables.delete(folder));
       this.#tables.set(folder, { archiver, stop, ended });
     }

@@ -1,5 +1,6 @@
 /** A cluster under `pika up`, and the manifests that the administrator edits. */
 
+import { execFileSync } from "node:child_process";
 import { mkdirSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { secretText } from "../support/backup/backup-manifests.ts";
@@ -51,6 +52,12 @@ export class Site {
 
   get archiveUrl(): string {
     return `file://${join(this.cluster.dataDir, "archive")}`;
+  }
+
+  /** Returns at once for a release before 0.6.0, whose archiver does not log when it stops archiving a table. */
+  async untilUnarchived(table: string): Promise<void> {
+    const version = execFileSync(this.cluster.program, ["--version"], { encoding: "utf8" });
+    if (!/^0\.[1-5]\./.test(version)) await this.cluster.untilUnarchived(table);
   }
 
   /** Adds the table if it is new. A field that is undefined is removed. */

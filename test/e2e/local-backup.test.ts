@@ -128,6 +128,7 @@ test("a restore in place keeps a table whose writes are in no archive, or whose 
   expect(full).toMatchObject({ code: 1, stderr: expect.stringMatching(/left as it is.*quota.maxBytes/) });
 
   await succeed(apply("orders", ""));
+  await cluster.untilUnarchived("notes");
   await succeed(apply("orders", restore, ...recreate, "--dry-run"));
   await Promise.all(Array.from({ length: 500 }, (_, i) => notes.set(`late:${i}`, i)));
   const refused = await apply("orders", restore, ...recreate);

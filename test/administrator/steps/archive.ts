@@ -61,6 +61,7 @@ async function editArchived(world: World, dice: Dice): Promise<void> {
   world.note(`spec.backup.tables becomes ${[...site.archived].join(", ")}`);
   site.write();
   demandSuccess(await world.run(`${APPLY} --wait`));
+  if (!site.archived.has(place.name)) await site.untilUnarchived(place.name);
 }
 
 /** The manual's runbook, one that backs up whatever is archived, and the bare command. */

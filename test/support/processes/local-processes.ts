@@ -143,6 +143,15 @@ export class LocalProcesses {
     return readFileSync(this.#state.logFile(name), "utf8");
   }
 
+  /** Waits until new writes to a table that has left the backup no longer reach the archive. That takes a few seconds. */
+  async untilUnarchived(table: string): Promise<void> {
+    const count = (message: string) =>
+      this.log("archiver")
+        .split("\n")
+        .filter((line) => line.includes(`"${message}"`) && line.includes(`"table":"${table}"`)).length;
+    await waitFor(() => count("stopped archiving a table") >= count("archiving a table"), { timeoutMs: 60_000 });
+  }
+
   /** Stops all processes; the data stay. */
   down(): Promise<CommandResult> {
     return this.pika("down", this.cluster);
