@@ -1,6 +1,6 @@
 /**
- * The caches that the controllers read: one set for each watched namespace, or one for all. Children are found by the
- * label that every one of ours has, users' Secrets by name.
+ * The caches that the controllers read: one set per watched namespace, or a single set for all namespaces.
+ * Child objects are selected by the cluster label, and users' Secrets are read by name.
  */
 
 import { type KubeObject, keyOf, namespaceOf, objectKey, type Resource } from "../kube/core/api-object.ts";
@@ -27,7 +27,7 @@ import type { LiveBackup } from "./backup/core/named-backups.ts";
 import { type Claim, type LiveCluster, type Pod, trimPod } from "./core/cluster-observation.ts";
 import type { LiveTable } from "./table/core/table-observation.ts";
 
-/** The kinds of children; a Secret's values are read in full, since all of these are ours. */
+/** The kinds of child objects. Child Secrets are cached with their values, because they all belong to the operator. */
 const CHILD_KINDS: readonly Resource[] = [
   SECRETS,
   CONFIG_MAPS,
@@ -40,9 +40,9 @@ const CHILD_KINDS: readonly Resource[] = [
   JOBS,
 ];
 
-/** For a child, pod or volume: `namespace/name` of its PikaCluster. */
+/** The index of children, pods and claims by the `namespace/name` of their PikaCluster. */
 export const BY_CLUSTER = "cluster";
-/** For a PikaCluster or PikaTable: the Secrets that it names. */
+/** The index of PikaClusters and PikaTables by the Secrets that they reference. */
 const BY_SECRET = "secret";
 
 export interface NamespaceCaches {
@@ -52,7 +52,7 @@ export interface NamespaceCaches {
   readonly pods: ObjectStore<Pod>;
   readonly claims: ObjectStore<Claim>;
   readonly secrets: SecretReader;
-  /** By the plural of their kind. */
+  /** The caches of child objects, keyed by the resource's plural name. */
   readonly children: ReadonlyMap<string, ObjectStore<KubeObject>>;
 }
 
@@ -72,7 +72,7 @@ interface NamedRef {
   readonly name?: string;
 }
 
-/** What a spec names, whatever else is wrong with it. A path goes through every entry of a list. */
+/** The keys of the objects that `object` references at `paths`, even if its spec is invalid. A path visits every entry of a list. */
 function namesIn(object: KubeObject, paths: readonly string[]): readonly string[] {
   return paths.flatMap((path) => {
     const step = (values: readonly unknown[], field: string) =>
@@ -140,7 +140,7 @@ function makeCaches(runtime: OperatorRuntime, namespace: string | undefined): Na
   };
 }
 
-/** Called with a PikaCluster's or PikaTable's key and whether a person changed it. */
+/** Enqueues a reconcile of the object with this key. `isEdit` is true if a user made the change. */
 type Wake = (key: string, isEdit: boolean) => void;
 
 export type ReconciledKind = "clusters" | "tables" | "backups";
@@ -148,7 +148,7 @@ export type ReconciledKind = "clusters" | "tables" | "backups";
 export class Caches {
   readonly #byNamespace: ReadonlyMap<string, NamespaceCaches>;
 
-  /** @param namespaces none: all. */
+  /** @param namespaces the namespaces to watch. An empty list means all. */
   constructor(runtime: OperatorRuntime, namespaces: readonly string[]) {
     const watched: (string | undefined)[] = namespaces.length === 0 ? [undefined] : [...new Set(namespaces)];
     this.#byNamespace = new Map(watched.map((name) => [name ?? "", makeCaches(runtime, name)]));
@@ -169,7 +169,7 @@ export class Caches {
     return this.of(namespaceOf(key))[kind].byKey(key) !== undefined;
   }
 
-  /** Determines which PikaBackups a change is about, and wakes the PikaCluster of one that comes or goes. */
+  /** Enqueues the PikaBackups that a change affects. When a PikaBackup is created or deleted, also enqueues its PikaCluster. */
   onBackupChange(wakeBackup: Wake, wakeCluster: Wake): void {
     for (const { backups, clusters } of this.#byNamespace.values()) {
       backups.onChange((change) => {
@@ -183,14 +183,14 @@ export class Caches {
     }
   }
 
-  /** Calls `changed` with the key of each PikaCluster of which a pod has changed. */
+  /** Calls `changed` with a PikaCluster's key whenever one of its pods changes. */
   onPodChange(changed: (cluster: string) => void): void {
     for (const { pods } of this.#byNamespace.values()) {
       pods.onChange(({ object }) => clusterKeys(object).forEach(changed));
     }
   }
 
-  /** Calls `changed` with the key of each PikaCluster of which a PikaTable was deleted. */
+  /** Calls `changed` with a PikaCluster's key whenever one of its PikaTables is deleted. */
   onTableGone(changed: (cluster: string) => void): void {
     for (const { tables } of this.#byNamespace.values()) {
       tables.onChange(({ kind, object }) => {
@@ -208,7 +208,7 @@ export class Caches {
     }
   }
 
-  /** Determines which PikaClusters and PikaTables a change is about. What a cache has at first is nobody's edit. */
+  /** Enqueues the PikaClusters and PikaTables that a change affects. Objects from a cache's initial list do not count as edits. */
   onChange(wakeCluster: Wake, wakeTable: Wake): void {
     for (const caches of this.#byNamespace.values()) {
       const { clusters, tables } = caches;
@@ -222,7 +222,7 @@ export class Caches {
       tables.onChange((change) => {
         wakeTable(change.key, tables.hasSynced && isEdit(change));
         for (const cluster of namesIn(change.object, TABLE_CLUSTER)) {
-          // If two objects name one table, the newer waits for the older.
+          // Enqueue the cluster's other PikaTables too: if two of them name the same table, the newer waits for the older.
           if (change.kind !== "updated") wakeTablesOf(cluster);
           if (isEdit(change)) wakeCluster(cluster, false);
         }

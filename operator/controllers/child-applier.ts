@@ -1,8 +1,10 @@
 /**
- * Applies planned children one after another. What the API server refuses is reported and does not stop the others; what it
- * could not answer is thrown, and the reconcile comes again. No StatefulSet is made or changed while a Secret or ConfigMap
- * is not as planned: its pods would start with what is somebody else's. And none is made whose owner is gone: Kubernetes
- * would collect it, but not the volumes that it had made for its pods by then.
+ * Applies the planned child objects in order. If the API server refuses a child, that is reported and the others are still
+ * applied. If it does not answer, the error is thrown and the reconcile is retried.
+ * No StatefulSet is created or changed while a Secret or ConfigMap differs from the plan, because its pods would start with
+ * another owner's data.
+ * No StatefulSet is created once its owner is gone. Kubernetes would garbage-collect the StatefulSet, but not the volumes that it
+ * had created by then.
  */
 
 import { messageOf } from "../../node/base/errors.ts";
@@ -20,14 +22,14 @@ import { forbiddenOf } from "./forbidden.ts";
 export interface Applied {
   /** Objects that were written: `Secret namespace/name`. */
   readonly written: readonly string[];
-  /** The first that could not be as planned. */
+  /** The error of the first child that could not be applied. */
   readonly blocker: Blocker | undefined;
 }
 
 export const CONFLICT_RETRY_MS = 10_000;
-/** That it is gone comes as an event. */
+/** The result when the PikaCluster disappears during a reconcile. A watch event for its deletion follows. */
 export const OWNER_GONE: Blocker = retry("Terminating", "the PikaCluster is being deleted or has been replaced");
-/** What pods are started with. */
+/** The kinds of objects that pods read when they start. */
 const GIVEN_TO_PODS: readonly Resource[] = [SECRETS, CONFIG_MAPS];
 
 export function ownerOf(object: KubeObject, resource = PIKA_CLUSTERS): Owner {
@@ -42,7 +44,7 @@ export async function applyInOrder(
     readonly caches: NamespaceCaches;
     readonly owner: Owner;
     readonly inherited?: Metadata;
-    /** Asks the API server. */
+    /** Asks the API server, not the cache, whether the owner still exists. */
     readonly ownerExists: () => Promise<boolean>;
     readonly signal: AbortSignal;
   },
@@ -58,7 +60,7 @@ export async function applyInOrder(
     const isNewSet = resource === STATEFUL_SETS && store.byKey(keyOf(object)) === undefined;
     if (isNewSet && !(await ownerExists())) return { written, blocker: OWNER_GONE };
     try {
-      // One that is outdated is looked at again as soon as the cache has its change.
+      // An outdated `resourceVersion` is not an error: the child is reconciled again as soon as the cache sees its change.
       const result = await writer.apply(object, { owner, resource, store, signal, resourceVersion, inherited });
       if (result.kind === "Applied") written.push(what);
       else if (result.kind === "FieldConflict") blocker ??= retry("FieldConflict", result.message, CONFLICT_RETRY_MS);
@@ -77,6 +79,6 @@ export async function applyInOrder(
 export function refusalOf(error: unknown): Blocker | undefined {
   const status = statusOf(error);
   if (status === 400 || status === 422) return fail("InvalidSpec", messageOf(error));
-  // Rights, quotas and policies.
+  // RBAC, a resource quota or an admission policy may have forbidden the request.
   return forbiddenOf(error);
 }

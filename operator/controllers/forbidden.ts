@@ -1,6 +1,6 @@
 /**
- * What the operator may not read of a namespace, in words for a condition. Where rights are missing it decides nothing
- * that depends on them: a cache that may not be listed looks as if there were nothing.
+ * Turns missing RBAC permissions into blockers for a condition.
+ * A cache that may not be listed appears empty, so the operator must make no decision that depends on it.
  */
 
 import { messageOf } from "../../node/base/errors.ts";
@@ -11,10 +11,13 @@ import { CLAIMS, PIKA_CLUSTERS, PODS, STATEFUL_SETS } from "../resources/kinds.t
 import { type NamespaceCaches, storeOf } from "./caches.ts";
 import { type Blocker, retry } from "./core/task.ts";
 
-/** Rights are given by people. */
+/** The retry interval after a 403. It is long because someone has to grant the permission. */
 const FORBIDDEN_RETRY_MS = 10_000;
 
-/** What a PikaCluster is decided from as a whole. Other children are asked for by their names. */
+/**
+ * Returns a blocker if pods, claims or StatefulSets may not be listed.
+ * A reconcile needs these lists, and reads other children by name.
+ */
 export function findForbidden(caches: NamespaceCaches): Blocker | undefined {
   const sets = storeOf(caches, STATEFUL_SETS);
   return (
@@ -24,7 +27,7 @@ export function findForbidden(caches: NamespaceCaches): Blocker | undefined {
   );
 }
 
-/** Whether PikaClusters may be seen: else one that is not here may exist. */
+/** Returns a blocker if PikaClusters may not be listed. A cluster that is missing from the cache may then still exist. */
 export function findForbiddenClusters(caches: NamespaceCaches): Blocker | undefined {
   return describeForbidden(PIKA_CLUSTERS, caches.clusters);
 }
@@ -35,7 +38,7 @@ export function describeForbidden({ plural }: Resource, store: Pick<ObjectStore,
   return retry("Forbidden", text, FORBIDDEN_RETRY_MS);
 }
 
-/** What the API server refused for want of a right; undefined for other failures. */
+/** Converts a 403 from the API server into a blocker. Undefined for any other error. */
 export function forbiddenOf(error: unknown): Blocker | undefined {
   return statusOf(error) === 403 ? retry("Forbidden", messageOf(error), FORBIDDEN_RETRY_MS) : undefined;
 }
@@ -47,7 +50,7 @@ export function forbiddenOrThrow(error: unknown): Blocker {
   return forbidden;
 }
 
-/** Whether a role is to blame, and no quota, policy or StorageClass: those refuse with the same status. */
+/** Whether a 403 comes from RBAC, rather than from a quota, an admission policy or a StorageClass. */
 export function isRightMissing(error: unknown): boolean {
   return statusOf(error) === 403 && / cannot [a-z]+ resource "/.test(messageOf(error));
 }

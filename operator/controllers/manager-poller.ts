@@ -1,9 +1,10 @@
 /**
- * One look at a cluster's managers serves the PikaCluster and all its PikaTables: status, desired state, nodes and tables
- * are asked for together, at most once a second.
- * Invariants: who asks while a look is on its way gets its answer, a failure too; what somebody sent a manager is noted, so
- * that a look which began before is not taken for an answer to it; a manager that was just elected and did not hear all
- * its nodes yet is taken for none, as what it says of them may all be wrong.
+ * Polls a cluster's managers on behalf of the PikaCluster and all its PikaTables.
+ * One poll fetches the status, desired state, nodes and tables, and is shared for a second.
+ * Invariants:
+ * - A caller that arrives while a poll is in flight shares its result or its error.
+ * - A caller never gets a poll that began before its own last write to the managers.
+ * - A newly elected manager counts as unavailable until it has heard from all nodes, because its view of them may be wrong.
  */
 
 import { crc32 } from "node:zlib";
@@ -16,7 +17,7 @@ import type { ManagerPort } from "./manager-port.ts";
 
 export type ManagerPoll = Omit<LeadingManager, "kind">;
 
-/** Which object asks, of which cluster: keys `namespace/name`, the asker's with its kind. */
+/** The caller of a poll. `cluster` is the PikaCluster's `namespace/name`, and `object` identifies the caller, including its kind. */
 export interface Caller {
   readonly cluster: string;
   readonly object: string;
@@ -29,21 +30,21 @@ interface CachedPoll {
   isInFlight: boolean;
 }
 
-/** A look is shared for so long. */
+/** How long the result of a poll is shared. */
 const SHARED_MS = 1000;
-/** How often clusters and tables at rest are compared with what their manager says: nodes come and go without an event. */
+/** The poll interval for idle clusters and tables. Polling is needed because nodes fail and return without a Kubernetes event. */
 const IDLE_INTERVAL_MS = 5000;
-/** With many clusters they are compared less often: so much of a core goes into looks, and no more. */
+/** The most idle polls per second across all clusters. With many clusters the interval grows, which bounds the CPU use. */
 const POLLS_PER_SECOND = 40;
 
-/** Managers that do not answer for less long are not reported: another one begins to lead, or a machine is busy. */
+/** A manager outage shorter than this is not reported. It is usually an election or a busy machine. */
 const BRIEF_MS = 15_000;
-/** Why a look fails that the next one may not. */
+/** The error codes of transient poll failures. */
 const TRANSIENT_CODES: ReadonlySet<string | undefined> = new Set(["ManagerUnavailable", "NoLeader", SETTLING]);
 
 const JUST_ELECTED = "a manager was just elected and has not heard from all nodes yet";
 
-/** Where nothing moves, the status lists by table what so many of the draining nodes hold. */
+/** If the managers cannot move replicas, the status lists the replicas per table for at most this many draining nodes. */
 const MAX_DESCRIBED = 4;
 
 const READS: ReadonlySet<string | symbol> = new Set([
@@ -60,9 +61,9 @@ const READS: ReadonlySet<string | symbol> = new Set([
 export class ManagerPoller {
   readonly #clock: Clock;
   readonly #cached = new Map<string, CachedPoll>();
-  /** By cluster: when the first look began of those that failed since one was answered. */
+  /** By cluster: the start time of the first failed poll since the last successful one. */
   readonly #failingSinceMs = new Map<string, number>();
-  /** By cluster and object: when it last sent a manager something. */
+  /** By cluster and object: when the object's reconcile last wrote to the managers. */
   readonly #sentMs = new Map<string, Map<string, number>>();
 
   constructor(clock: Clock) {
@@ -70,8 +71,9 @@ export class ManagerPoller {
   }
 
   /**
-   * The newest look, or one that begins now: always one that began after the asker's last word to a manager was answered.
-   * @throws what the managers could not answer.
+   * Returns the latest poll if it is fresh, or starts a new one. The poll always began after the caller's last write to the
+   * managers completed.
+   * @throws the error of a failed poll.
    */
   poll(port: ManagerPort, caller: Caller): Promise<ManagerPoll> {
     const cached = this.#cached.get(caller.cluster);
@@ -81,8 +83,8 @@ export class ManagerPoller {
   }
 
   /**
-   * How long one of many should wait until a look that began after its last word costs no more than others have; 0 where
-   * there is, or can be, one now.
+   * How long a caller should wait after its write so that it shares the next poll instead of causing an extra one.
+   * 0 if the latest poll began after that write, or if a new poll is due anyway.
    */
   behindMs(caller: Caller): number {
     const cached = this.#cached.get(caller.cluster);
@@ -91,8 +93,8 @@ export class ManagerPoller {
   }
 
   /**
-   * When objects of a cluster that are at rest look again: all at once, whenever each looked last, so that one look
-   * serves them. Clusters are spread over the time.
+   * The delay until a cluster's next idle poll. All objects of a cluster wake at the same moment, so that one poll serves them
+   * all. Different clusters are spread across the interval.
    */
   idleDelayMs(cluster: string): number {
     const everyMs = Math.max(IDLE_INTERVAL_MS, (this.#cached.size * 1000) / POLLS_PER_SECOND);
@@ -101,14 +103,14 @@ export class ManagerPoller {
     return leftMs < SHARED_MS ? leftMs + everyMs : leftMs;
   }
 
-  /** Whether a look that failed with `error` is one of a few only since the managers answered, or were first asked. */
+  /** Whether `error` is transient and the cluster's polls have been failing for less than `BRIEF_MS`. */
   isBrief(cluster: string, error: unknown): boolean {
     if (!isTransient(error)) return false;
     const sinceMs = this.#failingSinceMs.get(cluster);
     return sinceMs !== undefined && this.#clock.monotonicMs() - sinceMs < BRIEF_MS;
   }
 
-  /** The port, with each change through it noted as the asker's. */
+  /** Wraps `port` so that each write through it makes earlier polls stale for this caller. */
   trackWrites(port: ManagerPort, caller: Caller): ManagerPort {
     return new Proxy(port, {
       get: (target, name) => {
@@ -120,7 +122,7 @@ export class ManagerPoller {
     });
   }
 
-  /** Something has happened that the asker's next look must be newer than. */
+  /** Marks all polls so far as stale for this caller, so that its next poll begins after this moment. */
   invalidate({ cluster, object }: Caller): void {
     const sent = this.#sentMs.get(cluster) ?? new Map<string, number>();
     this.#sentMs.set(cluster, sent.set(object, this.#clock.monotonicMs()));
@@ -147,7 +149,7 @@ export class ManagerPoller {
       },
     );
     this.#cached.set(cluster, cached);
-    // It is newer than all that was noted until now.
+    // The new poll began after all recorded writes, so their times are no longer needed.
     this.#sentMs.delete(cluster);
     return cached;
   }
@@ -161,12 +163,12 @@ export class ManagerPoller {
   }
 }
 
-/** Whether managers that failed so once may answer in a moment. */
+/** Whether an error from the managers is transient. */
 export function isTransient(error: unknown): boolean {
   return TRANSIENT_CODES.has(codeOf(error));
 }
 
-/** The status first: what is decided on is at least as new as the epoch that it reports. */
+/** Runs one poll. The status is fetched first, so that the other replies are at least as new as its epoch. */
 async function ask(port: ManagerPort): Promise<ManagerPoll> {
   const status = await port.status();
   if (status.isSettling) throw new OperatingError(SETTLING, status.notes[0] ?? JUST_ELECTED);
@@ -177,7 +179,7 @@ async function ask(port: ManagerPort): Promise<ManagerPoll> {
     port.tables(),
     isArchived ? port.backups() : undefined,
   ]);
-  // Another one may have been elected since the status.
+  // Another manager may have been elected since the status was fetched.
   if ([...nodes, ...tables].some(({ isSettling }) => isSettling)) throw new OperatingError(SETTLING, JUST_ELECTED);
   return {
     status,

@@ -1,4 +1,4 @@
-/** What the controllers ask of a cluster's managers, as a port. */
+/** The interface through which the controllers call a cluster's managers. */
 
 import type { TlsMaterial } from "../../node/base/tls/credentials.ts";
 import type { ManagerClient } from "../manager/api/client.ts";
@@ -22,7 +22,7 @@ export type ManagerPort = Pick<
   | "close"
 >;
 
-/** Where a cluster's managers are, and what proves the operator to them. */
+/** The addresses of a cluster's managers, and the operator's credentials for them. */
 export interface ManagerTarget {
   /** Base URLs. */
   readonly managers: readonly string[];

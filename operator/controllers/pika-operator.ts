@@ -1,6 +1,6 @@
 /**
- * The operator, put together: runtime, caches, controllers. What it asks of managers goes through a port, so that tests
- * run it in their process with managers of their own.
+ * Assembles the operator from its runtime, caches and controllers.
+ * Calls to managers go through `ManagerPort`, so that tests can run the operator in-process with their own managers.
  */
 
 import type { Service } from "../../node/base/lifecycle.ts";
@@ -21,14 +21,14 @@ import { TableReconciler } from "./table/reconciler.ts";
 import { OrphanVolumes } from "./volumes/orphan-volumes.ts";
 
 export interface PikaOperatorOptions {
-  /** None: all. */
+  /** An empty list means all namespaces. */
   readonly watchNamespaces: readonly string[];
   readonly image: string;
   readonly etcdImage: string;
   readonly clusterDomain: string;
-  /** Whether pods leave their user and groups to the platform. */
+  /** Whether pod specs omit user and group ids, so that the platform assigns them. */
   readonly omitsUserIds?: boolean;
-  /** False: it never asks for Kubernetes nodes, so a role without that permission causes no refused requests. */
+  /** If false, the operator never reads Kubernetes Nodes, so a role without that permission causes no refused requests. */
   readonly readsNodes?: boolean;
   /** The start of each alert's `runbook_url`. */
   readonly runbookBaseUrl?: string;
@@ -42,13 +42,13 @@ export interface PikaOperatorOptions {
 }
 
 export interface PikaOperatorDeps extends OperatorRuntimeDeps {
-  /** What `spec.nodes.config` may have. */
+  /** The node's options, against which `spec.nodes.config` is validated. */
   readonly nodeOptions: OptionTable;
-  /** Absent: over HTTP. */
+  /** Creates the client for a cluster's managers. The default is the HTTP client. */
   readonly connectManager?: ConnectManager;
 }
 
-/** Clusters at once: each waits for the API server and its managers most of the time. */
+/** Concurrent reconciles per controller. A reconcile spends most of its time waiting for the API server and the managers. */
 const CONCURRENCY = 8;
 
 export class PikaOperator implements Service {
@@ -97,14 +97,15 @@ export class PikaOperator implements Service {
     const enqueue = (controller: Controller) => (key: string, isEdit: boolean) =>
       controller.add(key, isEdit ? "edit" : "change");
     caches.onBackupChange(enqueue(backups), enqueue(clusters));
-    // Whether a pod may be renewed is judged by a look that is newer than what was seen of the pods.
+    // The decision to restart a pod needs a poll of the managers that is newer than the last observed pod change.
     const invalidate = (key: string): void => {
       if (caches.has("clusters", key)) poller.invalidate(clusterCaller(key));
     };
     caches.onPodChange(invalidate);
-    // An earlier answer may still list a table that was deleted with its PikaTable, which would look orphaned.
+    // An earlier poll may still list a table that was deleted with its PikaTable. The table would be reported as orphaned.
     caches.onTableGone(invalidate);
-    // Who does not lead, and led once, reconciles nothing: what it measured would raise an alert one day.
+    // Clean up here, because an operator that has lost the leadership no longer reconciles.
+    // Its stale metrics would eventually raise an alert.
     caches.onClusterGone((cluster) => {
       metrics.forget(keyOf(cluster));
       poller.forget(keyOf(cluster));

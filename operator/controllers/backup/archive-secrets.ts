@@ -9,9 +9,9 @@ import { type Blocker, waitFor } from "../core/task.ts";
 import { findPemFault } from "../tls/core/pem-fault.ts";
 
 interface SecretsCall {
-  /** The PikaCluster or PikaTable whose pod gets them. */
+  /** The PikaCluster or PikaTable whose pod uses the Secrets. */
   readonly owner: KubeObject;
-  /** Where the location is in a spec, for messages. */
+  /** The path of the archive's location in the spec, such as `spec.backup`. Used in messages. */
   readonly field: string;
   readonly secrets: Pick<SecretReader, "read">;
   readonly signal: AbortSignal;
@@ -25,7 +25,7 @@ interface Needed {
   readonly findFault: (text: string) => string | undefined;
 }
 
-/** A hash of the values that the pod gets, or what is wrong with them. Throws as the client does. */
+/** Returns a hash of the Secret values that the pod uses, or a blocker if one is missing or invalid. Throws API errors. */
 export async function hashArchiveSecrets(
   { credentialsSecretRef, caSecretRef }: ArchiveLocation,
   { owner, field, secrets, signal }: SecretsCall,
@@ -64,7 +64,7 @@ export async function hashArchiveSecrets(
   return sha256(values.join("\n")).slice(0, 32);
 }
 
-/** The store would only answer that the signature is wrong. */
+/** Rejects a credential with a line break or a null byte, which the object store would only report as a wrong signature. */
 function findCredentialFault(text: string): string | undefined {
   return /[\n\r\0]/.test(text)
     ? "has a line break or a null byte: write it with `printf %s` or --from-literal"

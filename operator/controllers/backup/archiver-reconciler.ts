@@ -1,7 +1,7 @@
 /**
- * Keeps a cluster's archiver running, and declares its PikaBackups to the managers. Whatever stands in the way is
- * returned for the backup's own conditions: it never stops the rest of a reconcile, and never affects `Ready`.
- * An archiver that runs is left as it is while its Secrets are missing or invalid.
+ * Keeps a cluster's archiver running, and declares the cluster's PikaBackups to the managers.
+ * Blockers are returned for the backup conditions. They never stop the rest of a reconcile, and never affect `Ready`.
+ * A running archiver is left unchanged while its Secrets are missing or invalid.
  */
 
 import { messageOf, OperatingError } from "../../../node/base/errors.ts";
@@ -41,7 +41,7 @@ const NO_DEFINITION: Blocker = {
   message: "the CustomResourceDefinition pikabackups.pika.io is not installed: apply the output of `pika crds`",
 };
 
-/** Undefined for a cluster without `spec.backup`. */
+/** Applies the archiver and returns its state. Without `spec.backup`, deletes the archiver and returns undefined. */
 export async function ensureArchiver(
   observation: ClusterObservation,
   call: ArchiverCall,
@@ -97,7 +97,7 @@ async function run({ live }: ClusterObservation, backup: BackupSpec, call: Archi
   return blocker;
 }
 
-/** Looks only at the caches, so a cluster that never had an archiver costs no request. */
+/** Deletes the archiver's objects. They are read only from the caches, so a cluster that never had an archiver costs no request. */
 async function remove(
   { live }: ClusterObservation,
   { runtime, caches, blueprint, signal }: ArchiverCall,
@@ -108,13 +108,13 @@ async function remove(
     const child = store?.get(blueprint.namespace, nameOf(blueprint.name, "archiver"));
     if (!store || !child || controllerUidOf(child) !== live.metadata.uid || child.metadata.deletionTimestamp) continue;
     await runtime.children.remove(child, { owner: ownerOf(live), resource, store, signal }).catch((error) => {
-      // It has changed meanwhile, which comes as an event.
+      // A 409 means that the object has changed. Its watch event triggers another reconcile.
       if (statusOf(error) !== 409) throw error;
     });
   }
 }
 
-/** Why PikaBackups do not work, if they do not. */
+/** Sends the managers the list of backups that retention must keep. Returns the blocker if PikaBackups do not work. */
 async function declareBackups({ live, manager }: ClusterObservation, call: ArchiverCall): Promise<Blocker | undefined> {
   const { backups } = call.caches;
   const forbidden = describeForbidden(PIKA_BACKUPS, backups);

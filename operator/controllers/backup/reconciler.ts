@@ -1,5 +1,5 @@
 /**
- * Writes the status of a PikaBackup from what the managers say. The cluster's reconciler declares the backups to them.
+ * Writes the status of a PikaBackup from the managers' report. The PikaCluster's reconciler declares the backups to the managers.
  * A PikaBackup has no finalizer: deleting it only lets retention delete the backup.
  */
 
@@ -49,7 +49,10 @@ export class BackupReconciler implements Reconciler {
     return { requeueAfterMs: cluster && !isStalled ? POLL_MS : idleDelayMs };
   }
 
-  /** Undefined also while no manager answers, which the cluster's status reports. */
+  /**
+   * Fetches the managers' record of the backup. Undefined if there is none, or if no manager answers (the cluster's status
+   * reports that).
+   */
   async #ask(live: LiveBackup, cluster: LiveCluster, signal: AbortSignal): Promise<NamedBackup | undefined> {
     const { observer, poller } = this.#deps;
     const spec = specInForce(cluster);

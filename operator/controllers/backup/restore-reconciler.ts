@@ -33,7 +33,7 @@ import { hashArchiveSecrets } from "./archive-secrets.ts";
 import { type Job, type JobFacts, judgeRestore, RESTORING } from "./core/judge-restore.ts";
 import { findOtherRestore, isJobSpent, isRestoreDue, planJob } from "./core/plan-restore.ts";
 
-/** The plan, which stays unfinished while the table is closed for a restore. */
+/** Runs or deletes the restore Job. Returns `plan`, with a blocker added while the table is closed for a restore. */
 export async function ensureRestore(
   observation: TableObservation,
   plan: TablePlan,
@@ -48,10 +48,10 @@ export async function ensureRestore(
   } catch (error) {
     const refusal = statusOf(error) === 409 ? retry(RESTORING, "the Job has just changed") : refusalOf(error);
     if (!refusal) throw error;
-    // A Job that is left over does not make the table less ready.
+    // A failure to delete a leftover Job does not affect the table's readiness.
     if (isDue) wait = { ...refusal, message: `spec.restore: ${refusal.message}` };
   }
-  // Followers fall behind now and then while the restore writes.
+  // Report the restore rather than `ReplicasBehind`, because followers occasionally lag while a restore writes.
   const isMinor = plan.blocker === undefined || plan.blocker.reason === "ReplicasBehind";
   return wait && isMinor ? { ...plan, blocker: wait } : plan;
 }
@@ -67,7 +67,7 @@ class RestoreReconciler {
     this.#namespace = observation.live.metadata.namespace ?? "";
   }
 
-  /** What the restore waits for. */
+  /** Ensures the Job once every slot has a leader, and returns what the restore is waiting for. */
   async run({ known, isApplied }: TablePlan): Promise<Blocker> {
     const { spec, manager, nowMs } = this.#observation;
     if (manager.kind === "Unavailable" && manager.reason === SUSPENDED) {
@@ -133,7 +133,7 @@ class RestoreReconciler {
       : undefined;
   }
 
-  /** A Job without a certificate would be refused by the nodes again and again. */
+  /** Checks the Job's client certificate in advance. Nodes that require one would refuse every attempt of a Job that lacks it. */
   async #checkClientCertificate(
     { clientCertificateSecretRef: ref }: RestoreSpec,
     isRequired: boolean,
@@ -160,7 +160,7 @@ class RestoreReconciler {
     return secret && restoreTokenOf(secret, tableNameOf(live));
   }
 
-  /** Undefined for plain TCP. Where TLS is optional, it is used only if the certificate is sure to verify. */
+  /** The Job's TLS settings, or undefined for plain TCP. Optional TLS is used only if the nodes' certificate is sure to verify. */
   async #readTls(): Promise<TargetTls | undefined> {
     const { spec, cluster } = this.#observation;
     const { mode = "Disabled", host } = cluster?.status?.tls?.clients ?? {};
@@ -171,7 +171,7 @@ class RestoreReconciler {
     const certificate = chain ? new X509Certificate(chain) : undefined;
     const isSelfSigned = certificate !== undefined && certificate.issuer === certificate.subject;
     const caKey = ca ? "ca.crt" : isSelfSigned ? "tls.crt" : undefined;
-    // A certificate for a name outside Kubernetes covers no name of the Service.
+    // A certificate for an external name may cover no name of the Service. In that case, verify its first DNS name.
     const serverName = host ?? /DNS:([-\w.*]+)/.exec(certificate?.subjectAltName ?? "")?.[1]?.replace("*", "restore");
     return mode === "Required" || (caKey && serverName) ? { caKey, serverName } : undefined;
   }

@@ -1,8 +1,8 @@
 /**
- * Keeps the objects of `spec.monitoring`, and deletes them when their field is switched off. Whatever stands in the way is
- * returned for the condition `MonitoringApplied`: it never stops the rest of a reconcile.
- * The Prometheus operator's objects are read by name and never watched. So a cluster without these fields causes no
- * request, and needs neither the CRDs nor a permission.
+ * Applies the objects of `spec.monitoring`, and deletes them when their field is switched off.
+ * Blockers are returned for the condition `MonitoringApplied`, and never stop the rest of a reconcile.
+ * The Prometheus operator's objects are read by name and never watched.
+ * So a cluster without these fields causes no request, and needs neither the CRDs nor a permission.
  */
 
 import type { Clock } from "../../../node/base/clock.ts";
@@ -32,10 +32,10 @@ export interface MonitoringDeps {
 
 type Cluster = Pick<ClusterObservation, "live" | "spec" | "hasStandbys">;
 
-/** A cluster is reconciled every few seconds. Unless its spec changes, these objects are compared only this often. */
+/** How often the monitoring objects are checked while the spec is unchanged. The cluster itself is reconciled every few seconds. */
 export const MONITORING_POLL_MS = 30_000;
 const FAULT_RETRY_MS = 10_000;
-/** An admission webhook checks PrometheusRules, and may hang. The cluster's status waits meanwhile. */
+/** The request timeout. The admission webhook for PrometheusRules may hang, which would delay the cluster's status. */
 const TIMEOUT_MS = 5000;
 
 interface Checked {
@@ -46,7 +46,7 @@ interface Checked {
 }
 
 interface Outcome {
-  /** Whether an object of ours may exist afterwards. */
+  /** Whether the monitoring object may exist, owned by this cluster, after the attempt to apply or delete it. */
   readonly mayExist: boolean;
   readonly fault?: Why;
 }
@@ -59,7 +59,7 @@ export class MonitoringReconciler {
     this.#deps = deps;
   }
 
-  /** What the API server refuses or fails to answer is returned, and not thrown. */
+  /** Applies or deletes the monitoring objects if a check is due. API errors are returned as faults, not thrown. */
   async ensure(cluster: Cluster, signal: AbortSignal): Promise<MonitoringFacts | undefined> {
     const { live } = cluster;
     // No child exists before the cluster has its identity.
@@ -68,7 +68,7 @@ export class MonitoringReconciler {
     const { uid, generation } = live.metadata;
     const last = this.#checked?.uid === uid ? this.#checked : undefined;
     if (last && last.generation === generation && clock.monotonicMs() < last.dueMs) return last.facts;
-    // The status with the last check's names may not have been written yet.
+    // Include the object names from the last check, which may not have reached the status yet.
     const facts = await this.#check(cluster, { ...live.status.monitoring, ...last?.facts.names }, signal);
     const dueMs = clock.monotonicMs() + (facts.faults.length > 0 ? FAULT_RETRY_MS : MONITORING_POLL_MS);
     this.#checked = { uid, generation, dueMs, facts };

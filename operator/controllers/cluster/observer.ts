@@ -1,4 +1,4 @@
-/** Gathers what a reconcile of a PikaCluster is decided from. Reads only. */
+/** Gathers the observed state on which a reconcile of a PikaCluster decides. Writes nothing. */
 
 import { secretIdOf, splitSecrets } from "../../../node/base/auth/cluster-secret.ts";
 import type { Clock } from "../../../node/base/clock.ts";
@@ -44,7 +44,7 @@ export interface ClusterObserverDeps {
   readonly clusterDomain: string;
 }
 
-/** The parts that need no manager. */
+/** The part of an observation that is available without a manager. */
 type ObservedObjects = Omit<ClusterObservation, "manager">;
 
 export class ClusterObserver {
@@ -68,7 +68,7 @@ export class ClusterObserver {
     return { ...seen, machineZones, ...(spec.service.announce && this.#observeExternal(seen, tables)) };
   }
 
-  /** What only `spec.service.announce` needs. */
+  /** Observes the state that only `spec.service.announce` needs. */
   #observeExternal(seen: ClusterObservation, tables: ManagerPoll["tables"] | undefined): Partial<ClusterObservation> {
     const { live, clientTls } = seen;
     const store = this.#deps.caches.of(live.metadata.namespace ?? "").children.get(SERVICES.plural);
@@ -82,14 +82,14 @@ export class ClusterObserver {
     };
   }
 
-  /** Undefined while the PikaTables cannot be listed. */
+  /** The table names that the cluster's PikaTables declare. Undefined while the PikaTables cannot be listed. */
   #declaredTables(live: LiveCluster): ReadonlySet<string> | undefined {
     const { tables } = this.#deps.caches.of(live.metadata.namespace ?? "");
     if (!tables.hasSynced || tables.forbidden !== undefined) return undefined;
     return new Set(tables.byIndex(BY_CLUSTER, keyOf(live)).map(tableNameOf));
   }
 
-  /** The cluster's managers; undefined until what proves the operator to them is there. */
+  /** Returns a client for the cluster's managers. Undefined until the cluster secret and the operator's certificate exist. */
   connect(live: LiveCluster, spec: ClusterSpec, clusterSecret: string | undefined): ManagerPort | undefined {
     if (clusterSecret === undefined) return undefined;
     const { namespace = "", name = "" } = live.metadata;
@@ -101,7 +101,7 @@ export class ClusterObserver {
     return this.#deps.connections.of(keyOf(live), { managers: managerUrls(place), secret, tls });
   }
 
-  /** The same for who did not observe the cluster: what proves the operator is read first. */
+  /** Like `connect`, but reads the operator's credentials first. For callers that have not observed the cluster. */
   async reach(live: LiveCluster, spec: ClusterSpec, signal: AbortSignal): Promise<ManagerPort | undefined> {
     const { name = "" } = live.metadata;
     const names = [secretNames.cluster(name), secretNames.certificate(name, "operator"), secretNames.authority(name)];
@@ -109,7 +109,10 @@ export class ClusterObserver {
     return this.connect(live, spec, secret?.data?.[CLUSTER_SECRET_KEY]);
   }
 
-  /** What managers are shown and known by; undefined where it is not there or not right. */
+  /**
+   * The operator's client certificate, and the CA bundle that verifies the managers.
+   * Undefined if the Secret is missing or invalid.
+   */
   #ownCertificate(live: LiveCluster): TlsMaterial | undefined {
     const { namespace = "", name = "" } = live.metadata;
     const store = this.#deps.caches.of(namespace).children.get(SECRETS.plural);
@@ -139,7 +142,7 @@ export class ClusterObserver {
     const ownSecret = async (secret: string) => (isNew ? undefined : this.#ownSecret(live, secret, signal));
     const [cluster, admin, certificates] = await Promise.all([
       ownSecret(secretNames.cluster(name)),
-      // Where the user gives a password there is none of ours, and that would be asked of the API server each time.
+      // With a user-supplied password there is no generated Secret, and each read of it would miss the cache and cost a request.
       spec.auth?.adminSecretRef ? undefined : ownSecret(secretNames.admin(name)),
       this.#observeCertificates(live, spec, async (secret) => {
         return isNew ? undefined : ((await this.#find(live, { resource: SECRETS, name: secret }, signal)) as Secret);
@@ -170,8 +173,9 @@ export class ClusterObserver {
   }
 
   /**
-   * Also those that lost the label by which the cache has them: what they are decides what may be written to them. Before a
-   * manager led there may be none yet.
+   * The cluster's StatefulSets. An expected set that the cache lacks is read from the API server: it may only have lost its
+   * label, and its current state decides what may be written to it. That read is skipped until a manager has led, since the sets
+   * may not exist yet.
    */
   async #observeSets(live: LiveCluster, spec: ClusterSpec, signal: AbortSignal): Promise<readonly StatefulSet[]> {
     const { namespace = "", name = "", uid } = live.metadata;
@@ -188,7 +192,7 @@ export class ClusterObserver {
     const found = await Promise.all(
       (isSettled ? missing : []).map((each) => this.#child(live, { resource: STATEFUL_SETS, name: each }, signal)),
     );
-    // What the API server gives of that kind is a StatefulSet.
+    // The cast is safe, because all these objects were read as StatefulSets.
     return [...cached, ...found.filter((set) => set !== undefined)] as readonly StatefulSet[];
   }
 
@@ -213,7 +217,10 @@ export class ClusterObserver {
     return { certificates, certificateSecrets: secrets };
   }
 
-  /** Nothing is asked for a cluster without TLS: an operator with rights to named Secrets would be refused. */
+  /**
+   * Reads the Secrets for client TLS. None is read for a cluster without TLS, because an operator limited to named Secrets would
+   * be refused.
+   */
   async #observeClientTls(
     live: LiveCluster,
     { tls }: ClusterSpec,
@@ -232,12 +239,15 @@ export class ClusterObserver {
     return { given: given && read(given), kept: secret && { secret, certificate: read(secret) }, authorities };
   }
 
-  /** A value that is there must never be replaced by a new one: where the cache has none, the API server is asked. */
+  /**
+   * Reads a Secret that the cluster owns. A cache miss goes to the API server, so that an existing value is never generated
+   * again.
+   */
   async #ownSecret(live: LiveCluster, name: string, signal: AbortSignal): Promise<Secret | undefined> {
     return (await this.#child(live, { resource: SECRETS, name }, signal)) as Secret | undefined;
   }
 
-  /** Undefined too where it is somebody else's, or of an earlier cluster of the name: nothing is taken from that. */
+  /** Reads a child of the cluster. Undefined if it is missing or has another owner, such as an earlier cluster of the same name. */
   async #child(
     live: LiveCluster,
     child: { readonly resource: Resource; readonly name: string },
@@ -247,7 +257,7 @@ export class ClusterObserver {
     return found && controllerUidOf(found) === live.metadata.uid ? found : undefined;
   }
 
-  /** What has the name, whoever's it is. */
+  /** Reads an object by name, regardless of its owner. */
   async #find(
     { metadata: { namespace = "" } }: LiveCluster,
     { resource, name }: { readonly resource: Resource; readonly name: string },
@@ -261,7 +271,7 @@ export class ClusterObserver {
   async #askManager(
     objects: ObservedObjects,
   ): Promise<{ readonly manager: ManagerView; readonly tables?: ManagerPoll["tables"] }> {
-    // One that runs and is not ready says what is in its way.
+    // A manager that is running but not ready is polled too, because it reports what blocks it.
     if (!podsOf(objects, "manager").some((pod) => isReady(pod) || isRunning(pod))) return { manager: NONE_READY };
     const port = this.connect(objects.live, objects.spec, objects.clusterSecret);
     if (!port)
@@ -281,7 +291,7 @@ export class ClusterObserver {
   }
 }
 
-/** A PikaCluster as one that asks its managers. */
+/** Identifies a PikaCluster as the caller of a poll of its managers. */
 export function clusterCaller(key: string): Caller {
   return { cluster: key, object: "PikaCluster" };
 }

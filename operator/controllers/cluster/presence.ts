@@ -1,10 +1,10 @@
-/** What a PikaCluster is at this moment, by the API server: a cache may be behind, and must not be believed before some writes. */
+/** Reads a PikaCluster directly from the API server, before writes that must not rely on a possibly stale cache. */
 
 import type { KubeObject } from "../../kube/core/api-object.ts";
 import { PIKA_CLUSTERS } from "../../resources/kinds.ts";
 import type { OperatorRuntime } from "../../runtime/operator-runtime.ts";
 
-/** Undefined where it is gone, being deleted, or another one of its name. Throws as the client does. */
+/** Undefined if the PikaCluster is gone, is being deleted, or has been replaced by one of the same name. Throws API errors. */
 export async function readUncached(
   { metadata }: KubeObject,
   runtime: Pick<OperatorRuntime, "client">,

@@ -1,6 +1,6 @@
 /**
- * What a reconcile of a PikaCluster is decided from: everything from the caches and one answer of the leading manager.
- * Immutable; objects are those of the caches.
+ * The observed state on which a reconcile of a PikaCluster decides: cached objects and one reply of the leading manager.
+ * It must not be modified, because its objects are shared with the caches.
  */
 
 import type {
@@ -24,12 +24,12 @@ import type { ClientTlsObservation, Issuance } from "../tls/core/client-certific
 import type { Blocker } from "./task.ts";
 
 export type ClusterSpec = PikaCluster["spec"];
-/** Conditions without their times: the writer has them. */
+/** The status of a PikaCluster. Its conditions need no transition times, because the status writer adds them. */
 export type ClusterStatus = Omit<z.infer<typeof clusterStatus>, "conditions"> & {
   readonly conditions?: readonly Condition[];
 };
 
-/** As the API server has it: without defaults, and perhaps with fields that this release does not know. */
+/** A PikaCluster as the API server stores it: without defaults, and perhaps with fields that this release does not know. */
 export interface LiveCluster extends KubeObject {
   readonly spec: unknown;
   readonly status?: ClusterStatus;
@@ -44,7 +44,6 @@ export type Claim = Typed<V1PersistentVolumeClaim>;
 export interface Pod extends KubeObject {
   readonly spec?: {
     readonly nodeName?: string | undefined;
-    /** With their names and resources. */
     readonly containers?: readonly Pick<Wire<V1PodSpec>["containers"][number], "name" | "resources">[];
   };
   readonly status?: { readonly [F in (typeof POD_STATUS)[number]]?: Wire<V1PodStatus>[F] };
@@ -78,12 +77,15 @@ function pick<T extends object, K extends keyof T>(whole: T, keys: readonly K[])
   return Object.fromEntries(keys.filter((key) => key in whole).map((key) => [key, whole[key]])) as Pick<T, K>;
 }
 
-/** The code of a manager that leads, and was elected too short a time ago to know how nodes and slots are. */
+/** The error code of a leading manager that was elected too recently to know the state of the nodes and slots. */
 export const SETTLING = "ManagerSettling";
 
-/** What the leading manager says. */
+/** The leading manager's report, or the reason why there is none. */
 export type ManagerView =
-  /** `code`: why, where a manager said so itself; `isBrief`: for some seconds only, it may pass. */
+  /**
+   * No report is available. `code` is the error code, if a manager returned one.
+   * `isBrief` means that the outage is only seconds old.
+   */
   | { readonly kind: "Unavailable"; readonly message: string; readonly code?: string; readonly isBrief?: boolean }
   | LeadingManager;
 
@@ -93,13 +95,13 @@ export interface LeadingManager {
   readonly cluster: ClusterReply;
   readonly nodes: readonly NodeReply[];
   readonly tables: readonly TableReply[];
-  /** Only of a cluster that is archived. */
+  /** The named backups. Present only if the cluster is archived. */
   readonly backups?: NamedBackupsReply;
 }
 
 /**
- * Slots without a leader, and with too few replicas in sync, of which there is something to lose: those whose replicas are
- * all gone for good are left out, or they would keep everything from being renewed or drained for ever.
+ * Counts the slots without a leader, and the slots with too few replicas in sync.
+ * Slots that have permanently lost all replicas are excluded, because they would block restarts and drains forever.
  */
 export function weakSlots({ total, withLeader, underReplicated, lost }: StatusReply["slots"]): {
   readonly leaderless: number;
@@ -108,12 +110,12 @@ export function weakSlots({ total, withLeader, underReplicated, lost }: StatusRe
   return { leaderless: total - withLeader - lost, behind: underReplicated - lost };
 }
 
-/** When a replica last caught up with its leader anywhere in the cluster, ms since 1970; 0 where nobody knows. */
+/** When a replica last caught up with its leader anywhere in the cluster, in ms since 1970; 0 if unknown. */
 export function lastSyncMs(manager: { readonly kind: "Unavailable" } | Pick<LeadingManager, "kind" | "nodes">): number {
   return manager.kind === "Leads" ? Math.max(0, ...manager.nodes.map((node) => node.lastSyncMs ?? 0)) : 0;
 }
 
-/** A Secret that the user names: its values in base64, or that there is none. */
+/** The base64 values of a Secret that the user names. Undefined if the Secret does not exist. */
 export type UserSecret = Readonly<Record<string, string>> | undefined;
 
 /** Fields of the spec whose edit is not applied, as paths such as `nodes.config`, and why. */
@@ -125,9 +127,9 @@ export interface RefusedPart {
 export interface ClusterObservation {
   readonly live: LiveCluster;
   readonly spec: ClusterSpec;
-  /** In `spec` and `live.spec`, these parts have their last accepted values. */
+  /** The parts of the spec whose edits were refused. In `spec` and `live.spec`, they have their last accepted values. */
   readonly refused?: readonly RefusedPart[];
-  /** Children that the cluster controls. */
+  /** The StatefulSets that the cluster controls. */
   readonly sets: readonly StatefulSet[];
   /** Pods and volumes with the cluster's label, without the pods of the archiver, restores and replicators. */
   readonly pods: readonly Pod[];
@@ -137,13 +139,13 @@ export interface ClusterObservation {
   /** Values of our own Secrets, base64; undefined where there is none yet. */
   readonly clusterSecret: string | undefined;
   readonly adminSecret: string | undefined;
-  /** What a person has put beside the latter for a rotation. */
+  /** The previous administrator's password, which a user adds to the admin Secret during a rotation. */
   readonly previousAdminSecret?: string | undefined;
-  /** The versions of those Secrets, as they were read; undefined where there is none. */
+  /** The resourceVersions of the cluster Secret and the admin Secret. Undefined for a Secret that does not exist. */
   readonly secretVersions: { readonly cluster?: string | undefined; readonly admin?: string | undefined };
   /** The ids of the secrets in `clusterSecret`, the one in use first (node/base/auth/cluster-secret.ts). */
   readonly secretIds: readonly string[];
-  /** What the Secrets of the inner certificates hold, and those Secrets by name. */
+  /** The parsed internal certificates. `certificateSecrets` has their Secrets by name. */
   readonly certificates: CertificateObservation;
   readonly certificateSecrets: ReadonlyMap<string, Secret>;
   /** The Secrets that the spec names, by name. */
@@ -157,7 +159,7 @@ export interface ClusterObservation {
   readonly orphanedTables?: readonly TableReply[] | undefined;
   /** Whether the restore of a PikaTable has not completed. */
   readonly hasRestores?: boolean;
-  /** Whether one of its PikaTables is a standby that has not been promoted. */
+  /** Whether one of the cluster's PikaTables is a standby that has not been promoted. */
   readonly hasStandbys?: boolean;
   /** Whether the nodes' disruption budget allows an eviction now. */
   readonly isNodeBudgetOpen?: boolean;
@@ -171,7 +173,7 @@ export interface ClusterObservation {
   readonly openTables?: readonly string[] | undefined;
   /** The external hosts that the nodes' certificate is not valid for. */
   readonly uncertifiedHosts?: readonly string[] | undefined;
-  /** Why Kubernetes makes no pod of a StatefulSet that lacks one, by its name. */
+  /** Why Kubernetes refuses to create a StatefulSet's missing pod, by the name of the StatefulSet. */
   readonly refusals?: ReadonlyMap<string, string>;
   /** Milliseconds since 1970. */
   readonly nowMs: number;

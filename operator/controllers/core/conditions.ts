@@ -9,13 +9,13 @@ import type { ConditionType } from "./reasons/condition-types.ts";
 import type { AnyReason, ReportedName } from "./reasons/reported-reason.ts";
 import { type Blocker, hasDeadline, isFinal, WAITING_FOR_LEVEL } from "./task.ts";
 
-/** The reason of Ready where a cluster runs no pods since its spec says so, of its tables too. */
+/** The `Ready` reason of a cluster that `spec.suspend` has stopped, and of its tables. */
 export const SUSPENDED = "Suspended";
 
 /** The reason of Available, and of a table's Ready, while slots of a consistent table have no majority. */
 export const MAJORITY_LOST = "MajorityLost";
 
-/** During the first start a missing part is no failure, so these reasons are replaced. */
+/** Milder reasons to report during the first start, when it is normal that components are still missing. */
 const FIRST_REASONS = new Map([
   ["EtcdUnavailable", "WaitingForEtcd"],
   ["ManagerUnavailable", "WaitingForManagers"],
@@ -34,17 +34,17 @@ export interface ProgressInput {
   /** The conditions that were written last. */
   readonly before: readonly Condition[] | undefined;
   readonly generation: number;
-  /** What is in the way; undefined: nothing. */
+  /** The current blocker. Undefined if the resource is ready. */
   readonly blocker: Blocker | undefined;
   readonly nowMs: number;
   readonly deadlineMs: number;
-  /** When something last got further, ms since 1970; 0 where that is unknown. */
+  /** When progress was last made, in ms since 1970; 0 if unknown. */
   readonly progressedMs: number;
-  /** What a person reads where all is done. */
+  /** The reason and message of `Ready` when there is no blocker. */
   readonly done: Why;
-  /** Reasons that are failures from the first moment on. */
+  /** Reasons that count as failures even during the first start. */
   readonly failures?: readonly string[];
-  /** Nothing of it has run yet. */
+  /** Whether no part of the resource has run yet. */
   readonly isUnstarted?: boolean;
 }
 
@@ -71,7 +71,10 @@ export function isBriefOutage(
   return manager.code === SETTLING || (ready.status === "True" && blocker?.reason === "ManagerUnavailable");
 }
 
-/** The three, each about `generation`, and behind them the other aspects. */
+/**
+ * Builds `Ready` and, if there is a blocker, `Reconciling` or `Stalled`, all for `generation`.
+ * The conditions in `aspects` follow them.
+ */
 export function progressConditions(input: ProgressInput, aspects: readonly Condition[] = []): Condition[] {
   const { blocker, generation, done } = input;
   const about = (condition: Condition): Condition => ({ ...condition, observedGeneration: generation });
@@ -93,14 +96,17 @@ export function isServing(conditions: readonly Condition[] | undefined): boolean
 
 const SPEC_REFUSALS = ["InvalidSpec", "NotSupported", "UnsupportedVersion"];
 
-/** It was never ready and stalled only for a refused spec, or runs again after its spec had said that it should not. */
+/**
+ * Whether the resource is in its first start, or is resuming from a suspension.
+ * The first start lasts until the resource becomes ready, or stalls for a reason other than a refused spec.
+ */
 function isBeginning({ before, isUnstarted }: Pick<ProgressInput, "before" | "isUnstarted">): boolean {
   const ready = before?.find(({ type }) => type === "Ready");
   if (isUnstarted && ready && SPEC_REFUSALS.includes(ready.reason)) return true;
   return ready === undefined || ready.status === "Unknown" || ready.reason === SUSPENDED;
 }
 
-/** Whether nothing stands in the way: a Secret that is missing, say, is a reason for all that is not there. */
+/** Whether the reason is a normal stage of starting up, rather than a real blocker such as a missing Secret. */
 function isProgressing({ reason }: Blocker, { failures = [] }: ProgressInput): boolean {
   const isBegun = ["Applying", "Creating", "WaitingForNodes", WAITING_FOR_LEVEL].includes(reason);
   return isBegun || (FIRST_REASONS.has(reason) && !failures.includes(reason));
@@ -114,15 +120,18 @@ function isOverdue(input: ProgressInput): boolean {
   const { before, blocker, generation, nowMs, deadlineMs, progressedMs } = input;
   if (!hasDeadline(blocker?.reason)) return false;
   const stalled = before?.find(({ type }) => type === "Stalled");
-  // What was impossible is possible since another object changed: waiting begins now. The same reason again is a manager's,
-  // which is asked again and again.
+  // A change to another object has resolved a permanent failure, so the deadline starts now.
+  // If the reason is unchanged, it is a manager's refusal of a request that is being retried, and the resource stays stalled.
   if (stalled && isFinal(stalled.reason) && stalled.reason !== blocker?.reason) return false;
   if (stalled) return stalled.observedGeneration === generation && progressedMs < timeOf(stalled);
   const sinceMs = waitingSinceMs(input);
   return sinceMs !== undefined && nowMs - sinceMs > deadlineMs;
 }
 
-/** Undefined where it did not wait. An edit begins it anew: its `lastTransitionTime` is then about to be (status-change.ts). */
+/**
+ * When the current wait began or last made progress. Undefined if the resource was not waiting.
+ * An edit restarts the wait now, because status-change.ts is about to reset `lastTransitionTime`.
+ */
 function waitingSinceMs({ before, generation, nowMs, progressedMs }: ProgressInput): number | undefined {
   const reconciling = before?.find(({ type }) => type === "Reconciling");
   if (!reconciling || !hasDeadline(reconciling.reason)) return undefined;
@@ -133,7 +142,10 @@ function timeOf({ lastTransitionTime }: Condition): number {
   return lastTransitionTime === undefined ? 0 : Date.parse(lastTransitionTime);
 }
 
-/** When the deadline is over, for a look then; undefined where nothing is awaited, or for ever. */
+/**
+ * The delay for a requeue just after the progress deadline. Undefined if the resource is not waiting, or waits without a
+ * deadline.
+ */
 export function deadlineLeftMs(input: ProgressInput): number | undefined {
   const sinceMs = waitingSinceMs(input);
   if (sinceMs === undefined || input.blocker === undefined || input.blocker.kind === "Fail") return undefined;

@@ -1,4 +1,4 @@
-/** What the operator was started with, as far as clusters depend on it. */
+/** The operator's startup settings that affect clusters. */
 
 import type { OptionTable } from "../../../node/base/options.ts";
 
@@ -8,10 +8,10 @@ export interface OperatorSettings {
   readonly image: string;
   readonly etcdImage: string;
   readonly clusterDomain: string;
-  /** Whether pods leave their user and groups to the platform. */
+  /** Whether pod specs omit user and group ids, so that the platform assigns them. */
   readonly omitsUserIds?: boolean | undefined;
   /** The start of each alert's `runbook_url`. */
   readonly runbookBaseUrl?: string | undefined;
-  /** The options that `spec.nodes.config` may have, and those that are the operator's own. */
+  /** The node's options: those that `spec.nodes.config` may set, and those reserved for the operator. */
   readonly nodeOptions: OptionTable;
 }

@@ -8,7 +8,7 @@ import { type Blocker, fail } from "./task.ts";
 
 type Issue = z.ZodError["issues"][number];
 
-/** The API server itself refuses the fields and the choices that its CRD does not have. */
+/** Whether the issue is an unknown field or enum value. That implies a newer CRD, since the API server enforces the CRD's schema. */
 function isUnknown({ code }: Issue): boolean {
   return code === "unrecognized_keys" || code === "invalid_value";
 }

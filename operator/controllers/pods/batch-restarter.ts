@@ -1,7 +1,8 @@
 /**
- * Restarts the rest of a batch, after its first pod was evicted (docs/operator.md, "Batches").
- * That eviction has used up the budget, so no drain holds another node, and none gets one while the first pod is down.
- * The other pods get a label that takes them out of the budget, and are evicted too: webhooks and other budgets still apply.
+ * Restarts the rest of a batch after its first pod was evicted (docs/operator.md, "Batches").
+ * That eviction has used up the disruption budget. So no `kubectl drain` has evicted another node, and none can while the first
+ * pod is down.
+ * The other pods get a label that takes them out of the budget, and are evicted too. Webhooks and other budgets still apply.
  * Invariant: stopping after any step is safe. The next reconcile removes the labels, and the manager releases its reservation.
  */
 
@@ -37,7 +38,7 @@ export async function restartBatch(first: Pod, plan: BatchPlan, call: RestartCal
   recordRestart(call, "Normal", `restarting ${listSome(names)} together with ${podName(first)}: ${figures}${rest}`);
 }
 
-/** The managers' choice, or why there is none. */
+/** Asks the managers to choose and reserve the nodes of the batch. Returns their reply, or an error message. */
 async function reserve(
   first: Pod,
   { candidates, maxUnavailable }: BatchPlan,
@@ -53,8 +54,10 @@ async function reserve(
 }
 
 /**
- * Kubernetes stops expecting a StatefulSet's pods while none of them is under the budget, as when a whole zone restarts.
- * So the budget is closed now, and not only by the next reconcile. A reconcile opens it again (node-budget.ts).
+ * Sets the nodes' disruption budget to 0 now, without waiting for the next reconcile.
+ * A later reconcile reopens it (node-budget.ts).
+ * If all pods of a StatefulSet leave the budget, as when a whole zone restarts, Kubernetes no longer counts them as missing and
+ * could allow another eviction.
  */
 async function closeBudget({ runtime, cluster, signal }: RestartCall): Promise<void> {
   const { namespace = "", name = "" } = cluster.metadata;
@@ -75,7 +78,7 @@ export async function setRestartingLabel(
   }
 }
 
-/** From the API server, because the cache may be behind. */
+/** Lists the node pods from the API server, because the cache may be stale. */
 async function listNodePods({ runtime, cluster, signal }: RestartCall): Promise<readonly Pod[]> {
   const { namespace = "", name = "" } = cluster.metadata;
   const labelSelector = Object.entries(selectorOf(name, "node"))
@@ -84,7 +87,7 @@ async function listNodePods({ runtime, cluster, signal }: RestartCall): Promise<
   return (await runtime.client.listPage(PODS, { namespace, parameters: { labelSelector }, signal })).items;
 }
 
-/** Whether the pod was evicted. One that is refused goes in a later step. */
+/** Returns whether the pod was evicted. If the eviction is refused, the pod restarts later in the update. */
 async function evict(pod: Pod, call: RestartCall): Promise<boolean> {
   try {
     return await call.runtime.client.evict(PODS, pod, { signal: call.signal });

@@ -24,7 +24,7 @@ const TIMEOUT_MS = 3000;
 interface Reading {
   /** "" if the Node has no label or may not be read; undefined if the Node is gone or the call failed. */
   readonly zone: string | undefined;
-  /** Empty if it has none or may not be read; undefined if the Node is gone or the call failed. */
+  /** Empty if the Node has no external IP or may not be read; undefined if the Node is gone or the call failed. */
   readonly externalIps?: readonly string[] | undefined;
   readonly untilMs: number;
 }

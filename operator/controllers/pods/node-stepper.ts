@@ -1,7 +1,8 @@
 /**
- * Asks the manager to drain nodes, to let them stay, or to retire them, as planned. Each is compare-and-set on the epoch
- * that the plan was made at, or on what the step before made of it. Moves change the epoch many times a second, so a step
- * is repeated at a later one while the node and the spec are as they were. Any other change is looked at again.
+ * Sends the planned drain, undrain and retire requests to the manager.
+ * Each request is a compare-and-set on the epoch: the plan's epoch at first, then the epoch that the previous request returned.
+ * Moves change the epoch many times a second, so a request is retried at a later epoch if the node and the spec are unchanged.
+ * After any other change, the next reconcile plans again.
  */
 
 import { codeOf, messageOf, OperatingError } from "../../../node/base/errors.ts";
@@ -17,17 +18,17 @@ export interface StepCall {
   readonly runtime: Pick<OperatorRuntime, "isLeading" | "events">;
   readonly port: ManagerPort;
   readonly cluster: KubeObject;
-  /** The epoch of the cluster that was planned on. */
+  /** The topology epoch on which the plan is based. */
   readonly epoch: number;
 }
 
 const MAX_TRIES = 5;
 
-/** What a manager refused, if anything. */
+/** Sends the steps in order. Stops at the first that fails, and returns its error. */
 export async function stepNodes(steps: readonly NodeStep[], call: StepCall): Promise<Blocker | undefined> {
   let { epoch } = call;
   for (const step of steps) {
-    // Only who leads says who goes: a deposed operator has an older spec.
+    // Only the leading operator may remove nodes, because a deposed operator may have an outdated spec.
     if (!call.runtime.isLeading) return undefined;
     try {
       const reply = await askWhileDue(step, call, epoch);
@@ -55,7 +56,7 @@ async function askWhileDue(step: NodeStep, call: StepCall, plannedEpoch: number)
   }
 }
 
-/** The epoch is read first, so the node is judged at that epoch or the step is refused. */
+/** The current epoch, if the step is still valid. The epoch is read before the node, so a change in between makes the retry fail. */
 async function findEpochIfDue({ node }: NodeStep, { port, cluster, runtime }: StepCall): Promise<number | undefined> {
   const { epoch, generation } = await port.cluster();
   const now = await port.node(node.id);
@@ -64,7 +65,7 @@ async function findEpochIfDue({ node }: NodeStep, { port, cluster, runtime }: St
   return isDue && runtime.isLeading ? epoch : undefined;
 }
 
-/** By its id: whoever has the name next is another one. */
+/** Sends one step. The node is addressed by id, because a later node may reuse its name. */
 function ask({ kind, node }: NodeStep, port: ManagerPort, expectedEpoch: number): Promise<NodeStepReply> {
   if (kind === "retire") return port.retire(node.id, { expectedEpoch, isForced: false });
   return port.drain(node.id, { expectedEpoch, isDraining: kind === "drain", owner: DRAIN_OWNER });

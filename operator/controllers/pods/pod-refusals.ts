@@ -1,7 +1,7 @@
 /**
- * Why Kubernetes takes no pod of a StatefulSet, in its own words: a quota, a LimitRange, Pod Security, an admission webhook.
- * The pod is created as a dry run, which passes all of them and makes nothing. That needs the right to create pods; without
- * it nobody knows, and nothing is held back for that.
+ * Finds out why Kubernetes refuses a StatefulSet's pod: a quota, a LimitRange, Pod Security or an admission webhook.
+ * The pod is created as a dry run, which goes through all these checks. That needs the permission to create pods.
+ * Without it the cause stays unknown, and nothing is blocked.
  */
 
 import { messageOf } from "../../../node/base/errors.ts";
@@ -19,8 +19,9 @@ interface Call {
 }
 
 /**
- * Why a pod would be refused that is made from a set's newest template; undefined where it would be taken, or nobody may ask.
- * @param leaving the pod that goes first, if one does: quotas still count it.
+ * Why Kubernetes would refuse a pod from the set's newest template.
+ * Undefined if it would accept the pod, or the dry run is not allowed.
+ * @param leaving the pod that is being replaced, if any. Quotas still count it.
  */
 export async function findRefusal(
   { set, name, leaving }: { readonly set: StatefulSet; readonly name: string; readonly leaving?: KubeObject },
@@ -32,10 +33,10 @@ export async function findRefusal(
   } catch (error) {
     const status = statusOf(error);
     const message = messageOf(error);
-    // A server that is busy or broken says nothing about the pod. A webhook that is away keeps it from being made.
+    // An overloaded or failing API server says nothing about the pod. An unreachable webhook, however, does block its creation.
     const isServerError = status === undefined || status === 429 || (status >= 500 && !message.includes("webhook"));
     if (isServerError) throw error;
-    // There is one of that name still: that is looked at last, so everything else was passed.
+    // A 409 means that the old pod still has the name. The name is checked last, so the pod has passed all admission checks.
     if (status === 409 || isRightMissing(error) || /not support dry.?run/i.test(message)) return undefined;
     if (leaving && /exceeded quota/.test(message)) {
       const { namespace = "", name: old = "" } = leaving.metadata;
@@ -51,22 +52,22 @@ export async function findRefusal(
 }
 
 /**
- * Without the request, which is none that a person made, and without the port that a connection happened to have: other words
- * each time would be another status each time, and each status is a reason to look again.
+ * Cleans up a refusal message. It removes the dry-run request, which no user made, and ephemeral port numbers.
+ * A message that differed each time would change the status each time, and each change triggers another reconcile.
  */
 function normalizeRefusal(message: string): string {
   const refusal = message.replace(/^create pods [^:]*: (\d{3} ?\w*: )?/, "");
   return refusal.replace(/:\d+->/g, "->");
 }
 
-/** A pod that is missing for less is on its way. */
+/** A pod that has been missing for less than this is assumed to be in the process of creation. */
 const MISSING_MS = 10_000;
 
 export class MissingPods {
   /** Since when each StatefulSet has lacked a pod, in ms since 1970, by its name. */
   #sinceMs = new Map<string, number>();
 
-  /** Why StatefulSets lack pods for a while, by their names. */
+  /** Returns Kubernetes' refusal for each StatefulSet that has lacked a pod for `MISSING_MS`, by the StatefulSet's name. */
   async explain(
     { sets, pods, nowMs }: Pick<ClusterObservation, "sets" | "pods" | "nowMs">,
     call: Call,
@@ -80,7 +81,7 @@ export class MissingPods {
       const sinceMs = this.#sinceMs.get(name) ?? nowMs;
       now.set(name, sinceMs);
       if (nowMs - sinceMs < MISSING_MS) continue;
-      // Only the words are lacking where the API server does not answer.
+      // Ignore a failed dry run, because it only costs the explanation.
       const refusal = await findRefusal({ set, name: missing }, call).catch(() => undefined);
       if (refusal !== undefined) refusals.set(name, refusal);
     }
@@ -89,7 +90,7 @@ export class MissingPods {
   }
 }
 
-/** The first pod that a set should have and has not; none while one of its is ending. */
+/** The name of the StatefulSet's first missing pod. Undefined while one of its pods is terminating. */
 function findMissing(set: StatefulSet, pods: ClusterObservation["pods"]): string | undefined {
   const own = pods.filter(({ metadata }) => metadata.ownerReferences?.some(({ uid }) => uid === set.metadata.uid));
   if (own.some(({ metadata }) => metadata.deletionTimestamp !== undefined)) return undefined;

@@ -1,7 +1,9 @@
 /**
  * Evicts the next pod of a rolling update. It uses the Eviction API, so that the operator and `kubectl drain` share one budget.
- * The managers and the budget are asked before the pod's StatefulSet is opened, and again just before the eviction.
- * If the restart would interrupt slots, the spec decides. With `update.maxUnavailable`, more nodes follow (batch-restarter.ts).
+ * The managers and the budget are checked before the pod's StatefulSet switches to the new revision, and again just before the
+ * eviction.
+ * If the restart would interrupt slots, `update.allowInterruption` decides.
+ * With `update.maxUnavailable`, more nodes follow (batch-restarter.ts).
  */
 
 import { codeOf, messageOf } from "../../../node/base/errors.ts";
@@ -23,8 +25,8 @@ import type { RestartCall } from "./restart-call.ts";
 const REFUSED_RETRY_MS = 10_000;
 
 /**
- * Why the pod may not restart now: the managers, a budget, or Kubernetes would refuse its replacement. Changes nothing.
- * A check that fails holds only this pod.
+ * Why the pod may not restart now: the managers or a disruption budget forbid it, or Kubernetes would refuse its replacement.
+ * Changes nothing. An error during the check is returned, so that it blocks only this pod.
  */
 export async function findRestartBlocker(step: PodRestart, call: RestartCall): Promise<Blocker | undefined> {
   try {
@@ -50,7 +52,7 @@ async function foreseeRefusal(
   );
 }
 
-/** Why it was not evicted, if it was not. */
+/** Evicts the pod, and then the rest of its batch. Returns the blocker, if one prevents the eviction. */
 export async function restartPod(step: PodRestart, call: RestartCall): Promise<Blocker | undefined> {
   const { runtime, signal } = call;
   const name = step.pod.metadata.name ?? "";
@@ -70,7 +72,7 @@ export async function restartPod(step: PodRestart, call: RestartCall): Promise<B
   return undefined;
 }
 
-/** Whether the managers and the spec let a node go, and how many slots that interrupts. */
+/** Whether the managers and the spec allow a node to restart, and how many slots the restart would interrupt. */
 async function judgeRestart(
   { pod, role, isBroken }: PodRestart,
   { port, spec }: RestartCall,
@@ -93,8 +95,9 @@ async function judgeRestart(
 const BUDGET_REFUSAL = /violate the pod's disruption budget/;
 
 /**
- * Every refusal is a reason to wait. The cluster's own budget closes after each restart, so its refusal is a normal step of
- * an update. Kubernetes answers 500 for a pod with two budgets, so a budget that answers 429 is the cluster's, if it has one.
+ * Evicts the pod, and turns any refusal into a retry.
+ * A refusal by the cluster's own budget is normal during an update, because that budget closes after each restart.
+ * If the role has a budget, a budget's 429 must come from that one, because Kubernetes answers 500 for a pod with two budgets.
  */
 async function evict(
   { pod, hasBudget }: PodRestart,
@@ -120,7 +123,7 @@ async function evict(
 /** The answer for a node that has not registered, and so has no replicas. */
 const UNKNOWN: RestartSafetyReply = { isSafe: true, blockers: [], blockerCount: 0 };
 
-/** Undefined where no manager knows at this moment. */
+/** Asks the managers whether the node is safe to restart. Undefined while they are temporarily unavailable. */
 async function askSafety(port: ManagerPort, node: string): Promise<RestartSafetyReply | undefined> {
   try {
     return await port.restartSafety(node);
@@ -132,9 +135,9 @@ async function askSafety(port: ManagerPort, node: string): Promise<RestartSafety
 }
 
 /**
- * A pod that is gone already, and its successor of the same name not seen yet, must not be evicted: the API server
- * refuses that by the UID, but only after it has booked the name as leaving in the budget, where the successor then counts
- * as gone for two minutes and nothing else may go.
+ * Asks the API server whether this very pod still exists, since the cache may not have seen its replacement yet.
+ * Evicting a replaced pod fails on the UID, but only after the API server has recorded the name as disrupted in the budget.
+ * The replacement then counts as down for two minutes, which blocks all other evictions.
  */
 async function podExists(
   { metadata }: PodRestart["pod"],

@@ -1,4 +1,4 @@
-/** What restarting a cluster's pods needs. */
+/** The context that the functions which restart a cluster's pods share. */
 
 import type { KubeObject } from "../../kube/core/api-object.ts";
 import type { OperatorRuntime } from "../../runtime/operator-runtime.ts";

@@ -1,7 +1,9 @@
 /**
- * Runs the Deployment of a PikaTable's `spec.replicaOf` until the table is promoted, except while its cluster is suspended.
- * A replicator that runs is left as it is while its Secrets or its claim are missing. If none runs then and a filled
- * table is to be promoted, one is started without them, because they may have been lost with the source.
+ * Runs the replicator Deployment of a PikaTable's `spec.replicaOf` until the table is promoted, except while its cluster is
+ * suspended.
+ * A running replicator is left unchanged while its Secrets or its claim are missing.
+ * If a filled table is to be promoted and no replicator runs, one is started even without the Secrets and the claim, because they
+ * may have been lost with the source.
  */
 
 import { messageOf, OperatingError } from "../../../node/base/errors.ts";
@@ -30,10 +32,13 @@ import { isStandbyDue, ownStandbyOf } from "./core/plan-standby.ts";
 import { awaitStandby } from "./core/standby-status.ts";
 
 const FIELD = "spec.replicaOf";
-/** Without the credentials that the spec names, the AWS SDK would wait for those of the machine. */
+/** Keeps the AWS SDK from waiting for EC2 instance credentials when a replicator is started without the spec's credentials. */
 const NO_MACHINE_CREDENTIALS = { name: "AWS_EC2_METADATA_DISABLED", value: "true" };
 
-/** The plan with the replicator's fault. It stays unfinished until the standby is filled, and during a promotion. */
+/**
+ * Runs or deletes the replicator. Returns `plan` with the replicator's fault, and with a blocker during the first fill or a
+ * promotion.
+ */
 export async function ensureReplicator(
   observation: TableObservation,
   plan: TablePlan,
@@ -41,12 +46,12 @@ export async function ensureReplicator(
 ): Promise<TablePlan> {
   const replicatorFault = await new ReplicatorReconciler(observation, deps).ensure(plan.known).catch(describeFailure);
   const wait = awaitStandby(observation, { ...plan, replicatorFault });
-  // Followers fall behind now and then while slots are copied.
+  // Report the standby's progress rather than `ReplicasBehind`, because followers occasionally lag while slots are copied.
   const isMinor = plan.blocker === undefined || plan.blocker.reason === "ReplicasBehind";
   return { ...plan, replicatorFault, ...(wait && isMinor && { blocker: wait }) };
 }
 
-/** A failure must not stop the reconcile, which may have a promotion to pass on. */
+/** Turns an API error into a fault. It must not stop the reconcile, which may still have to send a promotion to the managers. */
 function describeFailure(error: unknown): Why | undefined {
   if (!(error instanceof OperatingError)) throw error;
   // The Deployment has just changed, and the next poll tries again.
@@ -66,7 +71,7 @@ class ReplicatorReconciler {
     this.#namespace = observation.live.metadata.namespace ?? "";
   }
 
-  /** Why the replicator cannot be created, updated or started. */
+  /** Applies or deletes the Deployment. Returns a fault if the replicator cannot be created, updated or started. */
   async ensure(known: TableReply | undefined): Promise<Why | undefined> {
     const observation = this.#observation;
     const { spec, cluster, manager, nowMs } = observation;
@@ -78,7 +83,8 @@ class ReplicatorReconciler {
       if (deployment && !deployment.metadata.deletionTimestamp) await runtime.children.remove(deployment, this.#call());
       return undefined;
     }
-    // A new replicator could otherwise write into a standby that belongs to another PikaTable.
+    // Create no replicator until the managers report this PikaTable's standby.
+    // It could otherwise write into another PikaTable's standby.
     if (!deployment && !ownStandbyOf(observation, known)) return undefined;
     const fault = await this.#run(spec.replicaOf, known);
     return fault ?? diagnoseDeployment({ deployment: this.#deployment(), pods: this.#pods() }, nowMs);
@@ -93,7 +99,8 @@ class ReplicatorReconciler {
       ({ metadata, status }) => !metadata.deletionTimestamp && status?.containerStatuses?.[0]?.state?.running,
     );
     const call = { owner: live, field: FIELD, secrets: caches.secrets, signal };
-    // Claims of users are not cached. A pod that runs has its claim, unless it was started without it for a promotion.
+    // Users' claims are not cached, so skip the request while a pod runs.
+    // A running pod has its claim, except perhaps during a promotion.
     const claimFault = isRunning && !replicaOf.promote ? undefined : await this.#findClaimFault(replicaOf);
     const hash = claimFault ?? (await hashArchiveSecrets(replicaOf, call));
     if (typeof hash === "string") return await this.#apply(replicaOf, { location: replicaOf, credentialsHash: hash });

@@ -1,4 +1,4 @@
-/** Metrics of the operator about single clusters: what Kubernetes' own metrics do not show. */
+/** The operator's per-cluster metrics, for state that Kubernetes' own metrics do not show. */
 
 import type { Metrics } from "../../../node/base/metrics.ts";
 

@@ -1,6 +1,6 @@
 /**
- * Reports by an event that a node is back, and how long the slots that it led paused. The managers' word, reported once: an
- * operator that has just started reports only what has just happened.
+ * Emits an event when the managers report that a node is back, saying how long the slots that it led were paused.
+ * Each pause is reported once, so a newly started operator reports only recent pauses.
  */
 
 import type { NodeReply } from "../../../node/meta/api/manager-api.ts";
@@ -8,7 +8,7 @@ import type { KubeObject } from "../../kube/core/api-object.ts";
 import type { EventRecorder } from "../../kube/event-recorder.ts";
 import { PIKA_CLUSTERS } from "../../resources/kinds.ts";
 
-/** Older ones were reported by the operator before. */
+/** A newly started operator assumes that its predecessor has reported the pauses older than this. */
 const RECENT_MS = 60_000;
 
 export class PauseReporter {

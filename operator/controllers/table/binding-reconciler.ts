@@ -1,7 +1,8 @@
 /**
- * Keeps the Secrets that a PikaTable and its users name as `connectionSecret`, and removes those that it names no more. The
- * PikaTable owns them, so they go with it. It adopts one that an earlier PikaTable of the same table has orphaned.
- * A Secret that is somebody else's is never touched, and at rest nothing is written.
+ * Maintains the Secrets that a PikaTable and its users name as `connectionSecret`, and deletes those that are no longer named.
+ * The PikaTable owns these Secrets, so they are deleted with it. It adopts a Secret that an earlier PikaTable of the same table
+ * has orphaned.
+ * A Secret with another owner is never touched, and an unchanged Secret is not written.
  */
 
 import { inheritedMetadata } from "../../api/v1alpha1/cluster/inherited-metadata.ts";
@@ -21,7 +22,7 @@ import type { TablePlan } from "./core/plan-table.ts";
 import type { TableObservation } from "./core/table-observation.ts";
 import { type TableChildDeps, tableChildCall } from "./table-children.ts";
 
-/** The plan, with the names of the Secrets that there are afterwards and with the first thing that stands in their way. */
+/** Applies the connection Secrets. Returns `plan` with the names of the Secrets that now exist, and with the first blocker. */
 export async function ensureBindings(
   observation: TableObservation,
   plan: TablePlan,
@@ -30,7 +31,7 @@ export async function ensureBindings(
   const reconciler = new BindingReconciler(observation, deps);
   const bindings = listBindings(observation, plan);
   const blocker = deps.runtime.isLeading ? await reconciler.ensure(bindings) : undefined;
-  // One that could not be removed stays in the status, which is how it is found again.
+  // A Secret that could not be deleted stays in the status, so that a later reconcile finds it again.
   const before = observation.live.status?.binding?.name;
   const wanted = bindings.find(({ user }) => user === undefined)?.name;
   const left = bindings.some(({ name }) => name === before) ? undefined : before;
@@ -57,7 +58,10 @@ class BindingReconciler {
     this.#call = tableChildCall(live, SECRETS, deps);
   }
 
-  /** What is wrong with one Secret does not stop the others. */
+  /**
+   * Deletes unwanted Secrets and writes the wanted ones. An error with one Secret does not stop the others, and the first error
+   * is returned.
+   */
   async ensure(bindings: readonly Binding[]): Promise<Blocker | undefined> {
     const blockers: (Blocker | undefined)[] = [];
     for (const name of this.#listExisting().difference(new Set(bindings.map((binding) => binding.name)))) {
@@ -70,7 +74,10 @@ class BindingReconciler {
     return blockers.find((blocker) => blocker !== undefined);
   }
 
-  /** The status names the last ones; the cache also has one whose maker died before it wrote the status. */
+  /**
+   * The names of the existing connection Secrets. The cache adds any that the status lacks because the operator died before
+   * writing it.
+   */
   #listExisting(): Set<string> {
     const { store, owner } = this.#call;
     const cached = store.byIndex(BY_CLUSTER, objectKey(this.#namespace, this.#observation.spec.clusterRef.name));
@@ -94,7 +101,7 @@ class BindingReconciler {
     const before = isSpreading ? await this.#read(name) : undefined;
     const facts = { ca: certificate && (textsOf(certificate)["ca.crt"] ?? ""), before: before && textsOf(before) };
     const { object } = planBinding(this.#observation, binding, facts);
-    // A field that is wrong elsewhere in the cluster's spec must not take the labels away.
+    // Parse only this field, so that an error elsewhere in the cluster's spec does not remove the inherited labels.
     const spec = this.#observation.cluster?.spec as { readonly inheritedMetadata?: unknown } | undefined;
     const inherited = inheritedOf({ inheritedMetadata: inheritedMetadata.safeParse(spec?.inheritedMetadata).data });
     const result = await this.#runtime.children.apply(object, { ...this.#call, inherited });
@@ -109,7 +116,7 @@ class BindingReconciler {
     return undefined;
   }
 
-  /** An orphan has the labels that the cache selects, so this costs no request otherwise. */
+  /** Adopts an orphaned connection Secret. An orphan keeps its labels and is in the cache, so checking for one costs no request. */
   async #adopt(binding: Binding): Promise<void> {
     const { store, owner } = this.#call;
     const secret = store.get(this.#namespace, binding.name) as Secret | undefined;
@@ -121,7 +128,10 @@ class BindingReconciler {
     store.put(await this.#runtime.client.merge<Secret>(SECRETS, { ...this.#call, scope, body }));
   }
 
-  /** A Secret is created and not applied at first, and a later apply does not take away the keys that it was created with. */
+  /**
+   * Removes `keys` with a merge patch. The Secret was first written by a create, and server-side apply does not remove keys set
+   * that way.
+   */
   async #dropKeys({ metadata, data }: Secret, keys: readonly string[]): Promise<void> {
     if (keys.every((key) => data?.[key] === undefined)) return;
     const { name = "", uid, resourceVersion } = metadata;

@@ -1,4 +1,4 @@
-/** Reads the Secrets with the passwords of a table and of its users. One that may not be read does not hide the others. */
+/** Reads the Secrets with the passwords of a table and its users. If access to one Secret is forbidden, the others are still read. */
 
 import type { Secret } from "../../kube/secret-reader.ts";
 import type { UserSecret } from "../core/cluster-observation.ts";

@@ -1,8 +1,8 @@
 /**
- * Issues what is due of a cluster's inner certificates, and gives the Secrets as they shall be. Each is written to the
- * version alone that the plan was made on; what is as it should be is among them, so that a hand edit heals.
- * The authority's Secret is reserved before anything is in it, and filled by who knows its version: two operators at once
- * make one authority.
+ * Issues a cluster's internal certificates as planned, and returns the desired Secrets.
+ * Each write is conditional on the resourceVersion that the plan saw.
+ * Secrets that need no change are returned too, so that manual edits are reverted.
+ * The CA's Secret is first created empty and then filled by a conditional write, so two concurrent operators create only one CA.
  */
 
 import { type Issued, issueAuthority, issueCertificate } from "../../../node/base/tls/certificate-issuer.ts";
@@ -35,7 +35,7 @@ import {
 export interface CertificateCall {
   readonly place: ClusterPlace;
   readonly observation: CertificateObservation;
-  /** What the observation was read from, by name. */
+  /** The Secrets from which `observation` was parsed, by name. */
   readonly secrets: ReadonlyMap<string, Secret>;
   readonly nowMs: number;
   readonly writer: ChildWriter;
@@ -45,7 +45,7 @@ export interface CertificateCall {
   readonly signal: AbortSignal;
 }
 
-/** The Secrets of authority and roles to apply now. */
+/** Returns the Secrets to apply now: the CA's and those of the roles. */
 export async function makeCertificates(plan: CertificatePlan, call: CertificateCall): Promise<PlannedChild[]> {
   const authority = await makeAuthority(plan.authority, call);
   const children: PlannedChild[] = authority ? [authority] : [];
@@ -113,7 +113,7 @@ function newAuthority({ place, nowMs }: CertificateCall): Promise<Issued> {
   return issueAuthority(place.name, { notBeforeMs, notAfterMs: notBeforeMs + AUTHORITY_LIFE_MS });
 }
 
-/** The certificate of this fingerprint, out of the bundles of the roles. */
+/** Finds the PEM of the CA with this fingerprint in the roles' CA bundles. */
 function findPem(fingerprint: string, { observation, secrets, place }: CertificateCall): string {
   for (const facts of observation.roles) {
     const index =
@@ -149,7 +149,7 @@ async function issueRole(step: RoleStep, call: CertificateCall): Promise<Planned
   return version === undefined ? child : { ...child, resourceVersion: version };
 }
 
-/** The authorities one after another, in the order that plans compare. */
+/** The PEM bundle of all CAs, in the fixed order that the planner expects. */
 function bundleText(facts: AuthorityFacts, texts: SecretTexts): string {
   if (facts.kind !== "Known") return "";
   const { current, next, previous } = facts;

@@ -1,6 +1,6 @@
 /**
- * Reads the Secrets of the inner certificates: PEM, keys that belong, who signed what. Each version of a Secret is read
- * once. Nothing that is wrong in them throws: it is what the facts say.
+ * Parses the Secrets of the internal certificates: it checks the PEM, matches keys to certificates, and finds each issuer.
+ * Each version of a Secret is parsed once. Invalid contents never throw, and are reported in the result instead.
  */
 
 import { createPrivateKey, X509Certificate } from "node:crypto";
@@ -17,7 +17,7 @@ import {
   type RoleFacts,
 } from "./core/certificate-facts.ts";
 
-/** What a Secret of ours holds, as text. */
+/** A Secret's values, decoded from base64 to text. */
 export function textsOf({ data }: Secret): SecretTexts {
   const entries = Object.entries(data ?? {}).map(([key, value]) => [
     key,
@@ -50,13 +50,13 @@ function fingerprintOf({ fingerprint256 }: X509Certificate): string {
 }
 
 interface ReadSecret {
-  /** What it was read beside: the issuer of a certificate may be in the authority's Secret alone. */
+  /** The CA's Secret that was used for parsing. It matters because a certificate's issuer may appear only there. */
   readonly beside: Secret | undefined;
   readonly facts: AuthorityFacts | RoleFacts;
 }
 
 export class CertificateReader {
-  /** Objects of caches are never changed: another version is another object. */
+  /** The parse results. A Secret object is a safe key, because the caches create a new object for each version. */
   readonly #known = new WeakMap<Secret, ReadSecret>();
 
   /** @param owner the PikaCluster that must control the Secret. */
@@ -70,7 +70,10 @@ export class CertificateReader {
     return facts;
   }
 
-  /** @param beside the authority's Secret. */
+  /**
+   * Parses the Secret with a role's certificate.
+   * @param beside the CA's Secret.
+   */
   role(
     role: CertificateRole,
     secret: Secret | undefined,
@@ -117,7 +120,7 @@ function readAuthorities(
   return { current, next, previous, previousUntilMs: Number.isNaN(until) ? undefined : until };
 }
 
-/** An authority and, where it is there, the key that must belong to it. */
+/** Parses the CA certificate `<name>.crt`, and checks that `<name>.key`, if present, matches it. */
 function readOne(texts: SecretTexts, name: string): (CertificateFacts & { readonly hasKey: boolean }) | undefined {
   const text = texts[`${name}.crt`];
   const key = texts[`${name}.key`];

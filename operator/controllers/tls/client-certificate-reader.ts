@@ -1,4 +1,7 @@
-/** Says what a Secret with a certificate for clients, or with the CAs of their certificates, holds. Each version of a Secret is parsed once. */
+/**
+ * Parses the Secrets of client TLS: the certificate that nodes present, and the CAs that verify clients.
+ * Each version of a Secret is parsed once.
+ */
 
 import { isIP } from "node:net";
 import { messageOf } from "../../../node/base/errors.ts";
@@ -10,7 +13,7 @@ import { textsOf } from "./certificate-reader.ts";
 import type { ClientAuthorities, ClientCertificate } from "./core/client-certificate-facts.ts";
 
 export class ClientCertificateReader {
-  /** Two clusters may name one Secret, so what depends on the cluster is not kept. */
+  /** The parse results. They contain nothing cluster-specific, because two clusters may name the same Secret. */
   readonly #parsed = new WeakMap<Secret, ReturnType<typeof parse>>();
   readonly #authorities = new WeakMap<Secret, Map<string, ClientAuthorities>>();
 
@@ -27,17 +30,17 @@ export class ClientCertificateReader {
     const parsed = this.#parsed.getOrInsertComputed(secret, () => parse(secret));
     if (typeof parsed === "string") return { kind: "Bad", fault: parsed };
     const { leaf, validity, texts } = parsed;
-    // Clients go by the alternative names alone.
+    // Clients check only the subject alternative names.
     const host = clientHosts(place).find((name) => leaf.checkHost(name, { subject: "never" }) !== undefined);
     return { kind: "Good", validity, host, texts };
   }
 
-  /** The hosts that a good certificate is not valid for. */
+  /** The `hosts` that the Secret's certificate does not cover. Empty if the certificate is unusable. */
   findUncovered(secret: Secret, hosts: readonly string[]): string[] {
     const parsed = this.#parsed.get(secret) ?? parse(secret);
     if (typeof parsed === "string") return [];
     const { leaf } = parsed;
-    // checkIP throws for what is no address.
+    // checkIP throws if its argument is not an IP address.
     const check = (host: string) => (isIP(host) ? leaf.checkIP(host) : leaf.checkHost(host, { subject: "never" }));
     return hosts.filter((host) => check(host) === undefined);
   }
@@ -53,7 +56,7 @@ function parseAuthorities(secret: Secret, { name, key }: SecretKeyRef): ClientAu
   }
 }
 
-/** A text says what is wrong. */
+/** Parses a TLS Secret. Returns an error message if the Secret is unusable. */
 function parse(secret: Secret) {
   const { "tls.crt": cert = "", "tls.key": key = "", "ca.crt": ca = "" } = textsOf(secret);
   if (cert === "" || key === "") return `there is no value for the key ${cert === "" ? "tls.crt" : "tls.key"}`;

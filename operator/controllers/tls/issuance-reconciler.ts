@@ -1,6 +1,7 @@
 /**
- * Keeps the cert-manager Certificate of `spec.tls.certManager`, and deletes it when the field goes. Certificates are read by
- * name and never watched. So a cluster without the field causes no request, and needs neither the CRD nor a permission.
+ * Applies the cert-manager Certificate of `spec.tls.certManager`, and deletes it when the field is removed.
+ * Certificates are read by name and never watched. So a cluster without the field causes no request, and needs neither the CRD
+ * nor a permission.
  */
 
 import { messageOf, OperatingError } from "../../../node/base/errors.ts";
@@ -29,7 +30,10 @@ export interface IssuanceCall {
 
 const FIELD = "spec.tls.certManager";
 
-/** Undefined if the cluster neither has nor wants a Certificate. What the API server refuses is returned, and not thrown. */
+/**
+ * Returns the Certificate's state, or undefined if the cluster neither has nor wants one.
+ * API errors are returned as a fault, not thrown.
+ */
 export async function ensureIssuance(
   { live, spec }: Pick<ClusterObservation, "live" | "spec">,
   { runtime, clusterDomain, externalHosts, signal }: IssuanceCall,

@@ -1,4 +1,4 @@
-/** Changes volumes' claims as planned: they grow, and belong to the PikaCluster or not. It deletes none. */
+/** Patches volume claims as planned: expands them, and adds or removes the PikaCluster as their owner. It never deletes a claim. */
 
 import { messageOf } from "../../../node/base/errors.ts";
 import { isOtherUid, statusOf } from "../../kube/api-error.ts";
@@ -12,7 +12,7 @@ import { forbiddenOf, isRightMissing } from "../forbidden.ts";
 import { GROWTH_REFUSED, markRefusal } from "./core/growth-marks.ts";
 import type { ClaimChange } from "./core/plan-claims.ts";
 
-/** StorageClasses and quotas are changed by people. */
+/** The retry interval after a refused patch. It is long because someone has to change the StorageClass or the quota. */
 const REFUSED_RETRY_MS = 10_000;
 
 interface ChangeCall {
@@ -44,7 +44,8 @@ export async function changeClaims(changes: readonly ClaimChange[], call: Change
     const { claim, body, growth } = planned;
     if (!runtime.isLeading) return blocker;
     const { namespace = "", name = "", uid } = claim.metadata;
-    // The previous change may have been of the same claim. An automatic step holds only for the version that it was planned on.
+    // Use the latest cached version, because the previous patch may have changed the same claim.
+    // An automatic expansion, however, is valid only for the version on which it was planned.
     const { resourceVersion } = (growth ? claim : (caches.claims.byKey(keyOf(claim)) ?? claim)).metadata;
     try {
       const change = { ...body, metadata: { ...body.metadata, uid, resourceVersion } };
@@ -69,7 +70,10 @@ export async function changeClaims(changes: readonly ClaimChange[], call: Change
   return blocker;
 }
 
-/** The operator may not read StorageClasses, so the claim remembers that it cannot grow. */
+/**
+ * Records a refused expansion in an annotation of the claim, because the operator may not read StorageClasses to find out if it
+ * can grow.
+ */
 async function recordRefusal(claim: Claim, mark: string | undefined, call: ChangeCall): Promise<Blocker | undefined> {
   if (mark === undefined) return undefined;
   return await changeClaims([{ claim, body: { metadata: { annotations: { [GROWTH_REFUSED]: mark } } } }], call);

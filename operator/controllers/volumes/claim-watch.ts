@@ -1,4 +1,7 @@
-/** Remembers since when each claim has had its present sizes. A restarted operator counts from zero, which only delays a new node. */
+/**
+ * Tracks how long each claim's requested size and capacity have been unchanged.
+ * A restarted operator counts from zero, which only delays a scale-out.
+ */
 
 import type { Clock } from "../../../node/base/clock.ts";
 import type { ClusterObservation } from "../core/cluster-observation.ts";
@@ -17,7 +20,7 @@ export class ClaimWatch {
     this.#clock = clock;
   }
 
-  /** For how long neither the request nor the capacity of each claim has changed, by its name. */
+  /** Returns, by claim name, how many ms the claim's requested size and capacity have been unchanged. */
   watch(claims: ClusterObservation["claims"]): Map<string, number> {
     const nowMs = this.#clock.monotonicMs();
     const sightings = claims.map(({ metadata: { name = "", uid }, spec, status }): [string, Sighting] => {

@@ -1,9 +1,10 @@
 /**
- * Volumes that Kubernetes made in the moment in which their PikaCluster was deleted. With `deletionPolicy: Delete` a volume
- * goes with its cluster because the operator gave it that owner, and these were made too late for it. They get their
- * owner now, which is gone: the garbage collector takes them, and a cluster that is made again does not go on with them.
- * Touches none that was there a minute before, nor one that came later or has data of somewhere else: that was restored from
- * a copy, with the annotations that it had.
+ * Cleans up claims that Kubernetes created just as their PikaCluster was deleted.
+ * With `deletionPolicy: Delete`, a claim is garbage-collected because the operator made the cluster its owner. These claims
+ * appeared too late for that. They now get the deleted cluster as their owner, so they are collected too, and a recreated cluster
+ * does not adopt them.
+ * Claims that existed a minute before the deletion are left alone. So are claims that appear well after it or have a data source,
+ * because those were restored from a copy with their old annotations.
  */
 
 import type { Clock } from "../../../node/base/clock.ts";
@@ -13,31 +14,38 @@ import type { Claim, LiveCluster } from "../core/cluster-observation.ts";
 import { type ClaimChange, ownershipOf } from "./core/plan-claims.ts";
 
 const RECENT_MS = 60_000;
-/** StatefulSets go within seconds after their cluster. One that takes longer may leave an empty volume, which loses nothing. */
+/**
+ * A claim created up to this long after the cluster's deletion is cleaned up. StatefulSets normally disappear within seconds.
+ * A slower one may leave an empty volume behind, which loses no data.
+ */
 const LATE_MS = 10_000;
-/** StatefulSets go with their cluster, and make no volumes after that. */
+/** How long a deleted cluster is remembered. By then its StatefulSets are gone and create no more claims. */
 const REMEMBERED_MS = 10 * 60_000;
 
 export class OrphanVolumes {
   readonly #clock: Clock;
-  /** By their keys, the earliest first. */
+  /** The recently deleted PikaClusters by key, the earliest first. */
   readonly #gone = new Map<string, { readonly cluster: LiveCluster; readonly atMs: number }>();
 
   constructor(clock: Clock) {
     this.#clock = clock;
   }
 
-  /** A PikaCluster was deleted; as it was then. */
+  /** Records the deletion of a PikaCluster, given its last known state. */
   note(cluster: LiveCluster): void {
     const atMs = this.#clock.wallMs();
     for (const [key, gone] of this.#gone) if (atMs - gone.atMs > REMEMBERED_MS) this.#gone.delete(key);
     const { deletionPolicy } = (cluster.spec ?? {}) as { readonly deletionPolicy?: unknown };
-    // `kubectl delete --cascade=orphan`: whoever deleted it keeps what it had.
+    // With `kubectl delete --cascade=orphan`, the user wants to keep the cluster's volumes.
     const isOrphaning = cluster.metadata.finalizers?.includes("orphan") === true;
     if (deletionPolicy === "Delete" && !isOrphaning) this.#gone.set(keyOf(cluster), { cluster, atMs });
   }
 
-  /** @param live the PikaCluster that has the name now. @param claims of the clusters of that name. */
+  /**
+   * Plans the patches that make a deleted cluster the owner of its late claims.
+   * @param live the PikaCluster that now has this key, if any.
+   * @param claims the claims of all past and present clusters with this key.
+   */
   plan(key: string, live: LiveCluster | undefined, claims: readonly Claim[]): ClaimChange[] {
     const gone = this.#gone.get(key);
     const id = gone?.cluster.status?.clusterID;

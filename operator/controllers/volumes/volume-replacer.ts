@@ -1,7 +1,9 @@
 /**
- * Gives a pod a new volume when the old one was lost with its machine: retain the volume, delete the claim, and evict the pending
- * pod, so that its StatefulSet creates both again. Each step follows from what exists, so another operator continues after any.
- * Invariant: just before a claim is deleted, the API server and the leading manager confirm every reason for it. No cache is trusted.
+ * Gives a pod a new volume when the old one was lost with its machine.
+ * It retains the volume, deletes the claim, and evicts the pending pod, so that the StatefulSet recreates both pod and claim.
+ * Each step is derived from the observed state, so another operator can take over at any point.
+ * Invariant: just before a claim is deleted, every precondition is confirmed with the API server and the leading manager,
+ * bypassing all caches.
  */
 
 import type { Clock } from "../../../node/base/clock.ts";
@@ -31,7 +33,7 @@ import {
 export interface VolumeReplacerDeps {
   readonly runtime: Pick<OperatorRuntime, "isLeading" | "events" | "client">;
   readonly clock: Clock;
-  /** False: the operator must not ask for Kubernetes nodes. */
+  /** Whether the operator may read Kubernetes Nodes. */
   readonly readsNodes: boolean;
 }
 
@@ -64,7 +66,7 @@ export class VolumeReplacer {
     let first: Blocker | undefined;
     for (const one of stranded) {
       const { pod, role, claim } = one;
-      // The managers time a node. They do not watch etcd's members.
+      // The managers decide when a node has been down long enough. They do not watch etcd members, so the operator times those.
       const isDue =
         role === "node" ? isNodeReplaced(observation, one) : nowMs - (sinceMs.get(pod.metadata.uid) ?? nowMs) >= waitMs;
       if (claim === undefined) await this.#recreate(pod, call);
@@ -119,7 +121,10 @@ export class VolumeReplacer {
     return replacing;
   }
 
-  /** A hostname label need not be its Node's name, so NotFound for that name proves nothing by itself. */
+  /**
+   * Whether none of the machines exists any more. Nodes are also searched by label, because a hostname label may differ from the
+   * Node's name.
+   */
   async #areGone(pins: readonly MachinePin[], signal: AbortSignal): Promise<boolean> {
     const { client } = this.#deps.runtime;
     for (const { name, label } of pins) {
@@ -131,7 +136,10 @@ export class VolumeReplacer {
     return true;
   }
 
-  /** Asks again, past all caches. Returns why the volume is not needed, or undefined if that is no longer certain. */
+  /**
+   * Rechecks the preconditions, bypassing all caches. Returns why the volume is not needed, or undefined if that is no longer
+   * certain.
+   */
   async #confirm({ pod, role }: Bound, call: ReplacementCall): Promise<string | undefined> {
     const { observation, signal } = call;
     const { live } = observation;
@@ -145,7 +153,7 @@ export class VolumeReplacer {
     return `${pods.filter(isReady).length} other etcd members are ready`;
   }
 
-  /** A StatefulSet creates a missing claim reliably only together with its pod. */
+  /** Evicts a pending pod whose claim is gone, because a StatefulSet reliably recreates a claim only when it recreates the pod. */
   async #recreate(pod: Pod, { observation, signal }: ReplacementCall): Promise<void> {
     const { runtime } = this.#deps;
     const { namespace = "", name = "" } = pod.metadata;

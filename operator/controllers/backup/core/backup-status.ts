@@ -1,4 +1,4 @@
-/** `status.backup` of a PikaCluster and its conditions, from the manager's word and the archiver's pod. Pure. */
+/** Computes a PikaCluster's `status.backup` and backup conditions from the manager's report and the archiver's pod. Pure. */
 
 import type { V1Deployment } from "@kubernetes/client-node";
 import { dropAbsent } from "../../../../node/base/plain-data.ts";
@@ -28,7 +28,7 @@ export interface ArchiverFacts {
   readonly pods: readonly Pod[];
 }
 
-/** The window's end moves all the time, and each move would be a write. */
+/** The end of the restorable window advances constantly. To save writes, the status follows it only in steps of this size. */
 const WINDOW_STEP_MS = 60_000;
 
 export function backupPartOf(observation: ClusterObservation): Pick<ClusterStatus, "backup"> {
@@ -58,7 +58,7 @@ export function backupPartOf(observation: ClusterObservation): Pick<ClusterStatu
   return Object.keys(backup).length === 0 ? {} : { backup };
 }
 
-/** Undefined while no manager knows. */
+/** The backup status that the leading manager reports. Undefined while no manager leads or the backup's health is unknown. */
 function reportedBackupOf({ manager }: ClusterObservation): BackupStatus | undefined {
   const reported = manager.kind === "Leads" ? manager.status.backup : undefined;
   return reported?.health === "unknown" ? undefined : reported;
@@ -77,7 +77,7 @@ function judgeHealth(observation: ClusterObservation, facts: ArchiverFacts | und
   const fault = facts?.fault ?? findRefusalOf(observation.refused, "backup");
   if (fault) return condition("False", fault);
   const reported = reportedBackupOf(observation);
-  // The released reasons of this condition are the archiver's codes, so findings decide only while it reports no problem.
+  // A problem that the archiver reports takes precedence over findings, because its codes are this condition's released reasons.
   const findings = reported?.problem ? [] : findingsOfCondition(healthOfCluster(observation), BACKUP_HEALTHY);
   if (findings[0])
     return condition("False", { reason: reportedReason(findings[0].reason), message: formatFindings(findings) });

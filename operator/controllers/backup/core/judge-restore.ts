@@ -1,6 +1,6 @@
 /**
- * What a restore that is due waits for, from its reports and its pods. Pure.
- * A pod that Kubernetes evicts or preempts is no failure of the restore: the Job replaces it, and the new one resumes.
+ * Determines what a pending restore is waiting for, from its progress reports and its pods. Pure.
+ * An evicted or preempted pod does not fail the restore: the Job replaces the pod, and the new pod resumes the restore.
  */
 
 import type { V1Job } from "@kubernetes/client-node";
@@ -15,19 +15,19 @@ export type Job = KubeObject & Pick<Wire<V1Job>, "status">;
 
 export interface JobFacts {
   readonly job: Job | undefined;
-  /** Also those that have ended, and those of an earlier Job. */
+  /** The restore's pods, including terminated pods and pods of an earlier Job. */
   readonly pods: readonly Pod[];
 }
 
 export const RESTORING = "Restoring";
 export const RESTORE_FAILED = "RestoreFailed";
-/** The exit code of `pika restore` if the same command cannot succeed. */
+/** The exit code with which `pika restore` signals that retrying the same command cannot succeed. */
 const PERMANENT_FAILURE = 2;
 /** The reason that a restore reports when it gets SIGTERM. */
 const STOPPED = "Stopped";
-/** Each poll may write the progress. */
+/** The poll interval during a restore. Each poll may write the progress to the status. */
 export const PROGRESS_POLL_MS = 2000;
-/** A restore reports every second. */
+/** A restore reports every second. After this long without a report, it no longer counts as working. */
 const SILENT_MS = 10_000;
 const SCRATCH_REMEDY = "set spec.restore.scratch.size to give the restore a volume of its own";
 
@@ -53,7 +53,7 @@ export function judgeRestore(reported: RestoreStatus | undefined, { job, pods }:
     .filter((pod) => !hasEnded(pod) || createdMsOf(pod) >= createdMsOf(job))
     .toSorted((a, b) => createdMsOf(a) - createdMsOf(b));
   const pod = own.findLast((one) => !hasEnded(one) && one.metadata.deletionTimestamp === undefined);
-  // What an earlier Job or pod reported may be why this one replaced it.
+  // Ignore reports from before the current Job and pod. They may describe the failure for which the predecessor was replaced.
   const sinceMs = Math.max(createdMsOf(job), pod ? createdMsOf(pod) : 0);
   const { progress, reportedMs = 0 } =
     reported && (reported.reportedMs ?? 0) >= sinceMs ? reported : ({} as Partial<RestoreStatus>);
@@ -64,7 +64,7 @@ export function judgeRestore(reported: RestoreStatus | undefined, { job, pods }:
 
   const { state, lastState } = mainStatusOf(pod) ?? {};
   const ended = state?.terminated ?? lastState?.terminated;
-  // An earlier pod that is cut off from Kubernetes may still be restoring, and this one then exits again and again.
+  // An earlier pod that is cut off from Kubernetes may still be restoring and reporting. The current pod then exits repeatedly.
   const mayReport = state?.running !== undefined || own.some((one) => one !== pod && !hasEnded(one));
   const hasResumed = mayReport && reportedMs > Date.parse(ended?.finishedAt ?? "") + 1000;
   const failure = pod && ended && ended.exitCode !== 0 && !hasResumed ? describeEnd(pod, ended.message) : undefined;
@@ -92,7 +92,7 @@ export function judgeRestore(reported: RestoreStatus | undefined, { job, pods }:
   return running(`restoring the moment ${new Date(progress.timeMs).toISOString()}; status.restore shows the progress`);
 }
 
-/** The pod on a dead machine, unless its replacement has been scheduled and started, or has a problem of its own. */
+/** Reports a restore pod on a dead machine, unless its replacement has started or has a problem of its own. */
 function findLostPod(current: Pod | undefined, pods: readonly Pod[], nowMs: number): Blocker | undefined {
   const isReplaced =
     current !== undefined && (current.status?.phase !== "Pending" || diagnosePod(current) !== undefined);
@@ -107,7 +107,10 @@ function findDisruption({ status }: Pod): { readonly message?: string | undefine
   return status?.conditions?.find((condition) => condition.type === "DisruptionTarget" && condition.status === "True");
 }
 
-/** The kubelet marks no disruption when it evicts a pod for the pod's own storage limit. Its replacement would end alike. */
+/**
+ * Reports a pod that was evicted for exceeding its own storage limit, as its replacement would be too.
+ * Unlike other evictions, the kubelet sets no DisruptionTarget condition for this one.
+ */
 function findOverflow(pods: readonly Pod[]): string | undefined {
   const pod = pods.findLast(hasEnded);
   if (pod?.status?.reason !== "Evicted" || findDisruption(pod)) return undefined;

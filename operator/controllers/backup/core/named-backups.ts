@@ -28,10 +28,10 @@ export interface LiveBackup extends KubeObject {
   readonly status?: BackupStatus;
 }
 
-/** An object's creation time has whole seconds, so a smaller delay is not certain. */
+/** A backup counts as late if its moment is more than this after the PikaBackup's creation time, which has only whole seconds. */
 const PROMPT_MS = 1000;
 
-/** Whether it was taken of an earlier cluster of the name. It stays in that cluster's archive, which nobody prunes. */
+/** Whether the backup belongs to an earlier cluster of the same name. It stays in that cluster's archive, which is never pruned. */
 export function isOfOtherCluster({ status }: LiveBackup, cluster: LiveCluster | undefined): boolean {
   return status?.clusterID !== undefined && status.clusterID !== cluster?.status?.clusterID;
 }
@@ -45,14 +45,14 @@ function listHeld(backups: readonly LiveBackup[], cluster: LiveCluster): LiveBac
     .slice(0, MAX_NAMED_BACKUPS);
 }
 
-/** The complete list to declare; undefined if the managers have it. */
+/** The complete list of held backups to send to the managers. Undefined if they already have this list. */
 export function planHolds(
   backups: readonly LiveBackup[],
   cluster: LiveCluster,
   known: NamedBackupsReply,
 ): HeldBackup[] | undefined {
   const wanted = listHeld(backups, cluster).map(({ metadata: { uid = "", name = "" }, spec: { tables }, status }) => {
-    // Restored metadata may lack the moment, and the backup must not get a later one.
+    // Send the recorded time too. Restored metadata may lack it, and the managers must not assign the backup a later time.
     const time = status?.time ?? status?.recordedTime;
     return { id: uid, name, ...(tables && { tables }), ...(time && { timeMs: Date.parse(time) }) };
   });
@@ -67,7 +67,7 @@ export interface BackupObservation {
   readonly cluster: LiveCluster | undefined;
   /** The PikaBackups of the cluster, including this one. */
   readonly siblings: readonly LiveBackup[];
-  /** What the cluster's managers say of it, if they answer and know it. */
+  /** The managers' record of this backup. Undefined if they do not answer or do not know the backup. */
   readonly known: NamedBackup | undefined;
   readonly deadlineMs: number;
   readonly nowMs: number;
@@ -84,7 +84,7 @@ export function backupStatusOf(observation: BackupObservation): BackupStatus {
   // A backup is in the archive whether or not its cluster runs. Only the archiver can say that it is lost.
   const blocker = findFailure(observation) ?? (facts.time === undefined ? findWait(observation) : undefined);
   const done = { reason: "Ready", message: describeReady(observation, facts.time) } as const;
-  // A first base copy takes as long as the data need.
+  // The duration of the first base copy depends on the data size, so it does not count against the deadline.
   const isCopying = findHealth(cluster)?.reason === "FirstBaseCopy";
   const progress = { before, generation, blocker, nowMs, deadlineMs, progressedMs: isCopying ? nowMs : 0, done };
   const problem = blocker?.reason === "WaitingForArchive" ? findProblem(observation) : undefined;
@@ -96,14 +96,17 @@ export function backupStatusOf(observation: BackupObservation): BackupStatus {
   };
 }
 
-/** `Ready` has the same reason whether the archive is seconds behind or broken. This tells them apart. */
+/**
+ * The value of `status.problem`. It distinguishes a broken archive from one that is seconds behind, which `Ready`'s reason does
+ * not.
+ */
 function findProblem({ cluster, known }: BackupObservation): string | undefined {
   const health = findHealth(cluster);
   if (health?.status === "Unknown") return undefined;
   return health?.status === "False" ? health.reason : known?.problem?.reason;
 }
 
-/** Says how the backup differs from what the object's creation suggests. */
+/** The `Ready` message of a finished backup. It warns if the backup is later than the PikaBackup's creation or lacks tables. */
 function describeReady({ live, known }: BackupObservation, time = ""): string {
   const earlier = live.status?.conditions?.find(({ type, status }) => type === "Ready" && status === "True");
   if (earlier !== undefined && live.status?.time === time) return earlier.message;

@@ -1,7 +1,7 @@
 /**
- * `spec.restore` of a PikaTable: whether the table may be created for it, what becomes of its Job, and its progress.
- * The managers say when a restore has finished, and the status remembers it. Either keeps it from running again, so the
- * Job's own state decides nothing. Pure.
+ * Plans `spec.restore` of a PikaTable: whether the table may be created, when the Job is created or deleted, and the progress.
+ * The managers report when a restore has finished, and the status records that.
+ * Either record prevents a second run, so the Job's own state does not decide whether a restore is complete. Pure.
  */
 
 import { dropAbsent, isSameData } from "../../../../node/base/plain-data.ts";
@@ -46,7 +46,10 @@ export function isRestoreDue({ live }: TableObservation, known: TableReply | und
   return awaitsRestore(live) && known?.restore?.state !== "restored";
 }
 
-/** The field for the managers. They close only a new table, and one that is created again after its restore stays open. */
+/**
+ * The `restore` field of the spec that is sent to the managers. It makes them close a new table to clients.
+ * A table that is recreated after its restore has completed does not get the field, and stays open.
+ */
 export function restoreMarkOf(
   { live, spec }: TableObservation,
   known: TableReply | undefined,
@@ -57,7 +60,7 @@ export function restoreMarkOf(
   return isMarked ? { restore: true } : {};
 }
 
-/** The source of the restore, if the managers lack it and can store it. A new cluster raises its level for it. */
+/** The restore's source, if the managers lack it and can store it. A new cluster raises its feature level in order to store it. */
 export function findUnsentSource(
   { live, spec, cluster }: TableObservation,
   known: TableReply | undefined,
@@ -69,12 +72,12 @@ export function findUnsentSource(
   return canStore && !isFixed && !isSameData(source, known.restoreSource) ? source : undefined;
 }
 
-/** Whether the managers found the table on the nodes after they had lost their metadata, and its restore had begun before. */
+/** Whether the managers lost their metadata after the restore had begun, and then rediscovered the table on the nodes. */
 function isRebuilt({ status }: LiveTable, known: TableReply): boolean {
   return known.owner === "" && status?.restore !== undefined;
 }
 
-/** Why the spec must not be sent to the managers. */
+/** Checks `spec.restore`. If an error is returned, the table's spec must not be sent to the managers. */
 export function findRestoreFault(observation: TableObservation, known: TableReply | undefined): Blocker | undefined {
   const { live, spec, cluster } = observation;
   if (!spec.restore || !awaitsRestore(live)) return undefined;
@@ -105,22 +108,22 @@ export function findRestoreFault(observation: TableObservation, known: TableRepl
 }
 
 /**
- * Whether an existing table without a recorded source is not what this restore makes.
- * A PikaTable that is created again adopts its own result.
+ * Whether an existing table, which has no recorded restore source, is something other than the result of this restore.
+ * A recreated PikaTable adopts the table that its predecessor restored.
  */
 function isOtherTable({ live, spec }: TableObservation, known: TableReply): boolean {
   if (known.restore === undefined) return known.spec.restore !== true && !isRebuilt(live, known);
   if (known.restore.state === "restoring" || known.owner === live.metadata.uid) return false;
-  // By the store's clock, the moment is that of a log object before the time.
+  // With `clock: Store` the times are not comparable: the restored moment is that of a log object before the requested time.
   const timeMs = spec.restore?.clock === "Store" ? undefined : timeMsOfRestore(spec.restore ?? {});
   const restoredMs = known.restore.progress?.timeMs;
   if (timeMs !== undefined && restoredMs !== undefined) return timeMs !== restoredMs;
-  // The last PikaTable had no spec.restore, so this is not the same manifest.
+  // If the previous PikaTable had no spec.restore, the table came from a different manifest.
   return known.spec.restore !== true && !isRebuilt(live, known);
 }
 
 export function planJob({ job, pods }: JobFacts, wanted: KubeObject, nowMs: number): "create" | "remove" | undefined {
-  // The pod of an earlier Job would keep the new one out of the journal.
+  // Wait for the pods of an earlier Job to end, because they would lock the new pod out of the restore's journal.
   if (!job) return pods.every((pod) => hasEnded(pod) || isStuckEnding(pod, nowMs)) ? "create" : undefined;
   if (job.metadata.annotations?.[INPUT_HASH] !== wanted.metadata.annotations?.[INPUT_HASH]) return "remove";
   const end = job.status?.conditions?.find(({ type, status }) => /^(Complete|Failed)$/.test(type) && status === "True");
@@ -132,14 +135,17 @@ export function isJobSpent({ live, spec, nowMs }: TableObservation): boolean {
   return !spec.restore || nowMs - Date.parse(live.status?.restore?.completionTime ?? "") > KEEP_JOB_MS;
 }
 
-/** A restore that somebody started with `pika restore` closes the table, too. */
+/** Returns a blocker while a manually started `pika restore` keeps the table closed. */
 export function findOtherRestore(known: TableReply | undefined): Blocker | undefined {
   if (known?.restore?.state !== "restoring") return undefined;
   const message = "the table is closed until a `pika restore` that the operator does not run has completed";
   return retry(RESTORING, message, PROGRESS_POLL_MS);
 }
 
-/** @param known undefined unless the managers have the table for this PikaTable. */
+/**
+ * Computes `status.restore`.
+ * @param known the managers' record of this PikaTable's table, if they have one.
+ */
 export function restorePartOf(
   { live, spec, nowMs }: TableObservation,
   known: TableReply | undefined,

@@ -1,7 +1,7 @@
 /**
- * What the members of the cluster's own etcd say of their volumes, and what that means. A member whose volume is empty
- * though the metadata exist says so in the report of its first container, and is exchanged by the managers while a
- * quorum of the others lives. Pure.
+ * Detects members of the managed etcd that have lost their volumes. Pure.
+ * If a member's volume is empty although the cluster has metadata, its init container reports that.
+ * The managers replace such a member as long as the other members have a quorum.
  */
 
 import { findRefusal } from "../../../manager/core/store-refusal.ts";
@@ -24,18 +24,22 @@ function lostMembers(observation: ClusterObservation): LostMember[] {
   });
 }
 
-/** Over a volume that has data the first container ends within a second or two. */
+/**
+ * An init container that runs this long is waiting for its member to be replaced.
+ * On a volume with data, it exits in a second or two.
+ */
 const ASKING_MS = 30_000;
 
 function whyLost(pod: Pod, nowMs: number): string | undefined {
   const { state, lastState, restartCount = 0 } = memberStatus(pod) ?? {};
-  // It ended well: the member was exchanged.
+  // The init container succeeded, so a lost member has already been replaced.
   if (state?.terminated?.exitCode === 0) return undefined;
   const ended = state?.terminated ?? lastState?.terminated;
   const report = decodeReport(ended?.message ?? "");
   if (report) return report.message;
-  // The report is made once, and Kubernetes may lose it: a kill or a reboot overwrites it, and the kubelet collects the
-  // ended container if its successor is created but not started yet. That the successor keeps running then shows the same.
+  // The init container reports only once, and Kubernetes may lose the report. A kill or a reboot overwrites it, and the kubelet
+  // garbage-collects the terminated container once the next one is created but not yet started.
+  // So a restarted init container that keeps running also counts as evidence of a lost volume.
   const hasFailed = restartCount > 0 && ended?.exitCode !== 0;
   const isAsking = hasFailed && nowMs - Date.parse(state?.running?.startedAt ?? "") >= ASKING_MS;
   return isAsking ? `the log of its container ${MEMBER_CONTAINER} says what it waits for` : undefined;
@@ -45,7 +49,7 @@ function memberStatus(pod: Pod) {
   return pod.status?.initContainerStatuses?.find(({ name }) => name === MEMBER_CONTAINER);
 }
 
-/** @param otherwise what is said where no member lost its volume. */
+/** @param otherwise the result to return if no member has lost its volume. */
 export function judgeMembers(observation: ClusterObservation, memberCount: number, otherwise: TaskResult): TaskResult {
   const lost = lostMembers(observation);
   const [first] = lost;
@@ -73,7 +77,7 @@ export function judgeMembers(observation: ClusterObservation, memberCount: numbe
 
 const FULL_RETRY_MS = 5000;
 
-/** What the managers say of the store that they keep everything in, whoever's it is. */
+/** Reports the problems that the managers have with their etcd, whether it is managed or external. */
 export function judgeStore(observation: ClusterObservation): TaskResult {
   const { manager } = observation;
   if (manager.kind === "Leads") {
@@ -87,7 +91,10 @@ export function judgeStore(observation: ClusterObservation): TaskResult {
   return COMPLETE;
 }
 
-/** What a manager ended with that found metadata which it must not work on. It does so at each start, so lost words come again. */
+/**
+ * Finds the termination message of a manager that exited because it must not use the metadata in etcd.
+ * The manager exits this way at every start, so a message that Kubernetes loses reappears.
+ */
 function refusalOf(observation: ClusterObservation) {
   for (const { status } of podsOf(observation, "manager")) {
     for (const { state, lastState } of status?.containerStatuses ?? []) {
@@ -99,12 +106,12 @@ function refusalOf(observation: ClusterObservation) {
   return undefined;
 }
 
-/** So often etcd may have ended before its pod is made again. */
+/** The number of restarts of the etcd container after which its pod is recreated. */
 const MAX_CRASHES = 3;
 
 /**
- * A member that cannot start on its volume: what runs before it looks only once in a pod's life, and something happened
- * to the volume since. In a new pod it looks again.
+ * Finds an etcd pod that crash-loops although its init container succeeded.
+ * The init container checks the volume only once per pod, so it misses later damage. Recreating the pod runs the check again.
  */
 export function stuckMember(observation: ClusterObservation): Pod | undefined {
   return podsOf(observation, "etcd").find((pod) => {

@@ -31,7 +31,7 @@ export type Resolution =
   | { readonly pod: string; readonly address: ClientAddress }
   | { readonly pod: string; readonly address?: undefined; readonly awaits: "service" | "load balancer" | "machine" };
 
-/** The nodes that have a Service. One that leaves keeps its own until its pod is gone. */
+/** The nodes that have their own Service. A node that is being removed keeps its Service until its pod is gone. */
 export function listAnnounced(observation: ClusterObservation, spread: NodeSpread): NodePlace[] {
   if (!observation.spec.service.announce) return [];
   const running = podsOf(observation, "node").flatMap(
@@ -59,7 +59,7 @@ export function findSpecFault(observation: Pick<ClusterObservation, "live" | "sp
   return findStoredAnnounceFault(live.spec) ?? findAnnounceFault(spec.service.announce, nodes);
 }
 
-/** The addresses that the managers have, by pod. While none leads, those of the status. */
+/** The external addresses that the managers have stored, by pod name. While no manager leads, they come from the status. */
 export function announcedAddresses({ live, manager }: ClusterObservation): ReadonlyMap<string, ClientAddress> {
   if (manager.kind === "Leads") return new Map(Object.entries(manager.cluster.spec?.external?.addresses ?? {}));
   return new Map(live.status?.externalAddresses?.map(({ node, host, port }) => [node, { host, port }]));
@@ -89,7 +89,7 @@ function resolveAddress(observation: ClusterObservation, values: TemplateValues,
   const { pod } = values;
   if (!service || service.metadata.deletionTimestamp !== undefined) return { pod, awaits: "service" };
   const nodePort = service.spec?.ports?.find(({ port }) => port === PORTS.client)?.nodePort;
-  // The last address of a node port works while the pod is replaced, and while its Service gets a load balancer.
+  // A previous NodePort address keeps working while the pod is replaced, and while its Service waits for a load balancer.
   const kept = before !== undefined && before.port === nodePort ? { pod, address: before } : undefined;
   if (type === "LoadBalancer") {
     const [ingress] = ingressHostsOf(service);
@@ -108,7 +108,10 @@ function resolveAddress(observation: ClusterObservation, values: TemplateValues,
   return { pod, address: { host, port: nodePort } };
 }
 
-/** @param hasAddress whether the node has one to keep while its Kubernetes node cannot be read. */
+/**
+ * The external address of the pod's machine, or else the pod's host IP.
+ * @param hasAddress whether the node has a previous address to keep while the machine's Node object cannot be read.
+ */
 function machineAddressOf(
   { machineAddresses }: ClusterObservation,
   pod: Pod | undefined,
@@ -119,7 +122,7 @@ function machineAddressOf(
   const machine = pod?.spec?.nodeName;
   const external = machineAddresses && machine !== undefined ? machineAddresses.get(machine) : [];
   if (external === undefined && hasAddress) return undefined;
-  // The Service has the address family that comes first in the cluster, like the pod's hostIP.
+  // Match the IP family of the pod's hostIP. That is the Kubernetes cluster's primary family, which the Service also uses.
   return external?.find((address) => address.includes(":") === hostIP.includes(":")) ?? hostIP;
 }
 
@@ -133,7 +136,10 @@ function isUsable(host: string | undefined): host is string {
   return hostSchema.safeParse(host).success;
 }
 
-/** What the managers are sent; undefined without the field, or if the leading manager would drop it. */
+/**
+ * The external addresses to send to the managers. Undefined without `spec.service.announce`, or if the leading manager is too old
+ * to store them.
+ */
 export function planExternalAccess(observation: ClusterObservation, spread: NodeSpread): ExternalAccess | undefined {
   const { spec, manager } = observation;
   const isKnown = manager.kind === "Leads" && (manager.status.maxFeatureLevel ?? 1) >= EXTERNAL_ACCESS_LEVEL;
@@ -144,7 +150,7 @@ export function planExternalAccess(observation: ClusterObservation, spread: Node
   return { port: PORTS.external, addresses: Object.fromEntries(entries) };
 }
 
-/** Whether every node has taken over `access`. */
+/** Whether every node has applied `access`. */
 export function isApplied({ manager }: ClusterObservation, access: ExternalAccess | undefined): boolean {
   return (
     manager.kind === "Leads" &&
@@ -155,8 +161,8 @@ export function isApplied({ manager }: ClusterObservation, access: ExternalAcces
 }
 
 /**
- * Whether the cluster's own Service leads to the external port. It does if it is reachable from outside, from the time
- * when all nodes listen there and have an address to give.
+ * Whether the cluster's main Service targets the nodes' external port.
+ * A Service that is reachable from outside switches to that port once all nodes listen on it and have an address to announce.
  */
 export function isServiceExternal(observation: ClusterObservation): boolean {
   const { spec, manager } = observation;

@@ -1,6 +1,6 @@
 /**
- * Which cluster this is: the id from status, else that of the volumes that are there, else a new one. Written to status
- * before anything else. Pure.
+ * Determines the cluster id. It comes from the status, or else from existing volumes, or else is newly generated.
+ * The id is written to the status before anything is created. Pure.
  */
 
 import { etcdReplicas } from "../../../resources/addresses.ts";
@@ -10,7 +10,7 @@ import { COMPLETE, type TaskResult, waitFor } from "../../core/task.ts";
 import { type VolumeRole, wasBound } from "../../volumes/core/unbound-claims.ts";
 
 export interface Identity {
-  /** Undefined where it cannot be determined yet. */
+  /** Undefined if the id cannot be determined yet. */
   readonly clusterId: string | undefined;
   readonly result: TaskResult;
 }
@@ -46,7 +46,7 @@ function severalClusters(ids: ReadonlySet<string>): string {
   return `the volumes of this name belong to several clusters (${[...ids].join(", ")}): keep those of one`;
 }
 
-/** Where the spec and the volumes that it would go on with do not agree on what can never be changed later. */
+/** Describes a mismatch between the spec and the volumes to adopt, in a setting that cannot be changed later. */
 function findMisfit(observation: ClusterObservation): string | undefined {
   const { nodes, etcd } = observation.spec;
   // Claims that were never bound are replaced (unbound-claims.ts).
@@ -63,7 +63,7 @@ function findMisfit(observation: ClusterObservation): string | undefined {
 
 const MAKE_AGAIN = "delete this PikaCluster (its volumes are kept) and create it again with";
 
-/** The members that there were make the quorum, whatever the spec says. */
+/** Reports volumes from an etcd with a different member count. The quorum depends on the original members, whatever the spec says. */
 function findOtherSize(members: readonly Claim[], size: string): string | undefined {
   const other = members.find(({ metadata }) => (metadata.annotations?.[MEMBERS] ?? size) !== size);
   const before = other?.metadata.annotations?.[MEMBERS];
@@ -71,7 +71,10 @@ function findOtherSize(members: readonly Claim[], size: string): string | undefi
   return other && `${what}, spec.etcd.managed.replicas is ${size}: ${MAKE_AGAIN} ${before}`;
 }
 
-/** Zones may come and go, but a cluster has them from the beginning or never. */
+/**
+ * Reports volumes that have zones while the spec has none, or the reverse.
+ * Zones can be added and removed, but whether a cluster uses zones at all is fixed at its creation.
+ */
 function findOtherZoning(claims: readonly Claim[], hasZones: boolean): string | undefined {
   const other = claims.find(({ metadata }) => ((metadata.labels?.[ZONE_LABEL] ?? "") !== "") !== hasZones);
   if (!other) return undefined;
@@ -88,7 +91,7 @@ function findOtherClass(claims: readonly Claim[], field: string, wanted: string 
   return `${what}, ${field}.storageClassName is "${wanted}": set it to the class of the volumes`;
 }
 
-/** Whether it is being deleted, or will be: the garbage collector takes along what an earlier PikaCluster owned. */
+/** Whether the claim is being deleted, or will be garbage-collected because an earlier PikaCluster owns it. */
 function isGoing({ live }: ClusterObservation, { metadata }: Claim): boolean {
   const owners = metadata.ownerReferences ?? [];
   const isOthers = owners.some(({ kind, uid }) => kind === "PikaCluster" && uid !== live.metadata.uid);
@@ -99,7 +102,7 @@ function idOf({ metadata }: Claim): string {
   return metadata.annotations?.[CLUSTER_ID] ?? "";
 }
 
-/** Volumes of a role that are older than the PikaCluster and stay: it was deleted and made again. */
+/** The role's claims that a recreated PikaCluster adopts: those that are older than the PikaCluster and are not being deleted. */
 export function adoptedClaims(observation: ClusterObservation, role: "node" | "etcd"): readonly Claim[] {
   const made = Date.parse(observation.live.metadata.creationTimestamp ?? "");
   return observation.claims.filter((claim) => {
@@ -114,7 +117,7 @@ export function isBootstrapped(observation: ClusterObservation, clusterId: strin
   const { live, managerConfig, manager } = observation;
   if (managerConfig?.PIKA_CLUSTER_ID === clusterId) return true;
   if (manager.kind === "Leads" && manager.cluster.clusterId === clusterId) return true;
-  // A manager has answered before; the ConfigMap that says so may have been deleted meanwhile.
+  // An epoch in the status proves that a manager has answered before, even if the managers' ConfigMap has since been deleted.
   if (live.status?.epoch !== undefined) return true;
   return adoptedClaims(observation, "node").length > 0;
 }

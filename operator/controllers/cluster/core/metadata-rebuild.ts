@@ -1,6 +1,6 @@
 /**
- * The annotation by which a person lets an empty etcd be filled from the nodes (docs/operations/metadata.md).
- * It must hold the cluster's id, so that a copied manifest cannot start a rebuild of another cluster. Pure.
+ * Evaluates the annotation that allows the managers to rebuild an empty etcd from the nodes (docs/operations/metadata.md).
+ * Its value must be the cluster's id, so that a copied manifest cannot start a rebuild of another cluster. Pure.
  */
 
 import { BACKUP_SINCE } from "../../../api/v1alpha1/backup.ts";
@@ -13,7 +13,7 @@ import { hasSince } from "./release.ts";
 
 export const REBUILD_ALLOWED = "MetadataRebuildAllowed";
 
-/** Undefined without the annotation. */
+/** The `MetadataRebuildAllowed` condition. Undefined if the annotation is not set. */
 export function judgeRebuild(observation: ClusterObservation, settings: OperatorSettings): Condition | undefined {
   const { metadata, status } = observation.live;
   const given = metadata.annotations?.[REBUILD_METADATA];
@@ -22,7 +22,7 @@ export function judgeRebuild(observation: ClusterObservation, settings: Operator
     const message = `the annotation ${REBUILD_METADATA} has no effect, because its value is not status.clusterID`;
     return makeCondition(REBUILD_ALLOWED, false, { reason: "OtherClusterID", message });
   }
-  // An older manager would ignore the variable, and start a new cluster in the empty store.
+  // An older manager would ignore the environment variable for the rebuild, and start a new cluster in the empty etcd.
   if (!hasSince(observation, settings, BACKUP_SINCE)) {
     const message = `the annotation ${REBUILD_METADATA} needs version ${BACKUP_SINCE}`;
     return makeCondition(REBUILD_ALLOWED, false, { reason: "NotSupported", message });

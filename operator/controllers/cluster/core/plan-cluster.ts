@@ -1,6 +1,7 @@
 /**
- * The plan of one reconcile of a PikaCluster (docs/operator.md, "Flow"): what the tasks say, the objects that shall be,
- * the call to the manager. Pure; it remembers nothing: killed between any two writes, the next operator plans the same.
+ * Plans one reconcile of a PikaCluster (docs/operator.md, "Flow"): the task results, the desired objects and the request to the
+ * manager.
+ * Pure and stateless: if the operator is killed between any two writes, the next operator computes the same plan.
  */
 
 import { dropAbsent, isSameData } from "../../../../node/base/plain-data.ts";
@@ -69,11 +70,11 @@ import { hasSince, releaseOf } from "./release.ts";
 import { findReplacementWait, withholdReplacement } from "./replacement-field.ts";
 import { validateCluster } from "./validate-cluster.ts";
 
-/** What a plan may need that is random: used only where nothing is there yet. */
+/** Random values for a plan. Each is used only if the cluster has no such value yet. */
 export interface FreshValues {
   /** 32 random hex digits. */
   readonly clusterId: string;
-  /** Base64. */
+  /** Both secrets are base64-encoded. */
   readonly clusterSecret: string;
   readonly adminSecret: string;
 }
@@ -84,7 +85,7 @@ export interface PlanInput {
   readonly fresh: FreshValues;
   /** SHA-256 of a password in hex. */
   readonly hashPassword: (password: string) => string;
-  /** Why the pod that an earlier plan on the same observation would renew may not go. */
+  /** Set when planning again on the same observation: why the pod that the first plan chose must not be restarted. */
   readonly restartBlocker?: Blocker;
 }
 
@@ -92,22 +93,22 @@ export interface ClusterPlan {
   readonly outcomes: readonly TaskOutcome[];
   /** Undefined where the cluster's identity cannot be determined. */
   readonly clusterId: string | undefined;
-  /** Undefined where nothing may be written. */
+  /** The resolved settings from which the children are built. Undefined if the spec must not be applied. */
   readonly blueprint: ClusterBlueprint | undefined;
-  /** In the order in which they are applied. */
+  /** The child objects, in the order in which they are applied. */
   readonly children: readonly PlannedChild[];
-  /** What the manager is to be sent; undefined where it knows it, or none leads. */
+  /** The desired state to send to the leading manager. Undefined if the manager already has it, or if no manager leads. */
   readonly desired: PutClusterRequest | undefined;
   readonly spread: SpreadPlan | undefined;
   readonly update: UpdatePlan | undefined;
-  /** A pod to make again, because it cannot get on as it is. */
+  /** A crash-looping etcd pod that must be recreated. */
   readonly recreate: PodRestart | undefined;
   readonly claims: readonly ClaimChange[];
-  /** Volumes of nodes that went, to be deleted. */
+  /** The claims of removed nodes, to be deleted. */
   readonly removals: readonly Claim[];
   /** Claims that were never bound and their StatefulSets, to be replaced. */
   readonly unbound?: UnboundPlan;
-  /** What is due of the inner certificates; undefined where nothing may be written. */
+  /** The pending changes to the internal certificates. Undefined if nothing may be written. */
   readonly certificates: CertificatePlan | undefined;
 }
 
@@ -146,7 +147,7 @@ export function planCluster(input: PlanInput): ClusterPlan {
   const older = judgeAge(observation);
   if (older) {
     outcomes.push({ task: "desired state", result: older });
-    // Each is written to the version that it was planned on.
+    // Certificates are still safe to write, because each write is conditional on the resourceVersion that was observed.
     return { ...nothing, certificates };
   }
   const spread = planSpread(observation);
@@ -162,7 +163,8 @@ export function planCluster(input: PlanInput): ClusterPlan {
   const desired = planDesired(input, clusterId, spread);
   const removals = planClaimRemovals(observation, clusterId);
   outcomes.push(...judge(observation, blueprint, { spread, desired, update, removals }));
-  // Pods start with certificates, and what etcd's are renewed for is shown by what its Secret has.
+  // StatefulSets wait for the certificates. Pods need them to start, and the CAs in etcd's Secret decide whether its pods
+  // restart.
   const isDue = ({ resource, object }: PlannedChild): boolean =>
     resource !== STATEFUL_SETS || (certificates.isInPlace && !isHeld(unbound, object));
   const children = [...forClients, ...planned.filter(isDue)];
@@ -173,7 +175,10 @@ export function planCluster(input: PlanInput): ClusterPlan {
   return { outcomes, clusterId, blueprint, children, desired, spread, update, recreate, certificates, ...volumes };
 }
 
-/** What goes on for what runs, whatever the spec says, and whatever lies beside it: certificates, and budgets that follow the slots. */
+/**
+ * Whether a child is maintained even while the spec is invalid or the volumes do not match.
+ * Besides the certificates, this holds only for disruption budgets, which must follow the health of the slots.
+ */
 function isUpkeep({ resource }: PlannedChild): boolean {
   return resource === DISRUPTION_BUDGETS;
 }
@@ -187,7 +192,10 @@ function judgeCertificates(observation: ClusterObservation, blueprint: ClusterBl
   });
 }
 
-/** What an operator sees that has an old list, or was deposed and does not know it: nothing is made of that. */
+/**
+ * Returns a blocker if the managers have a newer generation of the spec than this operator sees.
+ * That happens if the operator's cache is stale, or if it has lost the leadership without noticing.
+ */
 function judgeAge({ live, manager }: ClusterObservation): TaskResult | undefined {
   if (manager.kind === "Unavailable") return undefined;
   const { owner, generation } = manager.cluster;
@@ -202,7 +210,7 @@ function resolve({ observation, settings }: PlanInput, clusterId: string): Clust
   const { live, spec, userSecrets } = observation;
   const { version, images } = releaseOf(observation, settings);
   const etcdTls = userSecrets.get(spec.etcd?.external?.tlsSecretRef?.name ?? "");
-  // Raised only when all volumes have grown, and never lowered: what is stored may be more by then.
+  // etcd's quota is raised only after all its volumes have grown. It is never lowered, because the data may exceed a lower quota.
   const [etcd] = hasSmallEtcdVolume(observation, clusterId) ? setsOf(observation, "etcd") : [];
   return {
     namespace: live.metadata.namespace ?? "",
@@ -231,8 +239,8 @@ function resolve({ observation, settings }: PlanInput, clusterId: string): Clust
 }
 
 /**
- * Nodes of a cluster that was made by an operator which set no limit have none: another one changes nothing of theirs. A wrong
- * option is refused elsewhere.
+ * The nodes' default memory limit. Undefined if the cluster was created by an operator that set no limit, so that upgrading the
+ * operator leaves its pods unchanged. Also undefined for an invalid `nodes.config`, which validation reports.
  */
 function memoryOf(observation: ClusterObservation, { nodeOptions }: OperatorSettings): number | undefined {
   const sets = setsOf(observation, "node");
@@ -277,7 +285,10 @@ function planChildren(
   });
 }
 
-/** Nothing that is wrong elsewhere delays a new administrator password, because the old one may have leaked. */
+/**
+ * A request that changes only the administrator's password. No other error may delay it, because the old password may have
+ * leaked.
+ */
 function planPasswordOnly({ observation, hashPassword }: PlanInput, clusterId: string): PutClusterRequest | undefined {
   const { live, manager } = observation;
   if (manager.kind === "Unavailable") return undefined;
@@ -303,7 +314,7 @@ function planDesired(
   const owner = live.metadata.uid ?? "";
   const generation = live.metadata.generation ?? 0;
   const level = hasSince(observation, settings, HELD_LEVEL_SINCE) ? heldLevelOf(spec) : {};
-  // A manager that drops these fields would be sent them again and again.
+  // Omit the fields that the manager is too old to store. Otherwise every reconcile would send them again.
   const newer =
     (manager.status.maxFeatureLevel ?? 1) >= FAILOVER_LEVEL ? levelTwoFields(withholdReplacement(observation)) : {};
   const backup = (manager.status.maxFeatureLevel ?? 1) >= BACKUP_LEVEL ? spec.backup : undefined;
@@ -422,7 +433,10 @@ function judgeScaleIn({ spread, removals }: Judged): TaskResult {
   return steps.length > 0 ? retry("ScalingOut", "cancelling the removal of nodes") : COMPLETE;
 }
 
-/** The findings cover these. The counts guard against replies from different moments, and against managers with an older spec. */
+/**
+ * Waits until the managers count all nodes and tables as ready. The findings normally report the same problems.
+ * This check guards against replies from different moments, and against managers with an older spec.
+ */
 function judgeCounts(observation: ClusterObservation): TaskResult {
   const { manager } = observation;
   if (manager.kind === "Unavailable") return COMPLETE;

@@ -1,10 +1,10 @@
 /**
- * Which release of Pika a cluster runs: its version, and the images that this means. The operator's release and a cluster's
- * are apart: what a cluster was resolved to is in its status and stays, whatever an operator that comes later would choose,
- * until `spec.version` says another one. Before its managers ever led nothing is kept, the version neither, so that an image
- * that the operator names wrong is put right there, by an upgrade too. Pure.
- * Refuses to go to a version that is newer than the operator, which cannot know what that needs. One that runs already goes
- * on, as after a rollback of the operator.
+ * Resolves the release that a cluster runs: its version and images. Pure.
+ * A cluster's release is independent of the operator's. It is pinned in the status, and changes only with `spec.version`.
+ * Nothing is pinned until a manager has led, so a wrong default image can still be fixed by reconfiguring or upgrading the
+ * operator.
+ * Refuses a change to a version newer than the operator, which cannot know that version's needs.
+ * A cluster that already runs such a version keeps it, for example after a rollback of the operator.
  */
 
 import { releaseOfLevel } from "../../../../node/meta/protocol-version.ts";
@@ -14,7 +14,7 @@ import type { OperatorSettings } from "../../core/settings.ts";
 
 export interface Release {
   readonly version: string;
-  /** What they are where the spec names none. */
+  /** The images to use if the spec names none. */
   readonly images: { readonly pika: string; readonly etcd: string };
 }
 
@@ -32,12 +32,15 @@ export function releaseOf({ live, spec }: Observed, settings: OperatorSettings):
   return { version, images };
 }
 
-/** Whether the cluster's programs have what came with the version `since`. */
+/** Whether the cluster's version is `since` or newer. */
 export function hasSince(observed: Observed, settings: OperatorSettings, since: string): boolean {
   return !isNewer(since, releaseOf(observed, settings).version);
 }
 
-/** An etcd does not start over the data of a newer one: a cluster that led never goes back, as with an older operator. */
+/**
+ * The default etcd image. etcd cannot start on the data of a newer version, so once a manager has led, the image is never
+ * downgraded, even by an older operator.
+ */
 function etcdImageOf(status: LiveCluster["status"], { etcdImage }: OperatorSettings): string {
   const had = status?.epoch === undefined ? undefined : status.images?.etcd;
   if (had === undefined) return etcdImage;
@@ -45,7 +48,7 @@ function etcdImageOf(status: LiveCluster["status"], { etcdImage }: OperatorSetti
   return before !== undefined && next !== undefined && isNewer(before, next) ? had : etcdImage;
 }
 
-/** Why the version that the spec names is not gone to, if it is not. */
+/** Why the cluster cannot change to `spec.version`. Undefined if it can. */
 export function findVersionFault({ live, spec }: Observed, { programVersion }: OperatorSettings): string | undefined {
   const { version } = spec;
   if (version === "" || version === live.status?.version) return undefined;

@@ -1,11 +1,14 @@
-/** When the managers get `spec.failover.replaceAfterSeconds`. Pure. */
+/** Decides when `spec.failover.replaceAfterSeconds` is sent to the managers. Pure. */
 
 import { REPLACEMENT_FIELD, REPLACEMENT_LEVEL } from "../../../../node/meta/api/replacement-api.ts";
 import type { ClusterObservation, ClusterSpec } from "../../core/cluster-observation.ts";
 import { type Blocker, waitForLevel } from "../../core/task.ts";
 import { findConverting } from "../../pods/core/plan-engine.ts";
 
-/** The spec without the field while the managers would refuse it, and while nodes are down on purpose for a long time. */
+/**
+ * Removes `replaceAfterSeconds` from the spec while the feature level is too low for it, and during planned long downtime (a
+ * suspension or an engine conversion).
+ */
 export function withholdReplacement(observation: ClusterObservation): ClusterSpec {
   const { spec } = observation;
   const { replaceAfterSeconds, ...failover } = spec.failover;

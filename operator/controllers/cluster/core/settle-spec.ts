@@ -9,14 +9,14 @@ import { fallBack, partOf, type SpecFault } from "./spec-parts.ts";
 import { findFieldFault } from "./validate-cluster.ts";
 
 export interface SettledSpec {
-  /** Its `spec` has the accepted values of the refused parts. */
+  /** The PikaCluster, with the refused parts of its `spec` reset to their last accepted values. */
   readonly live: LiveCluster;
-  /** It can still have a fault for which there was nothing to fall back to. */
+  /** The parsed spec. It can still be invalid if there was no accepted value to fall back to. */
   readonly spec: ClusterSpec;
   readonly refused: readonly RefusedPart[];
 }
 
-/** Returns the fault instead if the spec cannot even be read. */
+/** Reverts the refused edits of the spec. Returns an error instead if the spec cannot be parsed. */
 export function settleSpec(
   live: LiveCluster,
   settings: OperatorSettings,

@@ -1,6 +1,6 @@
 /**
- * The parts of a PikaCluster's spec that are refused one by one. A refused part falls back to its value in
- * `status.acceptedSpec`, so the operator goes on managing the rest (docs/operator.md, "A refused part of a spec"). Pure.
+ * Divides a PikaCluster's spec into parts that can be refused separately. A refused part falls back to its value in
+ * `status.acceptedSpec`, so the operator keeps managing the rest (docs/operator.md, "A refused part of a spec"). Pure.
  * Invariant: fields that are unsafe without each other fall back together.
  */
 
@@ -12,18 +12,24 @@ import type { Blocker } from "../../core/task.ts";
 
 export interface SpecFault {
   readonly blocker: Blocker;
-  /** The fields whose edit can have caused it, the likeliest first, as paths below `spec` such as `nodes.config`. */
+  /** The fields whose edit may have caused the fault, the likeliest first. Each is a path below `spec`, such as `nodes.config`. */
   readonly suspects: readonly string[];
 }
 
-/** An image must not run under another version's name, and an upgrade must not go ahead without the level that was to be held. */
+/**
+ * These fields fall back together. Otherwise an image could run under the wrong version, or an upgrade could proceed without its
+ * pinned feature level.
+ */
 const RELEASE = ["version", "image", "featureLevel"];
-/** A Service must not become public without the TLS or the password that came with it. */
+/**
+ * If one of these fields is refused, `service` falls back too, so that a Service never becomes public without its TLS or
+ * password.
+ */
 const WITH_SERVICE = ["tls", "auth"];
 const SCHEDULE = "backup.schedule";
 const NESTED_PARTS = [SCHEDULE, "service.announce"];
 
-/** The field of the part that holds `path`. */
+/** The part of the spec that contains `path`, such as `tls` or `nodes.config`. */
 export function partOf(path: readonly PropertyKey[]): string {
   const nested = path.slice(0, 2).map(String).join(".");
   return path[0] === "nodes" || NESTED_PARTS.includes(nested) ? nested : String(path[0] ?? "");
@@ -41,15 +47,16 @@ export interface Fallback {
 }
 
 /**
- * Takes back the edit of the first suspect that was edited. Undefined if none was, or if no spec was accepted yet.
- * Each fallback brings the spec closer to the accepted one, so a series of them ends.
+ * Reverts the first edited field in `suspects` to its accepted value.
+ * Undefined if none was edited, or if no spec was accepted yet.
+ * Each call removes a difference from the accepted spec, so repeated calls terminate.
  */
 export function fallBack(live: LiveCluster, { blocker, suspects }: SpecFault): Fallback | undefined {
   const accepted = readAcceptedSpec(live);
   const acceptedAt = (field: string) => valueAt(accepted, field.split("."));
   const isEdited = (field: string) =>
     canonicalJson([valueAt(live.spec, field.split("."))]) !== canonicalJson([acceptedAt(field)]);
-  // Only the schedule has a default that is harmless whatever ran before.
+  // Without an accepted spec, only the backup schedule can fall back, because only its default is always harmless.
   const candidates = accepted === undefined ? suspects.filter((field) => field === SCHEDULE) : suspects;
   const cause = candidates.find((field) => (field === "version" ? RELEASE.some(isEdited) : isEdited(field)));
   if (cause === undefined) return undefined;
@@ -58,7 +65,10 @@ export function fallBack(live: LiveCluster, { blocker, suspects }: SpecFault): F
   return { live: { ...live, spec }, refused: { fields, blocker } };
 }
 
-/** What `Ready` says of the refused parts; undefined if there are none. A fault that only an edit cures gives the reason. */
+/**
+ * Summarizes the refused parts for `Ready`; undefined if there are none.
+ * The reason is preferably that of a fault that needs an edit.
+ */
 export function describeRefused(refused: readonly RefusedPart[] = []): Blocker | undefined {
   const faults = refused.map(({ blocker }) => blocker);
   const decisive = faults.find(({ kind }) => kind === "Fail") ?? faults[0];

@@ -1,7 +1,9 @@
 /**
- * What of a PikaCluster cannot be done: what its version or feature level lacks is `NotSupported` with the field, a version that the
- * operator cannot know is `UnsupportedVersion`, a wrong option is `InvalidSpec`, a Secret that is missing or malformed is
- * waited for. Each fault names the fields whose edit can have caused it. Pure.
+ * Validates a PikaCluster. Each fault names the fields whose edit may have caused it. Pure.
+ * - A field that the cluster's version or feature level lacks is `NotSupported`.
+ * - A version that the operator cannot know is `UnsupportedVersion`.
+ * - An invalid option is `InvalidSpec`.
+ * - A missing or malformed Secret makes the reconcile wait.
  */
 
 import { FAILOVER_LEVEL } from "../../../../node/meta/protocol-version.ts";
@@ -69,13 +71,13 @@ export function findSecretFault(observation: ClusterObservation): SpecFault | un
 
 export interface Validity {
   readonly result: TaskResult;
-  /** Whether the observation's spec can be applied. The result may still name a part that is left as it was. */
+  /** Whether the observed spec can be applied. Even if it can, `result` may report a refused part. */
   readonly isUsable: boolean;
 }
 
 export function validateCluster(observation: ClusterObservation, settings: OperatorSettings): Validity {
   const fault = findFieldFault(observation, settings) ?? findSecretFault(observation);
-  // Managers that have led keep the administrator's last password.
+  // A bad admin Secret does not block a cluster that has already run, because its managers keep the last password.
   const isUsable = !fault || (fault.suspects.includes("auth") && observation.live.status?.epoch !== undefined);
   const refused = describeRefused(observation.refused);
   return { result: (isUsable ? (refused ?? fault?.blocker) : fault?.blocker) ?? COMPLETE, isUsable };
@@ -191,7 +193,7 @@ function findAdminSecretFault(observation: ClusterObservation): Blocker | undefi
   );
 }
 
-/** The administrator's password that the operator made may be changed by hand. */
+/** Validates the generated administrator's password, because a user may have edited its Secret. */
 function findOwnPasswordFault(observation: ClusterObservation): Blocker | undefined {
   const { live, adminSecret } = observation;
   if (adminSecret === undefined) return undefined;
@@ -201,7 +203,10 @@ function findOwnPasswordFault(observation: ClusterObservation): Blocker | undefi
   return message === undefined ? undefined : waitFor("SecretInvalid", message);
 }
 
-/** A manager that were started with it would end, one that runs would not take it. */
+/**
+ * Validates the TLS Secret of an external etcd. With a malformed one, a starting manager would exit and a running one would
+ * ignore it.
+ */
 function findTlsFault(secret: NonNullable<UserSecret>): string | undefined {
   const texts = ["ca.crt", "tls.crt", "tls.key"].map((key) =>
     Buffer.from(secret[key] ?? "", "base64").toString("latin1"),

@@ -20,7 +20,7 @@ import { readUncached } from "../presence.ts";
 
 const REFUSED_RETRY_MS = 60_000;
 
-/** A request that fails is repeated by a later reconcile. */
+/** Applies the token's Secret. If the request fails, a later reconcile retries it. */
 export async function applyReadOnlyToken(context: PlannedCluster): Promise<StepResult> {
   const { runtime, caches, clock, memory, live, observation, signal } = context;
   const secret = planSecret(observation);

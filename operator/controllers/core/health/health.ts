@@ -1,4 +1,4 @@
-/** The findings of a PikaCluster or PikaTable, each with the conditions that show it, and their wording there. Pure. */
+/** Collects the findings of a PikaCluster or PikaTable, assigns them to conditions, and formats them as messages. Pure. */
 
 import type { Finding } from "../../../../node/meta/api/findings-api.ts";
 import type { TableReply } from "../../../../node/meta/api/manager-api.ts";
@@ -16,7 +16,7 @@ export interface ShownFinding extends Finding {
   readonly route: Route;
 }
 
-/** The most harmful first. */
+/** The findings of a resource, the most harmful first. */
 export type Health = readonly ShownFinding[];
 
 const MAX_LINES = 8;
@@ -39,7 +39,7 @@ function route(findings: readonly Finding[], kind: ResourceKind): Health {
   return findings.map((finding) => ({ ...finding, route: routeFinding(finding, kind) }));
 }
 
-/** For managers before 0.4.0, which apply no hysteresis themselves. */
+/** The findings that the last status recorded. The operator needs them to apply hysteresis, which managers before 0.4.0 do not. */
 function listPrevious(status: ReportedStatus | undefined, tables: string[]): PreviousFinding[] {
   return [
     ...(status?.conditions ?? []).map(({ reason }) => ({ reason, tables })),
@@ -51,12 +51,12 @@ export function findingsOfCondition(health: Health, type: string): Health {
   return health.filter(({ route }) => route.condition === type);
 }
 
-/** Text and remedy, with the commands of the kubectl plugin. */
+/** Formats a finding's text and remedy. Commands are written as `kubectl pika` commands. */
 export function formatFinding(finding: Pick<Finding, "text" | "remedy">): string {
   return renderCommands(describeFinding(finding), { program: "kubectl pika", flags: [] });
 }
 
-/** One line for each of the first findings. */
+/** Formats up to `MAX_LINES` findings, one per line, and counts the rest. */
 export function formatFindings(findings: readonly Pick<Finding, "text" | "remedy">[]): string {
   const rest = findings.length - MAX_LINES;
   const more = rest > 0 ? [`\`kubectl pika status\` lists ${rest} more`] : [];

@@ -9,12 +9,12 @@ import type { Condition } from "../../../kube/core/status-change.ts";
 
 /** A problem that deserves one Warning event. */
 export interface Notice {
-  /** The type of the condition that shows it. */
+  /** The type of the condition that shows the problem. */
   readonly condition: string;
   readonly reason: string;
-  /** What distinguishes it from others of its reason, such as names of nodes. A new subject is a new event. */
+  /** The things that the problem affects, such as node names. Each new subject triggers a new event. */
   readonly subjects: readonly string[];
-  /** A new subject is no new event, since this problem reaches one node after another. */
+  /** If true, new subjects trigger no further events. Set for problems that reach one node after another. */
   readonly isOneEvent?: boolean;
   readonly message: string;
 }

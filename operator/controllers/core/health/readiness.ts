@@ -1,4 +1,4 @@
-/** What findings mean for `Ready`, `Available` and `ReplicationHealthy`. The most harmful one comes first in each. Pure. */
+/** Derives `Ready`, `Available` and `ReplicationHealthy` from findings. Each condition lists the most harmful finding first. Pure. */
 
 import type { SlotCounts } from "../../../../node/meta/api/manager-api.ts";
 import type { Condition } from "../../../kube/core/status-change.ts";
@@ -10,9 +10,9 @@ import { findingsOfCondition, formatFinding, formatFindings, type Health, type S
 const MAX_CAUSES = 3;
 
 export interface Readiness {
-  /** What makes clients' commands fail now. It goes before everything else that a resource waits for. */
+  /** The problem that makes clients' commands fail now. It is reported before any other blocker. */
   readonly harm: Blocker | undefined;
-  /** What else keeps the resource from being ready. */
+  /** Any other blocker that keeps the resource from being ready. */
   readonly wait: Blocker | undefined;
 }
 
@@ -31,11 +31,12 @@ export function judgeReadiness(health: Health, isServing: boolean): Readiness {
 function describeCauses(causes: Health, details: Health): Blocker | undefined {
   const [worst] = causes;
   if (worst?.route.ready === undefined) return undefined;
-  // Each restart passes through these states, and their remedies would only add writes of the status.
+  // Omit the remedies of replication findings. Every restart causes such findings, and their remedies would only add status
+  // writes.
   const describe = (finding: ShownFinding): string =>
     formatFinding(finding.route.condition === "ReplicationHealthy" ? { ...finding, remedy: "" } : finding);
   const message = [...causes.slice(0, MAX_CAUSES), ...details.slice(0, MAX_CAUSES)].map(describe).join("; ");
-  // A fault of a disk or a link waits for a person. Slots usually recover within seconds.
+  // Retry more slowly for a disk or network fault, which needs manual action. Slots usually recover within seconds.
   const isLasting = worst.route.available !== undefined && worst.slots === undefined;
   return retry(reportedReason(worst.route.ready), message, isLasting ? BLOCKED_RETRY_MS : POLL_MS);
 }
@@ -52,13 +53,16 @@ export function judgeAvailable(health: Health, { total, withLeader }: SlotCounts
       message: led,
     });
   }
-  // This reason says more about slots without a leader: that a person must act.
+  // Prefer `NoFailoverCandidate` to `SlotsWithoutLeader`, because it also says that manual action is needed.
   const isBlocked = worst === "SlotsWithoutLeader" && causes.some(({ reason }) => reason === "NoFailoverCandidate");
   const reason = isBlocked ? "NoFailoverCandidate" : reportedReason(worst);
   return makeCondition("Available", false, { reason, message: formatFindings(causes) });
 }
 
-/** It goes by the count, because a table with a worse fault has no finding about its followers. */
+/**
+ * Builds `ReplicationHealthy`. Lag is judged by the slot count, because a table with a worse fault gets no finding about its
+ * followers.
+ */
 export function judgeReplication(health: Health, { underReplicated }: SlotCounts): Condition {
   const findings = findingsOfCondition(health, "ReplicationHealthy");
   const other = findings.find(({ reason }) => reason !== "ReplicasBehind");

@@ -1,7 +1,8 @@
 /**
- * Which conditions of a resource show a finding. Pure.
- * The finding's row in operator/diagnosis/reasons.ts decides, so a new reason needs nothing here. Every finding that is not a
- * mere remark is shown somewhere: without a condition of its own, or with a reason of a later version, it is in `Degraded`.
+ * Decides which conditions of a resource show a finding. Pure.
+ * The finding's row in operator/diagnosis/reasons.ts decides, so a new reason needs no change here.
+ * Every warning and error is shown somewhere. If it has no condition of its own, or its reason comes from a later version, it
+ * goes into `Degraded`.
  */
 
 import type { Finding } from "../../../../node/meta/api/findings-api.ts";
@@ -12,17 +13,17 @@ import type { ReadyReason } from "../reasons/ready-reasons.ts";
 export const DEGRADED = "Degraded";
 
 interface Exception {
-  /** Only this kind of resource shows it. */
+  /** Only this kind of resource shows the finding. */
   readonly only?: ResourceKind;
-  /** The reason that it gives `Ready`. Null: it does not affect `Ready`. */
+  /** The `Ready` reason for the finding. Null means that the finding does not affect `Ready`. */
   readonly ready?: ReadyReason | null;
-  /** As an error, it also gives `Available` this reason. */
+  /** The `Available` reason for the finding, used if its severity is `error`. */
   readonly available?: Reason;
-  /** It only adds to the message of `Ready`, and never decides it. */
+  /** The finding is only appended to the message of `Ready`, and never decides its status or reason. */
   readonly isDetail?: true;
 }
 
-/** Where conditions were released before findings existed, and scripts may match them. This table does not grow. */
+/** Routing exceptions that preserve conditions released before findings existed, since scripts may match them. Do not add rows. */
 const RELEASED: Readonly<Partial<Record<Reason, Exception>>> = {
   SlotsLost: { ready: "SlotsWithoutLeader", available: "SlotsWithoutLeader" },
   NoFailoverCandidate: { ready: "SlotsWithoutLeader" },
@@ -44,11 +45,11 @@ const RELEASED: Readonly<Partial<Record<Reason, Exception>>> = {
 export type Routed = Pick<Finding, "reason" | "severity" | "tables">;
 
 export interface Route {
-  /** The reason that it gives `Ready`, if it keeps the resource from being ready. */
+  /** The `Ready` reason, if the finding keeps the resource from being ready. */
   readonly ready?: string | undefined;
-  /** The reason that it gives `Available`, if it makes clients' commands fail. */
+  /** The `Available` reason, if the finding makes clients' commands fail. */
   readonly available?: string | undefined;
-  /** The type of any other condition that shows it. */
+  /** The type of any other condition that shows the finding. */
   readonly condition?: string | undefined;
   readonly isDetail?: true;
 }
@@ -59,7 +60,7 @@ export function routeFinding(finding: Routed, kind: ResourceKind): Route {
   const exception = (isReason(reason) && RELEASED[reason]) || {};
   if (exception.only !== undefined && exception.only !== kind) return {};
   if (exception.isDetail) return { isDetail: true };
-  // A rule lowers the severity if no client is affected, as for a failing disk under no leader.
+  // A diagnosis rule lowers the severity if no client is affected, for example if a node with a failing disk leads no slot.
   const isLowered = row?.severity === "error" && severity !== "error";
   const available = isLowered ? undefined : row?.condition === "Available" ? reason : exception.available;
   const isAwaited = available !== undefined || row?.condition === "Ready" || row?.condition === "ReplicationHealthy";

@@ -1,4 +1,4 @@
-/** The conditions that are present only while findings feed them, such as `DiskSpaceLow` and `Degraded`, and their events. Pure. */
+/** Builds the conditions that exist only while they have findings, such as `DiskSpaceLow` and `Degraded`, and their events. Pure. */
 
 import type { TableReply } from "../../../../node/meta/api/manager-api.ts";
 import { REASONS, rowOf } from "../../../diagnosis/reasons.ts";
@@ -14,7 +14,7 @@ import { DEGRADED } from "./routing.ts";
 
 const DISK_SPACE_LOW = "DiskSpaceLow";
 const NODE_NEARLY_FULL = "NodeNearlyFull";
-/** These describe running processes, so they end when the cluster is suspended. */
+/** The conditions that describe running processes. They are removed when the cluster is suspended. */
 const OF_PROCESSES: readonly string[] = [DISK_SPACE_LOW, "DiskFillingUp", "IndexMemoryLow", "ClockSkewed", DEGRADED];
 const OF_DISK_SPACE: readonly string[] = ["DiskFillingUp", DISK_SPACE_LOW, "DiskFull"];
 
@@ -50,7 +50,8 @@ export function warningsOfTable(
 ): Report {
   if (manager.kind === "Unavailable") return keepWarnings(live.status, manager.reason === SUSPENDED);
   if (known?.isSettling) return keepWarnings(live.status, false);
-  // Otherwise each hand-over would end the warning and repeat its event.
+  // Keep `NodeNearlyFull` while the table has no single leader. Otherwise each hand-over would clear it and then repeat its
+  // event.
   const isLeaderUnknown = spec.leaders === "Together" && !(known && findSoleLeader(known, manager.nodes));
   return reportWarnings(health, live.status, isLeaderUnknown ? NODE_NEARLY_FULL : undefined);
 }
@@ -59,7 +60,7 @@ function keepWarnings(previous: ReportedStatus | undefined, isSuspended: boolean
   return keepConditions(previous, (type) => WARNING_TYPES.has(type) && !(isSuspended && OF_PROCESSES.includes(type)));
 }
 
-/** @param unknown the type of a condition that stays as it was. */
+/** @param unknown the type of a condition that cannot be evaluated now, and so keeps its previous value. */
 function reportWarnings(health: Health, previous: ReportedStatus | undefined, unknown: string | undefined): Report {
   return joinReports(
     [...WARNING_TYPES].map((type): Report => {
@@ -73,7 +74,7 @@ function reportWarnings(health: Health, previous: ReportedStatus | undefined, un
   );
 }
 
-/** Remarks have no event. */
+/** The notices for a condition's findings. Findings of severity `info` get no event. */
 export function listNotices(condition: string, findings: Health): Notice[] {
   return findings
     .filter(({ severity }) => severity !== "info")
@@ -87,7 +88,7 @@ export function listNotices(condition: string, findings: Health): Notice[] {
 }
 
 function subjectsOf({ reason, nodes, tables, slots }: ShownFinding): string[] {
-  // Each further loss is a new event, also in the same table.
+  // The slot count is a subject, so that each further loss triggers a new event, even in the same table.
   if (reason === "SlotsLost") return [`${slots} slots`, ...tables];
   return rowOf(reason)?.about === "table" || nodes.length === 0 ? tables : nodes;
 }

@@ -8,7 +8,7 @@ export type ResourceKind = "PikaCluster" | "PikaTable";
 export interface ConditionRow {
   readonly on: ResourceKind | "both";
   readonly meaning: string;
-  /** It is present, and true, exactly while findings feed it. */
+  /** The condition is present, with status True, exactly while it has findings. */
   readonly isOfFindings?: true;
   /** The meaning of each reason. */
   readonly reasons: Readonly<Record<string, string>>;

@@ -11,12 +11,12 @@ export type AnyReason = ReadyReason | ConditionReason | Reason | ReportedName;
 
 const NAME_PATTERN = /^[A-Z][A-Za-z0-9]{0,63}$/;
 
-/** The API server would refuse the whole status for a malformed reason, so that becomes `Failed`. */
+/** Converts a reported code to a reason. A malformed code becomes `Failed`, because the API server would refuse the whole status. */
 export function reportedReason(code: string): ReportedName {
   return (NAME_PATTERN.test(code) ? code : "Failed") as ReportedName;
 }
 
-/** The type of a condition that a row of the findings' table names. */
+/** Marks a condition type from operator/diagnosis/reasons.ts as a `ReportedName`. */
 export function reportedType(type: string): ReportedName {
   return type as ReportedName;
 }

@@ -1,4 +1,4 @@
-/** Why pods of a role are not ready, from what Kubernetes says of them and of their volumes. Pure. */
+/** Diagnoses why the pods of a role are not ready, from the status of the pods and their claims. Pure. */
 
 import { COMPONENT_LABEL, type Role } from "../../../resources/child-names.ts";
 import type { Claim, ClusterObservation, Pod, StatefulSet } from "../../core/cluster-observation.ts";
@@ -24,13 +24,13 @@ const CRASH_REASONS: ReadonlySet<string> = new Set([
   "RunContainerError",
 ]);
 
-/** The first thing that is wrong; undefined where pods are only on their way. */
+/** The first problem among the role's pods. Undefined if they are just starting normally. */
 export function diagnosePods(observation: ClusterObservation, role: Role): Diagnosis | undefined {
   const unready = podsOf(observation, role).filter((pod) => !isReady(pod));
   const found = unready.map(diagnosePod).find((diagnosis) => diagnosis !== undefined);
   const pending = observation.claims.find(({ metadata, status }) => {
     const isOfRole = metadata.labels?.[COMPONENT_LABEL] === role && status?.phase === "Pending";
-    // One whose pod is not there waits for nothing but the pod.
+    // Ignore a pending claim that has no pending pod, because it is only waiting for its pod.
     return isOfRole && unready.some((pod) => isPending(pod) && metadata.name?.endsWith(`-${pod.metadata.name}`));
   });
   const unbound = pending && role !== "manager" ? describeUnbound(observation, role, pending) : undefined;
@@ -45,7 +45,7 @@ export function diagnosePods(observation: ClusterObservation, role: Role): Diagn
   return unbound === undefined ? missingPods(observation, role) : { reason: "WaitingForVolumes", message: unbound };
 }
 
-/** The scheduler says this too where the claim's StorageClass does not exist. */
+/** The scheduler's message for an unbound claim. It also appears if the claim's StorageClass does not exist. */
 const UNBOUND_CLAIM = /unbound immediate PersistentVolumeClaims/;
 /** Kubernetes sets this on a claim once it has found the StorageClass. The operator has no right to read classes. */
 const PROVISIONER = "volume.kubernetes.io/storage-provisioner";
@@ -71,7 +71,7 @@ function statusesOf({ status }: Pod) {
   return [...(status?.initContainerStatuses ?? []), ...(status?.containerStatuses ?? [])];
 }
 
-/** What is wrong with one pod that is not ready; undefined where it is only on its way. */
+/** Why a pod is not ready. Undefined if it is just starting normally. */
 export function diagnosePod(pod: Pod): Diagnosis | undefined {
   const name = pod.metadata.name ?? "";
   const scheduled = pod.status?.conditions?.find(({ type }) => type === "PodScheduled");
@@ -97,14 +97,15 @@ export function diagnosePod(pod: Pod): Diagnosis | undefined {
 
 const STUCK_MS = 30_000;
 
-/** Whether its grace period ended a while ago, and its Kubernetes node has not confirmed that it stopped. */
+/** Whether the pod's grace period ended a while ago, and its Kubernetes node has not confirmed that the pod stopped. */
 export function isStuckEnding({ metadata }: Pod, nowMs: number): boolean {
   return nowMs - Date.parse(metadata.deletionTimestamp ?? "") > STUCK_MS;
 }
 
 /**
- * A pod on a Kubernetes node that is lost or cut off. Nodes are not read (no right to them is needed), but the pod shows it: its kubelet
- * said last that all containers are ready, and Kubernetes itself that the pod is not, without a reason of the kubelet's.
+ * Detects a pod whose Kubernetes node is down or cut off, without needing the permission to read Nodes.
+ * Such a pod is either stuck terminating, or has `Ready=False` without a reason while the kubelet's last report still says
+ * `ContainersReady=True`.
  */
 export function findUnreachable(
   pod: Pod,
@@ -129,10 +130,13 @@ export function lastLineOf(text: string): string {
   return text.trimEnd().split("\n").at(-1)?.slice(0, 500) ?? "";
 }
 
-/** For so long a pod that is missing is only on its way. */
+/** A pod that has been missing for less than this is assumed to be in the process of creation. */
 export const MISSING_MS = 10_000;
 
-/** Fewer pods than a StatefulSet wants, for a while, and its controller has seen it: quota or Pod Security refuses them. */
+/**
+ * Reports a StatefulSet that has lacked pods for a while although its controller has seen it, as when a quota or Pod Security
+ * refuses them.
+ */
 function missingPods(observation: ClusterObservation, role: Role): Diagnosis | undefined {
   const sets = setsOf(observation, role);
   const wordsOf = ({ metadata }: StatefulSet) => observation.refusals?.get(metadata.name ?? "");
@@ -146,13 +150,14 @@ function missingPods(observation: ClusterObservation, role: Role): Diagnosis | u
 export function isRefused(observation: ClusterObservation, set: StatefulSet): boolean {
   const { live, nowMs } = observation;
   const find = (wanted: string) => live.status?.conditions?.find(({ type }) => type === wanted);
-  // What is Ready has lost a pod just now, which is being made again. An edit is no reason to wait: it may be the cure.
+  // Measure from when the cluster became unready: a cluster that is still Ready has only just lost the pod.
+  // An edit does not restart this timer, because the edit may be the fix.
   const isWaiting = find("Reconciling") !== undefined || find("Stalled") !== undefined;
   const sinceMs = isWaiting ? Date.parse(find("Ready")?.lastTransitionTime ?? "") : Number.NaN;
   return nowMs - sinceMs >= MISSING_MS && isShort(observation, set);
 }
 
-/** One whose pod is being renewed misses it on purpose; so does one with a pod that is ending. */
+/** Whether a StatefulSet lacks a pod unexpectedly. A gap is expected during a rolling restart, and while a pod is terminating. */
 function isShort({ pods, nowMs }: ClusterObservation, { metadata, spec, status }: StatefulSet): boolean {
   if (status?.observedGeneration !== metadata.generation || spec?.updateStrategy?.type === "OnDelete") return false;
   if (nowMs - Date.parse(metadata.creationTimestamp ?? "") < MISSING_MS) return false;

@@ -1,9 +1,9 @@
 /**
- * How many nodes a cluster is to have: `spec.nodes.replicas`, and those that were added within `maxReplicas`. Pure.
+ * Computes a cluster's desired node count: `spec.nodes.replicas` plus the nodes added automatically within `maxReplicas`. Pure.
  *
- * The managers hold the number as that of their expected members, and the status has it too. Either restores the other, so
- * it survives a suspension, a restored metadata store, and a PikaCluster that is created again. It includes pending pods.
- * The pods themselves cannot show it, since a cluster has spare ones while its zones change.
+ * The count includes pending pods. It is stored both by the managers and in the status, and either copy restores the other.
+ * So it survives a suspension, a restored metadata store and a recreated PikaCluster.
+ * It cannot be derived from the pods, because a cluster has extra pods while its zones change.
  */
 
 import type { ClusterObservation, LiveCluster } from "../../core/cluster-observation.ts";
@@ -18,7 +18,7 @@ export function wantedNodeCount(observation: Observed): number {
   return Math.max(replicas, Math.min(maxReplicas, known));
 }
 
-/** The nodes that the status counts, unless `replicas` has changed since. */
+/** The desired node count from the status, or `replicas` if that has changed since the status was written. */
 export function keptNodeCount({ status }: Pick<LiveCluster, "status">, replicas: number): number {
   const { desired = replicas, added = 0 } = status?.nodes ?? {};
   return desired - added === replicas ? desired : replicas;

@@ -1,4 +1,4 @@
-/** Which node a name means: its zone's StatefulSet and its ordinal there. Pure. */
+/** Maps between a node's pod name and its place: the zone of its StatefulSet, and its ordinal there. Pure. */
 
 import type { NodeReply } from "../../../../node/meta/api/manager-api.ts";
 import { DATA_CLAIM, MEMBERS, nodeSetName, ZONE_LABEL } from "../../../resources/child-names.ts";
@@ -15,7 +15,7 @@ export function claimNameOf(pod: string): string {
   return `${DATA_CLAIM}-${pod}`;
 }
 
-/** The place of a pod's name; undefined where it is none of ours. */
+/** The zone and ordinal of a pod name. Undefined if the name is not that of one of this cluster's nodes. */
 export function placeOf(observation: ClusterObservation, pod: string): NodePlace | undefined {
   const [, set = "", digits] = /^(.+)-(\d+)$/.exec(pod) ?? [];
   const zone = zoneOfSet(observation, set);
@@ -34,7 +34,7 @@ function zonesOf({ live, spec, sets, claims, manager }: ClusterObservation): str
   return [...new Set(["", ...[...spec.nodes.zones, ...reported].map(({ name }) => name), ...labelled, ...known])];
 }
 
-/** How many nodes the StatefulSet of each zone has, those that are there alone. */
+/** The node count of each zone's StatefulSet. Zones without a StatefulSet are absent. */
 export function liveMembers(observation: ClusterObservation): Map<string, number> {
   const members = new Map<string, number>();
   for (const { metadata, spec } of setsOf(observation, "node")) {
@@ -44,13 +44,13 @@ export function liveMembers(observation: ClusterObservation): Map<string, number
   return members;
 }
 
-/** The member that has a pod's name, as the manager has it. */
+/** The manager's record of the node with this pod name, ignoring retired nodes. */
 export function memberNamed({ manager }: ClusterObservation, pod: string): NodeReply | undefined {
   if (manager.kind === "Unavailable") return undefined;
   return manager.nodes.find(({ name, state }) => name === pod && state !== "retired");
 }
 
-/** Members that the manager knows and that are of this cluster's StatefulSets, with their places. */
+/** The unretired nodes that the manager knows and that belong to this cluster's StatefulSets, each with its zone and ordinal. */
 export function placedMembers(observation: ClusterObservation): { node: NodeReply; place: NodePlace }[] {
   const { manager } = observation;
   if (manager.kind === "Unavailable") return [];

@@ -1,4 +1,4 @@
-/** The StatefulSets of the nodes as they are, and what each shall be. Pure. */
+/** Reads the current state of a cluster's StatefulSets and pods, and chooses the desired settings of each StatefulSet. Pure. */
 
 import {
   COMPONENT_LABEL,
@@ -13,7 +13,7 @@ import type { NodeSpread } from "../../../resources/node-spread.ts";
 import type { SetChoice } from "../../../resources/stateful-sets.ts";
 import type { ClusterObservation, Pod, StatefulSet } from "../../core/cluster-observation.ts";
 
-/** By their names, which nobody can change, as labels can. */
+/** The StatefulSets of a role. They are matched by name, because labels can be edited. */
 export function setsOf({ live, sets }: ClusterObservation, role: Role): readonly StatefulSet[] {
   const first = nameOf(live.metadata.name ?? "", role);
   return sets.filter(({ metadata: { name = "" } }) => name === first || name.startsWith(`${first}-`));
@@ -38,7 +38,10 @@ export function becameReadyMs(pod: Pod): number {
   return ready?.lastTransitionTime === undefined ? 0 : Date.parse(ready.lastTransitionTime);
 }
 
-/** What each zone's StatefulSet shall be; none is made while nobody says which nodes there are, and what they hold. */
+/**
+ * The desired settings of each zone's StatefulSet. No StatefulSet is created while no manager can report the nodes and their
+ * replicas.
+ */
 export function nodeChoices(
   observation: ClusterObservation,
   { spread, unfilled }: { readonly spread: NodeSpread; readonly unfilled: ReadonlySet<string> },
@@ -75,7 +78,7 @@ export function setChoice(
   };
 }
 
-/** The restart that was last asked for of a set's pods. */
+/** The timestamp of the last `kubectl rollout restart` of the StatefulSet. */
 function restartOf(set: StatefulSet | undefined): string | undefined {
   return set?.spec?.template.metadata?.annotations?.[RESTARTED_AT];
 }

@@ -1,4 +1,4 @@
-/** Which pods the managers may choose from for a batch of restarts, and whether a chosen batch may still go. Pure. */
+/** Selects the candidate pods for a batch of restarts, and checks that the batch chosen by the managers is still safe. Pure. */
 
 import type { ClusterObservation, Pod } from "../../core/cluster-observation.ts";
 import { wantedNodeCount } from "./node-count.ts";
@@ -6,7 +6,7 @@ import { memberNamed } from "./node-places.ts";
 import { isReady, podsOf } from "./node-sets.ts";
 
 export interface BatchPlan {
-  /** The preferred ones first. */
+  /** The pods that may join the batch, in order of preference. */
   readonly candidates: readonly Pod[];
   /** All node pods except the batch's first. They were ready when this was planned. */
   readonly peers: readonly Pod[];
@@ -14,7 +14,8 @@ export interface BatchPlan {
 }
 
 /**
- * Undefined if the first pod restarts alone. It does so until a pod of the new revision is ready, so a bad image costs one node.
+ * Plans a batch, or returns undefined if the first pod must restart alone.
+ * Pods restart alone until a pod of the new revision is ready, so that a bad image takes down only one node.
  * @param choice.candidates the other outdated pods that could restart now.
  */
 export function planBatch(
@@ -29,7 +30,7 @@ export function planBatch(
   return { candidates, peers: pods.filter((pod) => pod !== first), maxUnavailable };
 }
 
-/** Whether a scale-in may be stopping nodes now. The managers would still count them among those that stay. */
+/** Whether a scale-in may be stopping nodes now. The managers would wrongly count those nodes as staying up during the batch. */
 function mayScaleInStop(observation: ClusterObservation, pods: readonly Pod[]): boolean {
   if (pods.length <= wantedNodeCount(observation)) return false;
   const members = pods.map(({ metadata }) => memberNamed(observation, metadata.name ?? ""));
@@ -37,12 +38,13 @@ function mayScaleInStop(observation: ClusterObservation, pods: readonly Pod[]): 
 }
 
 /**
- * Why the rest of a batch must not go any more. The managers do not see that a pod is terminating until its node stops.
- * @param pods the node pods now, after the first was evicted.
+ * Why the rest of a batch must no longer restart. The operator checks this because the managers do not notice a terminating pod
+ * until its node stops.
+ * @param pods the current node pods, listed after the first pod was evicted.
  */
 export function findChangedPod(first: Pod, { peers }: BatchPlan, pods: readonly Pod[]): string | undefined {
   const ready = pods.filter(isReady);
-  // The budget may have been open in between.
+  // If the first pod is ready again, the disruption budget may have allowed another eviction in the meantime.
   if (ready.some(({ metadata }) => metadata.name === first.metadata.name)) return "it is already back";
   const uids = new Set(ready.map(({ metadata }) => metadata.uid));
   const changed = peers.find(({ metadata }) => !uids.has(metadata.uid));

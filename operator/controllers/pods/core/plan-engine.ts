@@ -15,12 +15,14 @@ import { isReady, podsOf, setsOf } from "./node-sets.ts";
 
 export const ENGINE_APPLIED = "EngineApplied";
 
-/** A container that has ended this often is failing, even while it runs again. */
+/** A container that has restarted this many times counts as failing, even while it is running. */
 const FAILING_RESTART_COUNT = 3;
 
 /**
- * RocksDB is named only once the level allows it and a node needs it. A new cluster gets RocksDB without the flag, and is
- * therefore not restarted. The template records the choice, so it stays after the conversion and while no manager answers.
+ * The value of the nodes' engine flag, or undefined for no flag.
+ * RocksDB is set only once the feature level allows it and a node has to convert.
+ * A new cluster gets RocksDB without the flag, and is therefore not restarted.
+ * The pod template records the choice, so the flag stays after the conversion and while no manager answers.
  */
 export function chooseEngine(observation: ClusterObservation): StorageEngine | undefined {
   const { spec, manager } = observation;
@@ -32,7 +34,10 @@ export function chooseEngine(observation: ClusterObservation): StorageEngine | u
   return isNeeded ? wanted : undefined;
 }
 
-/** By the templates, or by the pods if their StatefulSets were deleted without them. */
+/**
+ * The engine that the pod templates currently name. If the StatefulSets were deleted without their pods, it is read from the
+ * pods.
+ */
 function renderedEngineOf(observation: ClusterObservation): StorageEngine | undefined {
   const templates = setsOf(observation, "node").flatMap(({ spec }) => spec?.template ?? []);
   const sources = templates.length > 0 ? templates : podsOf(observation, "node");

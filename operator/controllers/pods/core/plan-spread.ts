@@ -1,12 +1,14 @@
 /**
- * How many nodes each zone has, and what becomes of those that have to go (docs/operator.md, "Scale-in"):
- *   drained      the manager moves its replicas away; all that have to go at once, so that nothing moves twice
- *   empty        its StatefulSet gets smaller, the highest of the zone with the most first, and only a few at a time
- *   stopped      its pod is gone and the manager no longer hears of it: it is retired
- * Invariants: a node goes only while the manager says that it is draining and holds nothing; nothing is drained or retired
- * while the cluster is suspended, and nothing because of what a hand did to a StatefulSet; each step is read off what is
- * there, so that an operator that dies between two of them goes on.
- * Pure.
+ * Plans how many nodes each zone has, and removes surplus nodes (docs/operator.md, "Scale-in"). Pure.
+ * 1. Drain: the manager moves the node's replicas off it. All surplus nodes drain at once, so that no replica moves twice.
+ * 2. Stop: once the node is empty, its StatefulSet shrinks. The highest ordinal of the largest zone goes first, and only a few
+ *    nodes stop at a time.
+ * 3. Retire: once the pod is gone and the manager no longer hears from the node, the node is retired.
+ *
+ * Invariants:
+ * - A node is stopped only while the manager reports that it is draining and empty.
+ * - No node is drained or retired while the cluster is suspended, or because of a manual change to a StatefulSet.
+ * - Each step is derived from the observed state, so a restarted operator continues where it left off.
  */
 
 import type { NodeReply, TableHolding } from "../../../../node/meta/api/manager-api.ts";
@@ -22,7 +24,7 @@ import { claimNameOf, liveMembers, memberNamed, placedMembers, placeOf, podNameO
 import { isReady, podsOf } from "./node-sets.ts";
 import { planZoneFill } from "./zone-fill.ts";
 
-/** What the manager is asked for. */
+/** A request to the manager about one node. */
 export interface NodeStep {
   readonly kind: "drain" | "undrain" | "retire";
   readonly node: NodeReply;
@@ -31,11 +33,11 @@ export interface NodeStep {
 export interface SpreadPlan {
   readonly spread: NodeSpread;
   readonly steps: readonly NodeStep[];
-  /** The first node that has to go and cannot, with what stands in the way. */
+  /** The first surplus node that cannot be removed, and its blocker. */
   readonly blocked?: { readonly pod: string; readonly why: string };
-  /** What is being waited for otherwise. */
+  /** A message that says what the scale-in is waiting for, if it is not blocked. */
   readonly progress?: string;
-  /** Volumes of nodes that may go now, by the claim's name, with the node's id. */
+  /** The claims to mark for deletion because their nodes may now be removed. Maps the claim's name to the node's id. */
   readonly leaving: ReadonlyMap<string, string>;
   /** Zones whose StatefulSets are marked as lacking their share of the nodes. */
   readonly unfilled: ReadonlySet<string>;
@@ -43,22 +45,22 @@ export interface SpreadPlan {
 
 type SurplusPlan = Omit<SpreadPlan, "unfilled">;
 
-/** Who drains, for the manager: the operator cancels no draining of others. */
+/** The owner that the manager records for the operator's drains. The operator never cancels another owner's drain. */
 export const DRAIN_OWNER = "operator";
-/** Tables named in one message. */
+/** The most tables that one message names. */
 const MAX_TABLES = 3;
 
-/** Nodes by zone as they are meant to be now: what a hand changed in `replicas`, or deleted, is no intent. */
+/** The currently intended node count per zone. Manually scaling or deleting a StatefulSet does not change it. */
 export function currentSpread(observation: ClusterObservation): NodeSpread {
   const spread = liveMembers(observation);
   const raise = ({ zone, ordinal }: NodePlace) => spread.set(zone, Math.max(spread.get(zone) ?? 0, ordinal + 1));
   const isThere = new Set(spread.keys());
   for (const { node, place } of placedMembers(observation)) {
-    // What holds data is brought back; without its StatefulSet any member is.
+    // Always include a node that holds replicas. If the zone's StatefulSet is missing, include its empty nodes too.
     if (node.replicas > 0 || !isThere.has(place.zone)) raise(place);
   }
   if (isThere.size > 0 || observation.manager.kind === "Leads") return spread;
-  // A cluster that is made again over its volumes, before its manager says which nodes they are of.
+  // The cluster may have been recreated over its old volumes. Until a manager reports the nodes, derive them from the claims.
   for (const { metadata } of adoptedClaims(observation, "node")) {
     const place = placeOf(observation, (metadata.name ?? "").replace(claimNameOf(""), ""));
     if (place) raise(place);
@@ -84,12 +86,18 @@ export function planSpread(observation: ClusterObservation): SpreadPlan {
   return { ...planSurplus(observation, mayFill ? spread : grown, awaited), unfilled };
 }
 
-/** Nodes in zones that the spec no longer has. Where replicas can move, as many new nodes come before these go. */
+/**
+ * Counts the nodes in zones that the spec no longer lists. If replicas can move, that many new nodes are added before these are
+ * removed.
+ */
 function countUnlisted(current: NodeSpread, zones: readonly string[]): number {
   return zones.length === 0 ? 0 : totalOf(new Map([...current].filter(([zone]) => !zones.includes(zone))));
 }
 
-/** What becomes of the nodes that are more than the spec wants. @param awaited new nodes that must join before a drain begins. */
+/**
+ * Plans the removal of the nodes that exceed the desired count.
+ * @param awaited describes the new nodes that must join before a drain begins.
+ */
 function planSurplus(observation: ClusterObservation, grown: NodeSpread, awaited: string | undefined): SurplusPlan {
   const { spec, manager } = observation;
   const zones = spec.nodes.zones.map(({ name }) => name);
@@ -101,7 +109,7 @@ function planSurplus(observation: ClusterObservation, grown: NodeSpread, awaited
   if (manager.kind === "Unavailable") {
     return pod === undefined ? still : { ...still, blocked: { pod, why: "no manager can report its replicas" } };
   }
-  // Nodes that are to go are recognized by the spec that the manager knows, too: it places by that.
+  // Wait until the manager has the new node count, because it places replicas according to its own copy of the spec.
   if (manager.cluster.spec?.nodes !== wantedCount) {
     return pod === undefined ? still : { ...still, progress: `telling the managers to remove ${pod}` };
   }
@@ -134,7 +142,7 @@ function planGoing(observation: ClusterObservation, grown: NodeSpread, places: r
       if (why !== undefined) blocked ??= { pod, why };
       else progress ??= `the replicas of ${pod} are moving to the nodes that stay`;
     }
-    // The order of going is that of ordinals: behind one that stays nobody goes.
+    // Nodes stop in descending order of ordinals, so once one node has to wait, the remaining nodes wait too.
     if (blocked || progress !== undefined) continue;
     if (node?.isAlive && stopsLeft <= 0) {
       const awaited = restarting > 0 ? "more of the other nodes are ready" : "the nodes removed before it are retired";
@@ -157,7 +165,7 @@ function planGoing(observation: ClusterObservation, grown: NodeSpread, places: r
   const waiting = progress ?? leaves ?? gone.progress;
   return {
     spread,
-    // Nodes that stay after all are undrained first, so that they can take what the others give.
+    // Cancel drains first, so that the nodes that stay after all can receive the replicas of the draining nodes.
     steps: [...gone.steps, ...steps],
     leaving,
     ...(blocked ? { blocked } : {}),
@@ -166,9 +174,10 @@ function planGoing(observation: ClusterObservation, grown: NodeSpread, places: r
 }
 
 /**
- * How many more members may be stopped now. Until a stopped member is retired, it counts among those that grant leases and
- * promise. The others must be enough to replace a leader that dies meanwhile, and then they also keep their leases without
- * a manager. One may always stop, or a small cluster could never shrink.
+ * How many more members may be stopped now. A stopped member still counts as a lease voter until it is retired.
+ * Enough voters must keep running to replace a leader that dies meanwhile.
+ * That many can also keep their leases without a manager.
+ * One member may always stop, because otherwise a small cluster could never shrink.
  */
 function countAllowedStops(observation: ClusterObservation, spread: NodeSpread): number {
   const { manager } = observation;
@@ -179,7 +188,7 @@ function countAllowedStops(observation: ClusterObservation, spread: NodeSpread):
   return Math.max(1, otherCount - countNeededPromises(otherCount)) - stopped.length;
 }
 
-/** The members that may be down for a batch of restarts. A batch uses the same margin above a majority as a scale-in. */
+/** Counts the members that may be down for a batch of restarts. Batches and scale-ins share the same margin above a majority. */
 function countRestarting(observation: ClusterObservation, spread: NodeSpread): number {
   if ((observation.spec.update.maxUnavailable ?? 1) === 1) return 0;
   const pods = podsOf(observation, "node").filter(isReady);
@@ -190,7 +199,7 @@ function countRestarting(observation: ClusterObservation, spread: NodeSpread): n
   return down.length > 1 ? down.length : 0;
 }
 
-/** Members whose StatefulSet has no place for them any more, and those that were to go and are not. */
+/** Drains and retires members whose ordinal is beyond their StatefulSet's size, and undrains members whose removal was cancelled. */
 function planGone(
   observation: ClusterObservation,
   going: ReadonlySet<string>,
@@ -213,8 +222,8 @@ function planGone(
 }
 
 /**
- * Marked already, or to be marked. Not a volume that is being deleted by somebody else, nor one without the cluster's id,
- * as a person may have restored it: that is nobody's to delete.
+ * Whether a scale-in deletes this claim. It leaves alone a claim that is already being deleted, and a claim without the cluster's
+ * id, which a user may have restored.
  */
 function isToBeDeleted({ live, spec, claims }: ClusterObservation, claim: string): boolean {
   if (spec.nodes.storage.onScaleIn !== "Delete") return false;
@@ -236,7 +245,8 @@ function findBlocker({ manager }: ClusterObservation, node: NodeReply, total: nu
     return describeHoldings(node, total);
   const { obstacles = [] } = manager.status.moves ?? {};
   const blocking = obstacles.filter(({ nodes }) => nodes.includes(node.name));
-  // A failed move keeps nothing while another node can take the replica. It may be why none can.
+  // A failed move alone blocks nothing, since another node can take the replica.
+  // It is added to other blockers because it may explain them.
   const failures = blocking.length > 0 ? obstacles.filter(({ reason }) => reason === "MoveFailed") : [];
   return judgeBlockers([...new Set([...blocking, ...failures])])?.message;
 }

@@ -16,11 +16,11 @@ import { awaitsRestart, isReady, podsOf, setsOf } from "./node-sets.ts";
 import { type BatchPlan, planBatch } from "./plan-batch.ts";
 import { describeConverting, findConverting } from "./plan-engine.ts";
 
-/** In the order of their restarts. */
+/** The roles, in the order in which they restart. */
 const ROLES: readonly Role[] = ["etcd", "manager", "node"];
 /** A pod that is not ready this long after its start counts as broken. */
 const START_MS = 60_000;
-/** Kubernetes' own, on each pod of a StatefulSet. */
+/** The label in which Kubernetes records the revision of each StatefulSet pod. */
 const REVISION_LABEL = "controller-revision-hash";
 
 export interface PodRestart {
@@ -30,7 +30,7 @@ export interface PodRestart {
   readonly isBroken: boolean;
   /** The cluster has a disruption budget for this role, because the role has several pods. */
   readonly hasBudget?: boolean;
-  /** Whose newest template the next pod is made from; absent while that is not known yet. */
+  /** The StatefulSet that will create the replacement pod. Absent until it has the desired template. */
   readonly set?: StatefulSet;
   /** Present if other nodes may restart together with this one. */
   readonly batch?: BatchPlan;
@@ -40,11 +40,11 @@ export interface UpdatePlan {
   readonly result: TaskResult;
   /** StatefulSets whose new pods get the newest revision. */
   readonly openSets: ReadonlySet<string>;
-  /** The next pod. Its StatefulSet is opened if it may restart. */
+  /** The next pod to restart. If the restart is allowed, its StatefulSet is added to `openSets`. */
   readonly turn?: PodRestart;
-  /** The same, once it is to be evicted. */
+  /** The pod to evict now. Set only once its StatefulSet is ready to create the replacement from the newest revision. */
   readonly next?: PodRestart;
-  /** Pods that run older inputs than they should. */
+  /** The number of pods that still need a restart. */
   readonly outdatedCount: number;
 }
 
@@ -74,7 +74,7 @@ export function planUpdate(
     ? findRepairBlocker(observation, { ...turn, hash, broken })
     : findInstability(observation, turn.role);
   if (blocker) return { result: retry("Updating", wait(blocker).message), openSets, outdatedCount };
-  // A draining node comes last: it may be gone by then.
+  // A draining node restarts last, because it may have been removed by then.
   const isStaying = ({ metadata }: Pod) => memberNamed(observation, metadata.name ?? "")?.state !== "draining";
   const pod = broken ?? turn.pods.findLast(isStaying) ?? turn.pods.at(-1);
   const dying = pod && findDyingVolume(observation, pod);
@@ -101,7 +101,10 @@ export function planUpdate(
   return { result, openSets, outdatedCount, turn: step, ...(isOpen(set, hash) ? { next: step } : {}) };
 }
 
-/** Pods of other inputs than these, or that shall start anew, in the order of zones and ordinals. */
+/**
+ * The role's pods that need a restart, for example because their input hash differs or a restart was requested.
+ * Sorted by ordinal, then zone.
+ */
 export function outdatedPods(observation: ClusterObservation, role: Role, hash: string): Pod[] {
   return podsOf(observation, role)
     .filter(({ metadata }) => metadata.deletionTimestamp === undefined)
@@ -109,7 +112,7 @@ export function outdatedPods(observation: ClusterObservation, role: Role, hash: 
     .toSorted((a, b) => ordinalOf(a) - ordinalOf(b) || (setNameOf(a) < setNameOf(b) ? -1 : 1));
 }
 
-/** Whether a pod was made from the inputs of now, and after the last restart that somebody asked for. */
+/** Whether a pod has the current input hash, and was created after the last requested restart. */
 export function isCurrent(
   observation: ClusterObservation,
   pod: Pod,
@@ -138,7 +141,7 @@ function isOnDelete({ spec }: StatefulSet): boolean {
   return spec?.updateStrategy?.type === "OnDelete";
 }
 
-/** Its controller has seen the newest template and gives it to pods that are made. */
+/** Whether the StatefulSet's controller has seen the newest template and will create new pods from it. */
 function isOpen(set: StatefulSet, hash: string): boolean {
   const isSeen = set.status?.observedGeneration === set.metadata.generation;
   return isSeen && isOnDelete(set) && hashOfTemplate(set) === hash;
@@ -158,7 +161,7 @@ function hashOf({ metadata }: Pod): string | undefined {
   return metadata.annotations?.[INPUT_HASH];
 }
 
-/** Whether the pod cannot run and has a newer template, which may fix it. */
+/** Whether the pod cannot run and its StatefulSet has a newer template, which may fix it. */
 function isLeftBehind(observation: ClusterObservation, role: Role, pod: Pod): boolean {
   if (isReady(pod) || diagnosePod(pod) === undefined) return false;
   const status = setOfPod(observation, role, pod)?.status;
@@ -166,7 +169,7 @@ function isLeftBehind(observation: ClusterObservation, role: Role, pod: Pod): bo
   return status?.updateRevision !== undefined && revision !== undefined && revision !== status.updateRevision;
 }
 
-/** StatefulSets whose pods Kubernetes refuses to make as they were, while there is a newer template. */
+/** The StatefulSets that have a newer template while Kubernetes refuses to create pods from their old one. */
 function findRefused(observation: ClusterObservation, blueprint: ClusterBlueprint, roles: readonly Role[]): string[] {
   return roles.flatMap((role) => {
     const hash = inputHash(blueprint, role);
@@ -180,9 +183,10 @@ function findRefused(observation: ClusterObservation, blueprint: ClusterBlueprin
 }
 
 /**
- * Why even a broken pod is not renewed now. Where what is wanted does not work either the rollout stands still, and a pod
- * that is made again meanwhile keeps what it runs. But a renewed one that is only on its way may wait for this one, as a
- * member of etcd for its quorum: then none that runs the same works.
+ * Why even a broken pod must not be restarted now.
+ * If an updated pod is failing too, the rollout pauses, and pods that are recreated meanwhile keep their revision.
+ * The exception is an updated pod that is merely starting while no pod of the broken pod's revision is ready.
+ * It may be waiting for the broken pod, as an etcd member waits for its quorum.
  */
 function findRepairBlocker(
   observation: ClusterObservation,
@@ -190,7 +194,7 @@ function findRepairBlocker(
 ): string | undefined {
   const gap = setsOf(observation, role).find((set) => hasGap(observation, set));
   if (gap) return `a pod of ${nameOfSet(gap)} is being re-created`;
-  // The broken node would convert too, and stay down for as long.
+  // Wait while another node converts its data. After a restart the broken node would convert too, and be down just as long.
   const converting = role === "node" ? findConverting(observation) : [];
   const other = converting.includes(broken.metadata.name ?? "") ? undefined : converting[0];
   if (other !== undefined) return describeConverting(other);
@@ -207,14 +211,17 @@ function findRepairBlocker(
   return failed && `${failed.metadata.name}, which was updated, is not ready`;
 }
 
-/** It is not ready yet, and nothing says that it will not be: what it served waits for it. */
+/** Whether the pod became unready only recently and shows no error. Such a pod is expected back, so it does not count as broken. */
 function isStarting(pod: Pod, nowMs: number): boolean {
   const ready = pod.status?.conditions?.find(({ type }) => type === "Ready");
   const sinceMs = Date.parse(ready?.lastTransitionTime ?? pod.metadata.creationTimestamp ?? "");
   return diagnosePod(pod) === undefined && nowMs - sinceMs < START_MS;
 }
 
-/** A volume that was deleted lives as long as its pod does. */
+/**
+ * Returns a warning if the pod's claim is being deleted. The claim survives only as long as the pod, so a restart would lose its
+ * data.
+ */
 function findDyingVolume({ claims }: ClusterObservation, { metadata }: Pod): string | undefined {
   const name = claimNameOf(metadata.name ?? "");
   const isDying = claims.some(
@@ -225,8 +232,8 @@ function findDyingVolume({ claims }: ClusterObservation, { metadata }: Pod): str
 }
 
 /**
- * Why no pod that works may be taken away now. Roles that come later do not matter: theirs may be broken until this edit
- * reaches them, and they go on without those before them for a while.
+ * Why no healthy pod of `role` may be restarted now. Roles later in the update order are ignored: their pods may be broken until
+ * this update reaches them, and they can run without the earlier roles for a while.
  */
 function findInstability(observation: ClusterObservation, role: Role): string | undefined {
   const roles = ROLES.slice(0, ROLES.indexOf(role) + 1);

@@ -1,6 +1,6 @@
 /**
- * Why a process of the cluster was killed: its memory, its disk or a fault. Kubernetes restarts it and soon shows no trace of
- * that, so the operator reports it for a day. Pure.
+ * Reports why a process of the cluster was killed: out of memory, a disk error or a crash.
+ * Kubernetes restarts the container and soon shows no trace of the kill, so the operator reports it for a day. Pure.
  */
 
 import { COMPONENT_LABEL } from "../../../resources/child-names.ts";
@@ -13,17 +13,17 @@ export interface ProcessEnd {
   readonly reason: ConditionReason;
   readonly message: string;
   readonly pod: string;
-  /** Since 1970. */
+  /** When the process was killed, in ms since 1970. */
   readonly atMs: number;
 }
 
 type ContainerStatus = NonNullable<NonNullable<Pod["status"]>["containerStatuses"]>[number];
 type Terminated = NonNullable<NonNullable<ContainerStatus["state"]>["terminated"]>;
 
-/** So long an end is reported after it. */
+/** How long a killed process is reported. */
 const REPORTED_FOR_MS = 24 * 3_600_000;
 
-/** By exit code: 128 and the number of the signal. Those of an orderly end are no news. */
+/** The reported signals, by exit code (128 plus the signal's number). Signals of an orderly shutdown are not reported. */
 const SIGNALS: Readonly<Record<number, readonly [reason: ConditionReason, words: string]>> = {
   134: ["Aborted", "by SIGABRT: its log has the cause, such as a full heap"],
   135: [
@@ -34,7 +34,7 @@ const SIGNALS: Readonly<Record<number, readonly [reason: ConditionReason, words:
   139: ["Crashed", "by SIGSEGV: a bug in the program, or faulty memory"],
 };
 
-/** The condition `ProcessEnded`. Each end is one event. */
+/** Builds the condition `ProcessEnded`. Each kill causes one event. */
 export function reportLastEnd(pods: readonly Pod[], nowMs: number): Report {
   const end = lastEnd(pods, nowMs);
   if (end === undefined) return { conditions: [] };
@@ -43,7 +43,7 @@ export function reportLastEnd(pods: readonly Pod[], nowMs: number): Report {
   return { conditions: [makeCondition("ProcessEnded", true, end)], notices: [notice] };
 }
 
-/** The last such end of any pod's main container. */
+/** The most recent kill of any pod's main container within `REPORTED_FOR_MS`. */
 function lastEnd(pods: readonly Pod[], nowMs: number): ProcessEnd | undefined {
   const ends = pods.flatMap((pod) => {
     const status = mainStatus(pod);
@@ -57,7 +57,7 @@ function mainStatus({ metadata, status }: Pod): ContainerStatus | undefined {
   return status?.containerStatuses?.find(({ name }) => name === metadata.labels?.[COMPONENT_LABEL]);
 }
 
-/** What ended a container last; undefined where it ended by itself, or never. */
+/** Describes how a container was last killed. Undefined if it exited by itself or has never terminated. */
 export function endOf(pod: Pod, { name, state, lastState }: ContainerStatus): ProcessEnd | undefined {
   const terminated = state?.terminated ?? lastState?.terminated;
   const words = terminated && describe(pod, name, terminated);

@@ -1,8 +1,10 @@
 /**
- * When nodes are added within `spec.nodes.maxReplicas` (docs/operations/automatic.md). Pure.
- * A step is one write of the status, with the new number and the figures. The next reconcile creates the pods.
- * Invariants: a step needs a fresh report of every node and a balanced cluster; it adds at most one node for each zone; the
- * number never goes down here; a refusal that a claim has only recorded adds no node, since its cause may be gone.
+ * Decides when to add nodes within `spec.nodes.maxReplicas` (docs/operations/automatic.md). Pure.
+ * A scale-out step is one status write with the new node count and the measurements. The next reconcile creates the pods.
+ * Invariants:
+ * - A step needs a fresh report from every node and a balanced cluster.
+ * - A step adds at most one node per zone, and never lowers the count.
+ * - A refused volume expansion that is known only from the claim's record adds no node, because its cause may be gone.
  */
 
 import { listSome } from "../../../../node/base/text/list-some.ts";
@@ -22,16 +24,19 @@ export const SCALING_OUT = "ScalingOut";
 export const SCALE_OUT_BLOCKED = "ScaleOutBlocked";
 const CONDITIONS = [SCALING_OUT, SCALE_OUT_BLOCKED];
 const NOT_SETTLED = "NotSettled";
-/** The reasons of `ScaleOutBlocked` that usually end without a person. */
+/** The reasons of `ScaleOutBlocked` that usually clear without manual action. */
 export const SCALE_OUT_WAITS: readonly string[] = ["ExpansionPending", "RecentMoves", NOT_SETTLED];
 const UNTIL_BALANCED = "the replicas have moved (see the condition Balanced)";
 const NO_FACTS: ClaimFacts = { refused: new Set(), unchangedMs: new Map() };
 
-/** For so long after a move, its source may not have returned the disk space yet. The less room it has, the sooner that shows. */
+/**
+ * How long to wait after a move for its source node to free the disk space, by the state of the disk.
+ * The fuller the disk, the shorter the wait.
+ */
 const RECLAIM_MINUTES = { ok: 30, low: 10, full: 2 };
-/** If a node's data are a smaller share of what is used on its disk, moving some of them gains nothing. */
+/** If a node's data make up less than this share of the used space on its disk, moving replicas off the node gains nothing. */
 const LEAST_DATA_SHARE = 1 / 4;
-/** A forecast counts only from this share of the usable space on, since a short burst must not add nodes for good. */
+/** A disk forecast counts only once this share of the usable space is used, so that a short burst does not add nodes permanently. */
 const FORECAST_FROM_SHARE = 1 / 2;
 
 export interface ScaleOut extends Report {
@@ -39,14 +44,14 @@ export interface ScaleOut extends Report {
   readonly nodeCount: number;
 }
 
-/** A node that needs relief. */
+/** A node that is short of disk space or CPU time. */
 interface Need {
   readonly node: NodeReply;
   readonly reason: "DisksFilling" | "ThreadsBusy";
   readonly figures: string;
-  /** Why more nodes would not help it, or not yet. */
+  /** Why adding nodes would not help this node, or not yet. */
   readonly blocker: Why | undefined;
-  /** Its volume may be able to grow after all. A later reconcile finds out. */
+  /** The node's volume may still be able to grow. A later reconcile will find out. */
   readonly isUnconfirmed?: boolean;
 }
 
@@ -59,7 +64,7 @@ export function planScaleOut(
   const { live, spec, manager } = observation;
   const nodeCount = wantedNodeCount(observation);
   if (spec.nodes.maxReplicas === undefined || spec.suspend) return { nodeCount, conditions: [] };
-  // A person has changed the number, so the conditions are outdated.
+  // A user has changed the node count, so the previous conditions are outdated.
   if (nodeCount !== live.status?.nodes?.desired) return { nodeCount, conditions: [] };
   const waiting = { nodeCount, ...keepConditions(live.status, (type) => CONDITIONS.includes(type)) };
   if (manager.kind === "Unavailable" || !plan) return waiting;
@@ -102,7 +107,10 @@ export function planScaleOut(
   return { nodeCount: nextCount, conditions: [makeCondition(SCALING_OUT, true, { reason, message })] };
 }
 
-/** The conditions stay while the cluster changes. A full disk that none of them explains gets one. */
+/**
+ * The conditions to report while the cluster is changing. The previous ones are kept, and a full disk that they do not explain is
+ * reported as `NotSettled`.
+ */
 function reportWait(
   observation: ClusterObservation,
   manager: LeadingManager,
@@ -122,7 +130,7 @@ function isFull({ load }: NodeReply): boolean {
   return load?.disk?.state === "Full";
 }
 
-/** Whether the cluster has exactly the nodes that it is to have, and all of them report. */
+/** Whether the cluster has exactly the desired number of nodes, and all of them are ready and report their load. */
 function isSettled(observation: ClusterObservation, plan: SpreadPlan): boolean {
   const { live, manager } = observation;
   if (manager.kind === "Unavailable" || manager.cluster.clusterId !== live.status?.clusterID) return false;
@@ -135,7 +143,7 @@ function isSettled(observation: ClusterObservation, plan: SpreadPlan): boolean {
     members.length,
     members.filter(({ state, isAlive, isReady, load }) => state === "active" && isAlive && isReady && load).length,
   ];
-  // A node measures its room wrongly until it has the spec's watermark.
+  // A node miscalculates its usable disk space until it has applied the spec's watermark.
   const hasOptions = !manager.status.behind?.config.length;
   return counts.every((count) => count === nodeCount) && hasOptions && plan.steps.length === 0 && !plan.progress;
 }
@@ -151,7 +159,7 @@ function listDiskNeeds(observation: ClusterObservation, manager: LeadingManager,
     const need = findDiskNeed(node);
     return need && need.usedBytes >= FORECAST_FROM_SHARE * need.usableBytes ? { node, need } : [];
   });
-  // The new nodes show how full the others will be once those have compacted.
+  // If even the new nodes are filling, do not wait for compaction: they show how full the old nodes will be afterwards.
   const movedAgoMs =
     filling.length < holders.length ? measureSinceMoves(observation, manager) : Number.POSITIVE_INFINITY;
   return filling.flatMap(({ node, need }) => {
@@ -219,13 +227,13 @@ function listThreadNeeds(manager: LeadingManager): Need[] {
 
 type Blocker = ReliefBlocker | { readonly idle: string };
 
-/** In a balanced cluster, an empty node shows that the planner has nothing to give to another one. */
+/** Finds an empty node in the same zone. In a balanced cluster, it proves that a new node would get no replicas either. */
 function findIdle({ zone }: NodeReply, members: readonly NodeReply[]): Blocker | undefined {
   const idle = members.find((other) => other.zone === zone && other.replicas === 0);
   return idle && { idle: idle.name };
 }
 
-/** It has no measured figure, so that the status stays the same. */
+/** Explains why more nodes would not help. The message contains no measurements, so that the status does not keep changing. */
 function explainBlocker(
   blocker: Blocker | undefined,
   { subject, remedy }: { readonly subject: string; readonly remedy: string },

@@ -1,6 +1,6 @@
 /**
- * The pod that a StatefulSet would make, for asking the API server whether it would take it, and what a quota's refusal
- * means where another pod leaves first. Pure.
+ * Builds the pod that a StatefulSet would create, for a dry run against the API server.
+ * Also decides whether a pod that a quota refused will fit once the pod that it replaces is gone. Pure.
  */
 
 import type { V1PodSpec } from "@kubernetes/client-node";
@@ -12,7 +12,7 @@ import type { StatefulSet } from "../../core/cluster-observation.ts";
 type PodSpec = Wire<V1PodSpec>;
 type Container = PodSpec["containers"][number];
 
-/** As the StatefulSet's controller makes it from the newest template. */
+/** Builds the pod as the StatefulSet controller would, from the newest template. */
 export function trialPod({ metadata, spec, status }: StatefulSet, name: string): KubeObject {
   const { template, volumeClaimTemplates = [], serviceName } = spec ?? {};
   const claims = volumeClaimTemplates.map((claim) => {
@@ -51,8 +51,9 @@ export function trialPod({ metadata, spec, status }: StatefulSet, name: string):
 const QUOTA_WORDS = /exceeded quota: [^,]+, requested: (\S+), used: (\S+), limited: (\S+)/;
 
 /**
- * Whether what a quota refused fits once another pod has left, which the quota still counts. False for all other refusals.
- * Kubernetes names one quota that is exceeded: of several in a namespace the others are not judged.
+ * Whether a pod that a quota refused will fit once the pod `leaving` no longer counts against the quota.
+ * False for all other refusals.
+ * Kubernetes names only one exceeded quota, so other quotas in the namespace are not checked.
  */
 export function fitsOnceGone(refusal: string, leaving: PodSpec): boolean {
   const [, ...parts] = QUOTA_WORDS.exec(refusal) ?? [];
@@ -71,7 +72,7 @@ function readAmounts(text: string): ReadonlyMap<string, bigint> {
 
 const ONE = 1_000_000_000n;
 
-/** What a quota counts of a pod for one of its resources, in billionths. Source: Kubernetes, "Resource Quotas". */
+/** How much of `resource` a quota charges for a pod, in billionths. Source: Kubernetes, "Resource Quotas". */
 function usageOf({ containers, initContainers = [], overhead }: PodSpec, resource: string): bigint {
   if (resource === "pods" || resource === "count/pods") return ONE;
   const [, kind = "requests", name = ""] = /^(?:(requests|limits)\.)?(.+)$/.exec(resource) ?? [];

@@ -1,8 +1,9 @@
 /**
- * Gives a zone that is added to a running cluster its share of the nodes. They are made on top of the wanted number; once
- * they have joined, the zones with the most nodes give up as many, as in any scale-in. Pure.
- * A zone is added if it has neither a StatefulSet nor nodes, or if its StatefulSet is marked as unfilled. An empty zone
- * without that mark is left as it is, so a newer operator moves nothing by its coming.
+ * Gives a zone that is added to a running cluster its share of the nodes. Pure.
+ * The new nodes are created on top of the desired count. Once they have joined, an ordinary scale-in removes the same number from
+ * the largest zones.
+ * A zone counts as added if it has neither a StatefulSet nor nodes, or if its StatefulSet is marked as unfilled.
+ * An empty zone without that mark is left alone, so upgrading the operator moves nothing.
  */
 
 import { UNFILLED, ZONE_LABEL } from "../../../resources/child-names.ts";
@@ -13,15 +14,18 @@ import { liveMembers, memberNamed, podNameOf } from "./node-places.ts";
 import { setsOf } from "./node-sets.ts";
 
 export interface ZoneFill {
-  /** With the nodes that added zones get. */
+  /** The node count per zone, including the new nodes of added zones. */
   readonly spread: NodeSpread;
-  /** Added zones in which a node of their share has not joined yet. */
+  /** The added zones whose new nodes have not all joined yet. */
   readonly lacking: readonly string[];
-  /** Zones whose StatefulSets shall be marked: the lacking ones, and those that the spec does not list and may list again. */
+  /**
+   * The zones whose StatefulSets are to be marked as unfilled: those in `lacking`, and those removed from the spec, which may
+   * return.
+   */
   readonly unfilled: ReadonlySet<string>;
 }
 
-/** @param grown nodes by zone, at least as many in the listed zones as the spec wants. */
+/** @param grown the node count per zone. The spec's zones together must have at least the desired count. */
 export function planZoneFill(observation: ClusterObservation, grown: NodeSpread): ZoneFill {
   const { nodes } = observation.spec;
   const zones = nodes.zones.map(({ name }) => name);

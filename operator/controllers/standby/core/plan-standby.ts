@@ -1,6 +1,7 @@
 /**
- * `spec.replicaOf` of a PikaTable: whether the managers may be notified, and what. Pure.
- * Invariant: a PikaTable never opens a standby or fills a table that has data. Only the managers open one, after a promotion.
+ * Validates `spec.replicaOf` of a PikaTable, and derives the table spec to send to the managers. Pure.
+ * Invariant: a PikaTable never opens a standby for writes, and never fills a table that has data.
+ * Only the managers open a standby, after a promotion.
  */
 
 import type { TableReply, TableSpec } from "../../../../node/meta/api/manager-api.ts";
@@ -24,8 +25,9 @@ export function isStandbyDue(observation: TableObservation, known: TableReply | 
 }
 
 /**
- * `wanted` with what `replicaOf` changes. The status remembers a promotion that the managers have forgotten with their metadata.
- * Such a table is an ordinary one, because filling it again would bring back the old source's data.
+ * Applies `replicaOf` to the table spec `wanted`.
+ * If the status records a promotion that the managers lost with their metadata, the table is declared as an ordinary table.
+ * Filling it again would bring back the old source's data.
  */
 export function withStandby(
   { live, spec }: TableObservation,
@@ -39,7 +41,7 @@ export function withStandby(
 
 const START_AGAIN = "delete this PikaTable, and create it again";
 
-/** Why the spec must not be sent to the managers. */
+/** Checks `spec.replicaOf`. If an error is returned, the table's spec must not be sent to the managers. */
 export function findStandbyFault(observation: TableObservation, known: TableReply | undefined): Blocker | undefined {
   const { live, spec, cluster } = observation;
   const { replicaOf } = spec;

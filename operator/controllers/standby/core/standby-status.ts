@@ -21,7 +21,7 @@ export const REPLICATING = "Replicating";
 export const PROMOTED = "Promoted";
 export const PROMOTED_WITH_SHORTFALL = "PromotedWithShortfall";
 
-/** The reached moment moves all the time, and each move would be a write. */
+/** A standby's `reachedTime` advances constantly. To save writes, the status follows it only at this interval. */
 const UPDATE_INTERVAL_MS = 20_000;
 const FILL_POLL_MS = 2000;
 
@@ -36,11 +36,11 @@ export function standbyPartOf(
   if (before?.promotedTime !== undefined || !standby || isRecent(observation, standby))
     return dropAbsent({ standby: before });
   const { state: phase, reachedMs, lagSeconds, promotedMs = observation.nowMs } = standby;
-  // With its milliseconds, so that a restore of this time gives the same data.
+  // Keep the milliseconds, so that a restore to this time gives the same data.
   const reachedTime = reachedMs === undefined ? undefined : new Date(reachedMs).toISOString();
   if (phase === "Promoted")
     return { standby: dropAbsent({ phase, reachedTime, promotedTime: formatMoment(promotedMs) }) };
-  // A manager that has just been elected knows no moment until the replicator reports.
+  // A newly elected manager does not know the standby's position until the replicator reports, so keep the previous one.
   if (reachedMs === undefined && standby.reportedMs === undefined) return { standby: { ...before, phase } };
   const updateTime = reachedTime && formatMoment(observation.nowMs);
   return { standby: dropAbsent({ phase, reachedTime, lagSeconds, updateTime }) };
@@ -104,14 +104,14 @@ function judgeReplicating(observation: TableObservation, { known, blocker, repli
   }
   const why = describeStandby(standby);
   const status = standby.problem ? "False" : standby.state === "Waiting" ? "Unknown" : "True";
-  // A problem's message may hold the lag.
+  // Keep a recent condition with the same reason, because a problem's message may contain the ever-changing lag.
   return before?.reason === why.reason && isRecent(observation, standby) ? before : condition(status, why);
 }
 
 function describeStandby({ state, problem, copy }: StandbyStatus): Why {
   if (problem)
     return { reason: reportedReason(problem.reason), message: formatFinding({ text: problem.message, remedy: "" }) };
-  // In steps of a tenth, since each new message is a write.
+  // Round down to steps of 10 %, because each new message costs a status write.
   const done = copy?.totalSlots ? `; ${10 * Math.floor((10 * copy.doneSlots) / copy.totalSlots)} % are done` : "";
   switch (state) {
     case "Waiting":
@@ -136,13 +136,13 @@ export function isUnfilled(known: TableReply | undefined): boolean {
   return state === "Waiting" || state === "Filling";
 }
 
-/** Replaces the condition Available of such a standby, whose slots may all have leaders. */
+/** The `Available` condition of a standby that is not filled yet. It refuses reads even if all its slots have leaders. */
 export const UNFILLED = makeCondition("Available", false, {
   reason: "Filling",
   message: "the standby refuses reads until it is filled",
 });
 
-/** What keeps `Ready` false: the first fill, and a promotion until the table accepts writes. */
+/** The blocker that keeps a standby's `Ready` false during its first fill, and during a promotion until the table accepts writes. */
 export function awaitStandby(observation: TableObservation, { known, replicatorFault }: Facts): Blocker | undefined {
   const standby = isStandbyDue(observation, known) ? ownStandbyOf(observation, known) : undefined;
   if (!standby) return undefined;
@@ -154,7 +154,7 @@ export function awaitStandby(observation: TableObservation, { known, replicatorF
   return retry(reason, message, FILL_POLL_MS);
 }
 
-/** When the replicator last reported that it copies slots without a problem, or 0. A long copy is no stall. */
+/** When the replicator last reported copying slots without a problem, or 0. This keeps a long copy from counting as `Stalled`. */
 export function lastCopiedMs(known: TableReply | undefined): number {
   const { copy, problem, reportedMs = 0 } = known?.standby ?? {};
   return copy && !problem ? reportedMs : 0;

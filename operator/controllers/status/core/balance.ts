@@ -1,6 +1,6 @@
 /**
- * The conditions about where replicas are and how they move. Pure.
- * Messages about moves have no count that each move changes, or every poll would write the status.
+ * Builds the conditions `Balanced` and `Placed`, which describe where replicas are and how they move. Pure.
+ * Their messages omit counts that change with each move, because every poll would then write the status.
  */
 
 import type { TableReply } from "../../../../node/meta/api/manager-api.ts";
@@ -86,7 +86,7 @@ export function findUnplaced(known: TableReply, moves: MoveSummary | undefined):
   return known.spec.placement && judgeBlockers(lacks);
 }
 
-/** Only a table that asks for a placement has this condition. */
+/** The `Placed` condition. Only a table with `placement` or `leaders: Together` has it. */
 export function judgePlaced(known: TableReply, moves: MoveSummary | undefined): Condition[] {
   if (known.spec.placement === undefined && known.isTogether === undefined) return [];
   const why = findUnplaced(known, moves);

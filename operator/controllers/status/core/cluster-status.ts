@@ -50,14 +50,17 @@ export interface StatusInput {
   readonly observation: ClusterObservation;
   readonly plan: ClusterPlan;
   readonly settings: OperatorSettings;
-  /** What decides `Ready`. */
+  /** The blocker that `Ready` reports. Undefined if the cluster is ready. */
   readonly blocker: Blocker | undefined;
   readonly archiver?: ArchiverFacts | undefined;
   readonly monitoring?: MonitoringFacts | undefined;
   readonly claims?: ClaimFacts;
 }
 
-/** Every move changes the epoch and the count of moving slots, so during moves these are written only with another change. */
+/**
+ * Builds the cluster's status. Every move changes `epoch` and `slots.migrating`, so during moves these two fields are updated
+ * only when another field changes too.
+ */
 export function reportCluster(input: StatusInput): StatusReport<ClusterStatus> {
   const previous = input.observation.live.status;
   const scaleOut = planScaleOut(input.observation, input.plan.spread, input.claims);
@@ -129,7 +132,7 @@ function releasePart({ observation, plan, settings }: StatusInput): Pick<Cluster
   return dropAbsent({ version, images });
 }
 
-/** Suspended, and nothing runs any more: nobody leads, whatever the managers said last. */
+/** Whether the cluster is suspended and all its pods are gone. No slot has a leader then, whatever the managers last reported. */
 function isAtRest({ spec, pods }: ClusterObservation): boolean {
   return spec.suspend && pods.length === 0;
 }
@@ -172,7 +175,7 @@ function usageOf({
   const { storageBytes, usageTime } = live.status ?? {};
   const isKnown = storageBytes !== undefined && usageTime !== undefined;
   const before = isKnown ? { values: { storageBytes }, time: usageTime } : undefined;
-  // The first figure waits until all nodes have registered.
+  // Do not report a size for the first time until all nodes have registered.
   const mayReport =
     manager.kind === "Leads" && (isKnown || manager.status.nodes.registered >= manager.status.nodes.desired);
   const bytes = mayReport ? diskBytesOf(manager.nodes) : undefined;
@@ -180,7 +183,10 @@ function usageOf({
   return usage ? { ...usage.values, storageSize: sizeText(usage.values.storageBytes), usageTime: usage.time } : {};
 }
 
-/** The first end of an inner certificate, and what clients are served. What this plan does not know stays as it was. */
+/**
+ * Builds `status.tls`: the earliest expiry of an internal certificate, and the state of client TLS.
+ * Values that the plan lacks are kept.
+ */
 function tlsPart({ observation, plan }: StatusInput): Pick<ClusterStatus, "tls"> {
   const before = observation.live.status?.tls;
   const { notAfterMs } = plan.certificates ?? {};
@@ -211,7 +217,7 @@ function countNodes(
   const zones = [...spread]
     .filter(([zone, nodes]) => zone !== "" && isShown(zone, nodes))
     .toSorted(([a], [b]) => (a < b ? -1 : 1))
-    // Zones that are being emptied come on top of the spec's.
+    // With zones that are still being emptied, the list could exceed the limit for the spec's zones.
     .slice(0, MAX_ZONES)
     .map(([zone, nodes]) => ({ name: zone, nodes, ready: ready.filter((pod) => zoneOf(pod) === zone).length }));
   return {
@@ -234,7 +240,7 @@ function zoneOf({ metadata }: Pod): string {
   return metadata.labels?.["pika.io/zone"] ?? "";
 }
 
-/** What `Ready`, `Reconciling` and `Stalled` are made from. */
+/** The input from which `Ready`, `Reconciling` and `Stalled` are built. */
 export function progressOf({ observation, blocker }: StatusInput): ProgressInput {
   const { live, spec, nowMs, pods, manager } = observation;
   const moves = manager.kind === "Leads" ? manager.status.moves : undefined;
@@ -248,7 +254,7 @@ export function progressOf({ observation, blocker }: StatusInput): ProgressInput
     done: spec.suspend
       ? { reason: SUSPENDED, message: "no pods run; the data is kept" }
       : { reason: "Ready", message: "all nodes, tables and slots are ready" },
-    // Nobody is making an etcd that somebody else runs.
+    // An external etcd should already be running, so it is a failure if it is unavailable during the first start.
     failures: spec.etcd?.external ? ["EtcdUnavailable"] : [],
     isUnstarted: live.status?.epoch === undefined,
   };
@@ -298,7 +304,10 @@ function aspects({ observation, plan, settings }: StatusInput, health: Health): 
   return conditions;
 }
 
-/** The condition stays while it cannot be judged: no pod was compared, or no manager reports which nodes lack options. */
+/**
+ * The `Updating` condition. It keeps its previous value if no update was planned, or if no manager can report which nodes lack
+ * options.
+ */
 function judgeUpdate(observation: ClusterObservation, plan: ClusterPlan): Condition | undefined {
   const { live, spec, manager } = observation;
   const stored = live.status?.conditions?.find(({ type }) => type === "Updating");
@@ -315,7 +324,7 @@ function judgeUpdate(observation: ClusterObservation, plan: ClusterPlan): Condit
     : makeCondition("Updating", true, { reason: "ApplyingOptions", message: missing });
 }
 
-/** What of the nodes' live options is not in use everywhere; undefined: all of it is. */
+/** A message that says where the nodes' live options are not applied yet. Undefined if they are applied everywhere. */
 function optionsMissing(manager: LeadingManager, { desired }: ClusterPlan): string | undefined {
   const stored = manager.cluster.spec?.nodeConfig ?? {};
   if (manager.cluster.spec && desired && !isSameData(desired.spec.nodeConfig ?? {}, stored)) {
@@ -325,7 +334,10 @@ function optionsMissing(manager: LeadingManager, { desired }: ClusterPlan): stri
   return names.length > 0 ? `the options are not applied yet on ${listSome(names)}` : undefined;
 }
 
-/** Whether what is wanted is what every node takes: passwords of administrator and tables, and the secret between processes. */
+/**
+ * The `CredentialsApplied` condition: whether every node uses the current administrator and table passwords, and the current
+ * cluster secret.
+ */
 function judgeCredentials(observation: ClusterObservation, { desired }: ClusterPlan): Condition | undefined {
   const { manager, secretIds } = observation;
   const condition = (status: Condition["status"], reason: AnyReason, message: string) =>
@@ -349,7 +361,7 @@ function judgeCredentials(observation: ClusterObservation, { desired }: ClusterP
   return condition("True", "Applied", "every node uses the current passwords and the current cluster secret");
 }
 
-/** The leading manager and the nodes that say that they accept other secrets, or use another first. */
+/** Names the nodes, and the leading manager, whose cluster secret ids differ from `wanted` in content or order. */
 function processesWithOtherSecrets({ status, nodes }: LeadingManager, wanted: readonly string[]): string[] {
   const isOther = (ids: readonly string[] | undefined) => ids !== undefined && ids.join() !== wanted.join();
   const others = nodes.filter(({ state, secretIds }) => state !== "retired" && isOther(secretIds));

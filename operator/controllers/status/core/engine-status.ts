@@ -16,7 +16,7 @@ const ENGINE_RECOMMENDED = "EngineRecommended";
 
 type EngineCounts = Pick<NonNullable<ClusterStatus["nodes"]>, "engines">;
 
-/** The last counts stay while the engine of a member is not known. */
+/** Counts the nodes per storage engine. The previous counts are kept while any node's engine is unknown. */
 export function countEngines({ live, manager }: ClusterObservation): EngineCounts {
   const previous = live.status?.nodes?.engines;
   const members = manager.kind === "Leads" ? membersOf(manager.nodes) : [];
@@ -26,7 +26,7 @@ export function countEngines({ live, manager }: ClusterObservation): EngineCount
   return { engines: { rocksDB: count("RocksDB"), levelDB: count("LevelDB") } };
 }
 
-/** The wait of a spec whose engine needs a higher feature level than the cluster has. */
+/** Returns a blocker if the spec's engine needs a higher feature level than the cluster has. */
 export function findEngineWait({ spec, manager }: ClusterObservation): Blocker | undefined {
   const { engine } = spec.nodes.storage;
   if (engine === undefined || manager.kind === "Unavailable") return undefined;
@@ -35,8 +35,9 @@ export function findEngineWait({ spec, manager }: ClusterObservation): Blocker |
 }
 
 /**
- * When a node was last converting, in ms since 1970, or 0. Tables lack that node's replicas meanwhile, so their deadline
- * runs from here. The cluster's `Reconciling` gets a new time when a conversion ends.
+ * When a node was last converting its data, in ms since 1970, or 0.
+ * Tables lack that node's replicas during a conversion, so their progress deadline counts from this time.
+ * It is read from the cluster's `Reconciling` condition, whose transition time is reset when a conversion ends.
  */
 export function lastConvertedMs(cluster: LiveCluster | undefined, nowMs: number): number {
   const conditions = cluster?.status?.conditions ?? [];
@@ -45,7 +46,7 @@ export function lastConvertedMs(cluster: LiveCluster | undefined, nowMs: number)
   return reconciling.reason === CONVERTING_ENGINE ? nowMs : Date.parse(reconciling.lastTransitionTime);
 }
 
-/** The conditions stay as they were while no manager answers. */
+/** Builds `EngineApplied` and `EngineRecommended`. They keep their previous values while no manager answers. */
 export function reportEngines(observation: ClusterObservation, health: Health): Report {
   const { live, spec, manager } = observation;
   const keep = (wanted: string): Report => keepConditions(live.status, (type) => type === wanted);
@@ -91,7 +92,7 @@ function reportApplied(observation: ClusterObservation, manager: LeadingManager,
   const blockedBy = blockers[0] && reportedReason(blockers[0].reason);
   if (wanted === undefined)
     return blockedBy ? report("False", blockedBy, "not all nodes could use RocksDB") : { conditions: [] };
-  // An empty database gets the engine at its first write.
+  // A node with an empty database counts as done, because it adopts the engine at its first write.
   const done = members.filter(({ load }) => load && (engineOf(load) ?? wanted) === wanted);
   const count = `${done.length} of ${members.length} nodes use ${wanted}`;
   const isPending = members.some((node) => node.load && !done.includes(node) && !node.load.storage?.blocker);

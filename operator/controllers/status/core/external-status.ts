@@ -58,8 +58,8 @@ export function externalPartOf(observation: ClusterObservation): Pick<ClusterSta
 }
 
 /**
- * What was reported stays while nothing can be judged.
- * @param spread undefined while the spec is refused, which changes no Service.
+ * Builds `AddressesAnnounced` and `AccessAtRisk`. They keep their previous values while no manager leads or the spec is refused.
+ * @param spread undefined while the spec is refused, in which case no Service is changed.
  */
 export function externalConditions(observation: ClusterObservation, spread: NodeSpread | undefined): Condition[] {
   const { live, spec, manager } = observation;

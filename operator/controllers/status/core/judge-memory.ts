@@ -1,4 +1,7 @@
-/** Whether a node's cache fits into the memory that its container may use. A warning and no refusal: such clusters run. Pure. */
+/**
+ * Checks that a node's cache fits into its container's memory limit. This is only a warning, because such a cluster still runs.
+ * Pure.
+ */
 
 import type { OptionTable } from "../../../../node/base/options.ts";
 import { nanosOf } from "../../../kube/core/quantity.ts";

@@ -7,7 +7,7 @@ import { makeCondition, type Why } from "../../core/conditions.ts";
 export const MONITORING_APPLIED = "MonitoringApplied";
 
 export interface MonitoringFacts {
-  /** The objects that may exist although no cache shows them. They are looked for again when their field goes. */
+  /** The names of uncached monitoring objects that may exist. They are needed to delete an object when its field is switched off. */
   readonly names: MonitoringStatus;
   /** The objects that are as the spec wants them, as `Kind name`. */
   readonly applied: readonly string[];
@@ -18,7 +18,7 @@ export function monitoringPartOf(facts: MonitoringFacts | undefined): { monitori
   return facts && Object.keys(facts.names).length > 0 ? { monitoring: facts.names } : {};
 }
 
-/** None for a cluster that neither has nor wants such objects. */
+/** The `MonitoringApplied` condition. It is absent if the cluster neither has nor wants monitoring objects. */
 export function monitoringConditions(facts: MonitoringFacts | undefined): Condition[] {
   const { applied = [], faults = [] } = facts ?? {};
   const [first] = faults;

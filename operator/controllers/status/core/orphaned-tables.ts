@@ -8,7 +8,10 @@ import { keepConditions, type Report } from "../../core/health/notices.ts";
 const TABLES_ORPHANED = "TablesOrphaned";
 const MAX_LISTED = 8;
 
-/** Present only while true, with one line for each table. It stays as it is while managers or PikaTables cannot be read. */
+/**
+ * The `TablesOrphaned` condition, with one line per table. It keeps its previous value while the managers or PikaTables cannot be
+ * read.
+ */
 export function reportOrphans({ live, orphanedTables }: ClusterObservation): Report {
   if (orphanedTables === undefined) return keepConditions(live.status, (type) => type === TABLES_ORPHANED);
   if (orphanedTables.length === 0) return { conditions: [] };
@@ -25,7 +28,7 @@ export function reportOrphans({ live, orphanedTables }: ClusterObservation): Rep
   };
 }
 
-/** A condition's message is limited, and all tables share it. */
+/** Longer split keys are not printed, because all orphaned tables share one condition message of limited length. */
 const MAX_SPLIT_KEYS_LENGTH = 120;
 
 function listLayoutFields(name: string, { slots, splitKeys, orderedKeys }: TableReply["spec"]): string[] {

@@ -1,6 +1,6 @@
 /**
- * The condition `PasswordDoubtful`, present only while it holds: a Secret's password is used as it is, and has characters that
- * its writer hardly meant. Pure.
+ * Builds the condition `PasswordDoubtful`. It is present while a password has characters that were probably not intended, such as
+ * a trailing space. The password is still used unchanged. Pure.
  */
 
 import { findPasswordDoubt } from "../../../../node/base/text/password-doubt.ts";
@@ -11,7 +11,7 @@ import type { ClusterObservation } from "../../core/cluster-observation.ts";
 import { makeCondition } from "../../core/conditions.ts";
 import type { TableObservation } from "../../table/core/table-observation.ts";
 
-/** Names the first such password. */
+/** Reports the first doubtful password of the table or its users. */
 export function judgeTablePasswords({ spec, password, userSecrets }: TableObservation): Condition[] {
   const ref = spec.passwordSecretRef;
   const own = ref

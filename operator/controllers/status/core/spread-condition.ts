@@ -7,7 +7,10 @@ import { makeCondition, type Why } from "../../core/conditions.ts";
 import { findingsOfCondition, formatFindings, type Health } from "../../core/health/health.ts";
 import { reportedReason } from "../../core/reasons/reported-reason.ts";
 
-/** None while no node reports a machine. While no manager answers or knows the number of nodes, the last one stays. It does not affect `Ready`. */
+/**
+ * The condition is absent while no node reports its machine, and does not affect `Ready`.
+ * It keeps its previous value while no manager answers or the managers lack the cluster's spec.
+ */
 export function spreadConditions({ live, manager }: ClusterObservation, health: Health): Condition[] {
   if (manager.kind === "Unavailable" || manager.cluster.spec === null)
     return live.status?.conditions?.filter(({ type }) => type === "ReplicasSpread") ?? [];

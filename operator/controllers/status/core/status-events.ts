@@ -38,7 +38,10 @@ interface ReportedCluster extends ReportedStatus {
   readonly nodes?: Partial<Readonly<Record<"current" | "desired", number | undefined>>> | undefined;
 }
 
-/** The operator's own conditions that have an event when they begin or change their reason. Findings have notices. */
+/**
+ * The operator's own conditions that emit an event when they become true or change their reason.
+ * Events for findings come from notices instead.
+ */
 const BEGINS: Readonly<Partial<Record<ConditionType, StatusEvent["type"]>>> = {
   Updating: "Normal",
   PasswordDoubtful: "Warning",
@@ -75,14 +78,17 @@ export function eventsOfTable(
     ...eventsOfDynamicUsers(before, after),
     ...eventsOfEviction(before, after),
   ];
-  // A refused field had its event before Ready named it.
+  // Skip the `Ready` event for a refused field, which has already had an event from `FieldsRefused`.
   return withProgress(
     events,
     eventsOfProgress(before, after).filter(({ reason }) => reason !== find(after, FIELDS_REFUSED)?.reason),
   );
 }
 
-/** A problem such as a full disk also changes the reason of `Ready`, and gets only one event. */
+/**
+ * Appends the `Ready` events, except those that repeat a warning's reason.
+ * A problem such as a full disk thus gets only one event.
+ */
 function withProgress(events: readonly StatusEvent[], progress: readonly StatusEvent[]): StatusEvent[] {
   const warned = new Set(events.filter(({ type }) => type === "Warning").map(({ reason }) => reason));
   return [...events, ...progress.filter(({ reason }) => !warned.has(reason))];
@@ -151,18 +157,18 @@ function eventsOfStandby(before: ReportedTable | undefined, after: ReportedTable
   }
   const is = find(after, REPLICATING);
   if (is === undefined || is.status === "Unknown" || is.reason === find(before, REPLICATING)?.reason) return [];
-  // The event of Ready has that reason already.
+  // Skip the event if the `Ready` event already has the same reason.
   if (is.status === "True" && is.reason === find(after, "Ready")?.reason) return [];
   const type = is.status === "True" ? "Normal" : "Warning";
   return [{ type, reason: reportedReason(is.reason), action: "Replicate", message: is.message }];
 }
 
-/** A replica that restarts or moves is no news here. */
+/** The events for an ordered index that is switched on, completed or removed. A replica that restarts or moves causes none. */
 function eventsOfIndex(before: ReportedStatus | undefined, after: ReportedStatus): StatusEvent[] {
   const [was, is] = [find(before, ORDERED_KEYS_READY), find(after, ORDERED_KEYS_READY)];
   const common = { type: "Normal", action: "Index" } as const;
   if (is === undefined) {
-    // While its cluster is gone, a table has no such condition either.
+    // The condition is also absent while the table's cluster is gone, which must not count as a removed index.
     const isKnown = find(after, "Available") !== undefined;
     return was && isKnown ? [{ ...common, reason: "IndexRemoved", message: "the ordered index is switched off" }] : [];
   }
@@ -208,8 +214,8 @@ export function eventsOfProgress(before: ReportedStatus | undefined, after: Repo
   const is = find(after, "Ready");
   if (is === undefined || was?.reason === is.reason) return [];
   const isStalled = find(after, "Stalled") !== undefined;
-  // The first wait of a new object needs no event.
-  // Every new table has slots without a leader for a moment.
+  // `SlotsWithoutLeader` is not alarming, because every new table has such slots for a moment.
+  // The first wait of a new object gets an event only if it is alarming.
   const isError = rowOf(is.reason)?.severity === "error" && is.reason !== "SlotsWithoutLeader";
   const isAlarming = isStalled || isError || is.reason === "RestoreFailed";
   if (was === undefined && is.status !== "True" && !isAlarming) return [];
@@ -254,7 +260,7 @@ export function eventsOfCluster(
       add(reportedReason(is.reason), is.message, "Warning");
   }
   const level = find(after, "FailoverEnabled");
-  // A new cluster passes through level 1, too, before it leads any slot.
+  // A new cluster also rises from level 1, but before any slot has a leader. That rise gets no event.
   const hasRisen = Number(after.featureLevel) > Number(before?.featureLevel || Number.NaN);
   if (level?.status === "True" && hasRisen && before?.slots?.withLeader) add("FeatureLevelRaised", level.message);
   const updated = find(before, "Updating");

@@ -1,33 +1,43 @@
 /**
- * How much is stored, as a status reports it: rounded to two significant digits and updated at most every 20 seconds.
- * The first data of an empty table are reported at once. At rest nothing is written. Under load a status is written at most
- * three times a minute, or six times for a table that is empty now and then. The status holds the time of the last change,
- * so the operator remembers nothing. Metrics have the exact figures. Pure.
+ * Computes the storage usage that a status reports: rounded to two significant digits, and updated at most every 20 seconds.
+ * The first data of an empty table are reported at once. An idle table causes no writes.
+ * Under load a status is written at most three times a minute, or six times for a table that is sometimes empty.
+ * The status holds the time of the last change, so the operator needs no state of its own. Metrics have the exact figures. Pure.
  */
 
 import { formatBytes } from "../../../../node/base/text/format-bytes.ts";
 import type { NodeReply, TableReply } from "../../../../node/meta/api/manager-api.ts";
 
-/** With the heartbeats and looks that bring them, changes show within half a minute. */
+/** The minimum time between updates. Including the delay of heartbeats and polls, a change shows within half a minute. */
 const MIN_INTERVAL_MS = 20_000;
-/** A share of one step of the last digit. A count that hovers between two steps is not rewritten each time. */
+/**
+ * The smallest change that is reported, as a fraction of one rounding step.
+ * It keeps a value near a rounding boundary from flapping.
+ */
 const MIN_CHANGE = 0.6;
 
-/** What a status says, and since when. */
+/** The usage figures in a status, and when they last changed. */
 export interface Usage<T extends Readonly<Record<string, number>>> {
   readonly values: T;
   /** RFC 3339, whole seconds. */
   readonly time: string;
 }
 
-/** To two significant digits. @param exact whole, from 0. @param reported what was reported last. */
+/**
+ * Rounds to two significant digits.
+ * @param exact a non-negative integer.
+ * @param reported the previously reported value, which is kept if `exact` is close to it.
+ */
 function roundUsage(exact: number, reported = Number.NaN): number {
   if (exact < 100) return Math.round(exact);
   const step = 10 ** (Math.floor(Math.log10(exact)) - 1);
   return Math.abs(exact - reported) < MIN_CHANGE * step ? reported : Math.round(exact / step) * step;
 }
 
-/** What the status says next. @param exact undefined where nobody can say now: what was known stays. */
+/**
+ * The usage to write to the status.
+ * @param exact the current figures. If undefined, the previous usage is kept.
+ */
 export function settleUsage<T extends Readonly<Record<string, number>>>(
   before: Usage<T> | undefined,
   exact: T | undefined,
@@ -39,7 +49,7 @@ export function settleUsage<T extends Readonly<Record<string, number>>>(
   if (before) {
     const changed = Object.keys(values).filter((name) => values[name] !== before.values[name]);
     const isFirst = changed.some((name) => before.values[name] === 0);
-    // A time that lies ahead is of a clock that was wrong.
+    // A timestamp in the future comes from a wrong clock, and must not delay the update.
     const sinceMs = nowMs - Date.parse(before.time);
     if (changed.length === 0 || (!isFirst && sinceMs >= 0 && sinceMs < MIN_INTERVAL_MS)) return before;
   }

@@ -1,4 +1,7 @@
-/** A change of a PikaTable's quota that waits for a confirmation: what its status and the managers are given. Pure. */
+/**
+ * Plans a quota change of a PikaTable that waits for confirmation: the blocker for its status, and the request to the managers.
+ * Pure.
+ */
 
 import type { PutTableRequest, TableReply } from "../../../../node/meta/api/manager-api.ts";
 import type { TableQuota } from "../../../../node/meta/tables/table-quota.ts";
@@ -15,7 +18,10 @@ import type { TableObservation } from "./table-observation.ts";
 
 export interface HeldQuotaPlan extends QuotaHold {
   readonly fault: Blocker;
-  /** Changes nothing, but lets the managers show the wait. Undefined until they have the rest of the spec. */
+  /**
+   * A request that changes no setting, but lets the managers show the pending quota.
+   * Undefined until they have the rest of the spec.
+   */
   readonly report: PutTableRequest | undefined;
 }
 

@@ -11,7 +11,7 @@ export const ORDERED_KEYS_READY = "OrderedKeysReady";
 /** The reason from when the index is switched on until it is complete for the first time. */
 export const INDEX_BUILDING = "IndexBuilding";
 
-/** While no manager answers, the last word stays. */
+/** The status fields of the ordered index. They keep their previous values while no manager answers. */
 export function orderedKeysPartOf(
   { live, manager }: TableObservation,
   known: TableReply | undefined,
@@ -24,7 +24,7 @@ export function orderedKeysPartOf(
   return { distribution: distributionOf(known.spec), orderedKeys: { percent: known.orderedKeys.percent } };
 }
 
-/** Present while the table has ordered keys. The messages have no figure, since `status.orderedKeys` has it. */
+/** The `OrderedKeysReady` condition, present while the table has ordered keys. The percentage is only in `status.orderedKeys`. */
 export function judgeOrderedKeys({ live, manager }: TableObservation, known: TableReply | undefined): Condition[] {
   const before = live.status?.conditions?.find(({ type }) => type === ORDERED_KEYS_READY);
   if (manager.kind === "Unavailable") return before ? [before] : [];

@@ -1,4 +1,4 @@
-/** What the `connectionSecret` of a PikaTable, and that of each of its users, shall hold. Pure. */
+/** Plans the contents of the `connectionSecret` of a PikaTable and of each of its users. Pure. */
 
 import { loginOf } from "../../../../node/meta/tables/table-users.ts";
 import { readAcceptedSpec } from "../../../api/v1alpha1/cluster/stored-spec.ts";
@@ -16,20 +16,23 @@ import { type TableObservation, tableNameOf } from "./table-observation.ts";
 export interface Binding {
   /** The name of the Secret. */
   readonly name: string;
-  /** The field that names it, for messages. */
+  /** The spec field that names the Secret, for messages. */
   readonly field: string;
-  /** Undefined for the table's own. */
+  /** The user whose Secret this is. Undefined for the table's own Secret. */
   readonly user: string | undefined;
   readonly login: string;
-  /** The current one first. Undefined until the managers have them: applications must not get a password earlier. */
+  /**
+   * The passwords, the current one first. Undefined until the managers have them, because applications must not get a password
+   * earlier.
+   */
   readonly passwords: readonly string[] | undefined;
-  /** Some node has not applied them yet. */
+  /** Whether some node has not applied the passwords yet. */
   readonly isSpreading: boolean;
-  /** Why it must not be written. */
+  /** Why the Secret must not be written. */
   readonly fault: Blocker | undefined;
 }
 
-/** The table's first, and then the users' in the order of the spec. */
+/** Lists the desired connection Secrets: the table's first, then the users' in the order of the spec. */
 export function listBindings(observation: TableObservation, plan: TablePlan): Binding[] {
   const { live, spec } = observation;
   const table = tableNameOf(live);
@@ -65,13 +68,17 @@ export function listBindings(observation: TableObservation, plan: TablePlan): Bi
   });
 }
 
-/** Who may edit a PikaTable must not get at what opens all tables, nor take a name that the cluster needs. */
+/**
+ * Returns a check that refuses a connection Secret which would copy a cluster credential, or take the name of a cluster Secret.
+ * The permission to edit one PikaTable must not give access to all tables.
+ */
 function guardOf({
   spec,
   cluster,
 }: TableObservation): (name: string, ref: SecretKeyRef | undefined) => string | undefined {
   const own = listOwnSecrets(spec.clusterRef.name);
-  // The specs are not parsed, so that a mistake in them hides no Secret. A refused edit leaves the earlier Secret in use.
+  // Read the raw specs, so that a validation error hides no Secret. Include the accepted spec, whose Secrets stay in use after a
+  // refused edit.
   const specs = (cluster ? [cluster.spec, readAcceptedSpec(cluster)] : []).map(
     (each) => (each ?? {}) as Partial<ClusterSpec>,
   );
@@ -94,7 +101,7 @@ function guardOf({
   };
 }
 
-/** The Secret with the certificate that clients are shown, where every node speaks TLS. */
+/** The name of the Secret with the certificate that nodes present to clients. Undefined unless every node serves TLS. */
 export function servedCertificateOf({ spec, cluster }: TableObservation): string | undefined {
   const { mode = "Disabled" } = cluster?.status?.tls?.clients ?? {};
   return mode === "Disabled" ? undefined : secretNames.clients(spec.clusterRef.name);
@@ -113,7 +120,7 @@ export function isOrphanOf(
 }
 
 export interface BindingFacts {
-  /** What the served certificate's Secret has as `ca.crt`; undefined where there is no TLS. */
+  /** The `ca.crt` of the certificate that nodes present to clients. Undefined without TLS. */
   readonly ca: string | undefined;
   /** What the connection Secret holds now, if it exists. */
   readonly before?: SecretTexts | undefined;
@@ -139,7 +146,10 @@ export function planBinding(
   return bindingSecret({ namespace, name: clusterRef.name }, binding.name, entries);
 }
 
-/** Until all nodes have the new password, the Secret keeps the one that they all accept. A revoked one is replaced at once. */
+/**
+ * The password for the connection Secret. The previous password is kept until all nodes have the new one, unless it has been
+ * revoked.
+ */
 function choosePassword({ login, passwords = [], isSpreading }: Binding, before: SecretTexts | undefined): string {
   const [current = "", previous] = passwords;
   if (!isSpreading || previous === undefined) return current;

@@ -1,4 +1,4 @@
-/** The plan of one reconcile of a PikaTable: what it says, and the call to the manager. Pure. */
+/** Plans one reconcile of a PikaTable: the blocker to report, and the request to the manager. Pure. */
 
 import type { TableDeclaration, TableReply } from "../../../../node/meta/api/manager-api.ts";
 import { describeReadOnly } from "../../../../node/meta/tables/read-only.ts";
@@ -32,24 +32,24 @@ import {
   tableNameOf,
 } from "./table-observation.ts";
 
-/** Held while there is something to delete in the cluster when the PikaTable goes. */
+/** The finalizer that a PikaTable carries while deleting it requires deleting its table from the cluster. */
 export const TABLE_FINALIZER = "pika.io/table";
 
 export interface TablePlan {
   readonly blocker: Blocker | undefined;
-  /** What the manager is to be sent; undefined where it knows it, or nothing may be said. */
+  /** The declaration to send to the manager. Undefined if the manager already has it, or if nothing may be sent. */
   readonly desired: TableDeclaration | undefined;
-  /** What the manager says of it. */
+  /** The manager's record of the table. */
   readonly known: TableReply | undefined;
-  /** The manager has the spec as it is now. */
+  /** Set if the manager has the current spec. */
   readonly isApplied?: true;
-  /** Name of its connection Secret, where that is there. */
+  /** The name of the table's connection Secret, if that Secret exists. */
   readonly binding?: string | undefined;
-  /** Names of its users' connection Secrets that are there. */
+  /** The names of the existing connection Secrets of the table's users. */
   readonly userBindings?: readonly string[];
-  /** Absent if the table is not this PikaTable's to change. */
+  /** The planned users, passwords and quota. Absent if this PikaTable may not change the table. */
   readonly users?: UsersPlan;
-  /** What the manager is to be sent if it refuses `desired`, in order, until it accepts one. */
+  /** The declarations to try in order if the manager refuses `desired`, until it accepts one. */
   readonly fallbacks?: readonly TableDeclaration[];
   /** Why the replicator of a standby cannot be created, updated or started. */
   readonly replicatorFault?: Why | undefined;
@@ -79,7 +79,7 @@ function readinessOf(observation: TableObservation, known: TableReply): Readines
   return judgeReadiness(healthOfTable(observation, known), isServing(observation.live.status?.conditions));
 }
 
-/** The plan of a PikaTable of which only the users, the password and the connection Secrets can be read. */
+/** The plan for a PikaTable whose spec cannot be fully parsed. It covers only the users, the password and the connection Secrets. */
 export function planCredentials(observation: TableObservation, hashPassword: (password: string) => string): TablePlan {
   const { known, users } = planTable(observation, hashPassword);
   const [desired, ...fallbacks] = users ? planCredentialsOnly(observation, known, users) : [];
@@ -88,12 +88,12 @@ export function planCredentials(observation: TableObservation, hashPassword: (pa
 
 type DeclaredSpec = TableDeclaration["spec"];
 
-/** These limit each other, so they keep their stored values together. */
+/** These fields constrain each other. If one of them cannot be applied, all keep their stored values. */
 const REPLICATION_FIELDS = ["replicas", "consistency", "minInSyncReplicas"];
 
 /**
- * Gives the fields that cannot be applied the values that the managers have, so that the rest of the spec is applied.
- * `fault` is the first reason for that. `spec` is undefined if there are no such values.
+ * Resets the fields that cannot be applied to the managers' stored values, so that the rest of the spec can be applied.
+ * `fault` says why the first such field was reset. `spec` is undefined if there are no usable stored values.
  */
 function holdBack(
   observation: TableObservation,
@@ -126,7 +126,7 @@ function planSpec(observation: TableObservation, known: TableReply | undefined, 
     readTablePasswords(observation).fault ?? findCapacityFault(observation) ?? (known ? undefined : users.quotaFault);
   if (barred && !stored) return { blocker: barred, desired: undefined, known };
   if (manager.kind === "Unavailable") {
-    // As it should be, as its cluster is; what was edited meanwhile is sent to the managers when they are back.
+    // The table of a suspended cluster counts as ready, like its cluster. Edits are sent to the managers when they are back.
     const blocker = manager.reason === SUSPENDED ? undefined : waitForManager(manager);
     return { blocker, desired: undefined, known };
   }
@@ -137,7 +137,8 @@ function planSpec(observation: TableObservation, known: TableReply | undefined, 
     );
     return { blocker, desired: undefined, known };
   }
-  // The first table would be placed before all nodes have come, and the new cluster would begin at feature level 1.
+  // Wait for the cluster's spec. Otherwise the first table would be placed before all nodes have joined, and the new cluster
+  // would start at feature level 1.
   if (manager.isUndeclared && manager.tables.length === 0) {
     return {
       blocker: retry("Applying", "waiting for the managers to receive the cluster's spec"),
@@ -161,7 +162,8 @@ function planSpec(observation: TableObservation, known: TableReply | undefined, 
     if (fault) return { blocker: fault, desired: undefined, known };
     const unplaced = findUnplaced(known, manager.status.moves);
     const { harm, wait } = readinessOf(observation, known);
-    // A lack of nodes explains slots without leaders or followers. A move does not.
+    // A lack of nodes is reported first, because it explains slots without leaders or followers.
+    // A move does not, so it comes later.
     const waiting =
       unplaced?.reason === "InsufficientCapacity"
         ? unplaced
@@ -179,7 +181,10 @@ function planSpec(observation: TableObservation, known: TableReply | undefined, 
   return { blocker: fault ?? retry("Applying", "sending the spec to the managers"), desired: request, known };
 }
 
-/** The API server has checked the fields, but cannot know the table that a PikaTable adopts. The managers check a standby's shape. */
+/**
+ * Checks the key distribution, also against an existing table that the PikaTable adopts, which the API server cannot do.
+ * For a standby, the managers make that comparison.
+ */
 function judgeDistribution(
   { spec }: TableObservation,
   known: TableReply | undefined,
@@ -196,7 +201,7 @@ function levelTwoFields(spec: TableObservation["spec"]) {
   return { ...minInSyncOf(spec), ...tablePlacementOf(spec) };
 }
 
-/** The field that needs the highest level, if the managers would refuse it. */
+/** The spec field that needs the highest feature level, if the managers do not accept that level. */
 function findLaterField(
   { live, cluster, manager }: TableObservation,
   spec: DeclaredSpec,
@@ -216,20 +221,26 @@ export function acceptedLevelOf({ status, nodes }: Pick<LeadingManager, "status"
   return isEmpty ? (status.maxFeatureLevel ?? 1) : status.featureLevel;
 }
 
-/** That a cluster is resumed comes as an event. */
+/** The blocker while no manager is available. A suspended cluster is not polled, because resuming it causes a watch event. */
 export function waitForManager({ reason, message }: Extract<TablesView, { readonly kind: "Unavailable" }>): Blocker {
   return reason === SUSPENDED ? waitFor(reason, message) : retry("ManagerUnavailable", message);
 }
 
-/** What a manager refuses may take somebody to change. The first time it may be over at once. */
+/**
+ * The retry interval after a repeated refusal by a manager, which may need manual action.
+ * A first refusal may be transient, and is retried sooner.
+ */
 const REFUSED_RETRY_MS = 10_000;
-/** Codes that a PikaCluster has other words for. */
+/** Maps the managers' error codes to the reasons that a PikaCluster reports for the same problems. */
 const REASONS = new Map<string, ReadyReason>([
   ["NoLeader", "ManagerUnavailable"],
   ["StoreUnavailable", "EtcdUnavailable"],
 ]);
 
-/** Why a table gets no further, from what a manager answered. @param before what was written last. */
+/**
+ * Converts a manager's error reply into the table's blocker.
+ * @param before the conditions that were last written.
+ */
 export function judgeRefusal(
   { code, message }: { readonly code: string; readonly message: string },
   before: readonly Condition[] | undefined,
@@ -298,9 +309,10 @@ function requestOf(observation: TableObservation, passwordHashes: string[]): Tab
   };
 }
 
-/** Null leaves it to the managers. */
+/** The replica count if the spec has none. Null lets the managers choose. */
 function defaultReplicasOf({ consistency, minInSyncReplicas }: TableObservation["spec"]): number | null {
-  // The managers' default is one replica on one node, where a table that waits for a follower would refuse all writes.
+  // On a single node the managers would choose one replica, and a table that requires an in-sync follower would then refuse all
+  // writes.
   return consistency === "Asynchronous" && minInSyncReplicas ? minInSyncReplicas + 1 : null;
 }
 
@@ -308,13 +320,19 @@ function isApplied(known: TableReply, { owner, generation, spec }: TableDeclarat
   return known.owner === owner && known.generation === generation && isDeclared(known.spec, spec);
 }
 
-/** During a restore, Ready must show the restore's own progress or failure. */
+/**
+ * Returns a blocker until `readOnly` is enforced, except during a restore, when `Ready` must show the restore's progress or
+ * failure.
+ */
 function awaitReadOnly({ readOnly, restore }: TableReply): Blocker | undefined {
   if (readOnly === undefined || readOnly.state === "Enforced" || restore?.state === "restoring") return undefined;
   return retry("Applying", describeReadOnly(readOnly));
 }
 
-/** The findings cover these. This guards against replies from different moments, and against a node that is down and behind. */
+/**
+ * Waits until the table is ready and all nodes have its credentials. The findings normally report the same problems.
+ * This check guards against replies from different moments, and against a node that is down and has old credentials.
+ */
 function judgeCounts({ isReady, slots, behind = [], spec }: TableReply): Blocker | undefined {
   if (!isReady)
     return retry(

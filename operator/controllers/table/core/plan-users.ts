@@ -1,6 +1,7 @@
 /**
- * Passwords, users and quota of a PikaTable as the managers shall get them, and the fields that are refused. Pure.
- * Invariant: nothing that is wrong elsewhere in the spec delays a change of a user or a password, because that change may be a revocation.
+ * Plans the passwords, users and quota of a PikaTable to send to the managers, and lists the refused fields. Pure.
+ * Invariant: an error elsewhere in the spec never delays a change to a user or a password, because that change may be a
+ * revocation.
  */
 
 import { dropAbsent, isSameData } from "../../../../node/base/plain-data.ts";
@@ -19,13 +20,13 @@ import type { TableObservation } from "./table-observation.ts";
 
 export interface UsersPlan {
   readonly features: TableFeatures;
-  /** In the order of the spec. */
+  /** The refused fields, in the order of the spec. */
   readonly faults: readonly (Blocker & { readonly field: string })[];
-  /** A new table is not created without the limit that its spec asks for. */
+  /** The error in `spec.quota`, if any. It blocks the creation of a new table, which must not start without its limit. */
   readonly quotaFault: Blocker | undefined;
   /** A change of the quota that waits for a confirmation. `features` and `faults` reflect it. */
   readonly heldQuota: HeldQuotaPlan | undefined;
-  /** The passwords of each user whose current passwords the managers have, by name. */
+  /** The passwords by user name. A user is included only once the managers have its current passwords. */
   readonly storedPasswords: ReadonlyMap<string, Passwords>;
   /** The hashes of the table's own passwords. Undefined while its Secret cannot be used. */
   readonly passwordHashes: string[] | undefined;
@@ -95,7 +96,8 @@ export function planCredentialsOnly(
   const remaining = stored.filter(({ name }) => wanted.some((user) => user.name === name));
   const specs = [wanted, remaining].map((users) => ({
     ...rest,
-    // The removal of a password revokes nothing, and what was to replace it may be refused.
+    // Never remove the table's password here. That revokes nothing, and the setting meant to replace the password may have been
+    // refused.
     ...(passwordHashes?.length && { passwordHashes }),
     ...(users.length > 0 && { users }),
   }));

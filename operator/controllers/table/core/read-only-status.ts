@@ -9,7 +9,10 @@ import type { TableObservation } from "./table-observation.ts";
 
 export const READ_ONLY = "ReadOnly";
 
-/** Present while the spec asks for it. It names its generation, so that `kubectl wait` takes no answer to an earlier spec. */
+/**
+ * The `ReadOnly` condition, present while `spec.readOnly` is set. Its `observedGeneration` keeps `kubectl wait` from accepting
+ * the result for an earlier spec.
+ */
 export function judgeReadOnly(observation: TableObservation, plan: TablePlan): Condition[] {
   if (!observation.spec.readOnly) return [];
   return [{ ...describeCondition(observation, plan), observedGeneration: observation.live.metadata.generation ?? 0 }];
@@ -18,9 +21,11 @@ export function judgeReadOnly(observation: TableObservation, plan: TablePlan): C
 function describeCondition(observation: TableObservation, { known, blocker }: TablePlan): Condition {
   const { live, manager } = observation;
   const before = live.status?.conditions?.find(({ type }) => type === READ_ONLY);
-  // The nodes need no manager for it, and the condition is removed before the managers are asked to lift it.
+  // A true condition stays valid without a manager: nodes enforce readOnly themselves, and the operator removes the condition
+  // before it lifts readOnly.
   if (manager.kind === "Unavailable" && before?.status === "True") return before;
-  // If an earlier generation switched it off, that request may still reach managers that do not have this one.
+  // Wait until the managers have this generation. Until then, a delayed request from an earlier generation could still switch
+  // readOnly off.
   const isSettled = before?.status === "True" || (known?.generation ?? 0) >= (live.metadata.generation ?? 0);
   const status = isOwn(observation, known) && isSettled && known.spec.readOnly ? known.readOnly : undefined;
   if (status === undefined) {

@@ -35,7 +35,10 @@ export function reportUsers({ live, spec }: TableObservation, { users }: TablePl
   return { conditions, notices };
 }
 
-/** @param bytes as the status reports them, so this changes no more often than they do. */
+/**
+ * Computes `status.quota`.
+ * @param bytes the table's rounded size from the status, so that `status.quota` changes no more often than that size.
+ */
 export function quotaPartOf(
   { live, manager, nowMs }: TableObservation,
   known: TableReply | undefined,
@@ -59,13 +62,14 @@ function findEvictionStart(
   previous: string | undefined,
   nowMs: number,
 ): string | undefined {
-  // Managers before 0.4.0, which have no findings, report only a count. So only the first start is known.
+  // Managers before 0.4.0, recognized by their lack of findings, report only a count of evicted keys.
+  // So only the first eviction can be dated.
   const isFirstAtOlder = findings === undefined && previous === undefined && (quota?.evictedKeys ?? 0) > 0;
   const startMs = isFirstAtOlder ? nowMs : quota?.evictionStartMs;
   return startMs === undefined ? previous : `${new Date(startMs).toISOString().slice(0, 19)}Z`;
 }
 
-/** The last names stay while the managers do not report the table. */
+/** The names of the users created by ACL SETUSER. The previous names are kept while the managers do not report the table. */
 export function dynamicUsersPartOf(
   { live }: TableObservation,
   known: TableReply | undefined,

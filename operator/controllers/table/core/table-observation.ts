@@ -1,4 +1,4 @@
-/** What a reconcile of a PikaTable is decided from. Immutable. */
+/** The observed state on which a reconcile of a PikaTable decides. Immutable. */
 
 import type { z } from "zod";
 import type { NodeReply, StatusReply, TableReply } from "../../../../node/meta/api/manager-api.ts";
@@ -10,20 +10,20 @@ import type { LiveCluster, UserSecret } from "../../core/cluster-observation.ts"
 import type { Blocker } from "../../core/task.ts";
 
 export type TableSpec = PikaTable["spec"];
-/** Conditions without their times: the writer has them. */
+/** The status of a PikaTable. Its conditions need no transition times, because the status writer adds them. */
 export type TableStatus = Omit<z.infer<typeof tableStatus>, "conditions"> & {
   readonly conditions?: readonly Condition[];
 };
 
-/** As the API server has it, without defaults. */
+/** A PikaTable as the API server stores it, without defaults. */
 export interface LiveTable extends KubeObject {
   readonly spec: unknown;
   readonly status?: TableStatus;
 }
 
-/** What the leading manager says of the cluster's tables. */
+/** The leading manager's report on the cluster's tables, or the reason why there is none. */
 export type TablesView =
-  /** `reason`: where it is by somebody's will; the rest as of clusters. */
+  /** No report is available. `reason` is set if the cluster is suspended. The other fields are as in `ManagerView`. */
   | {
       readonly kind: "Unavailable";
       readonly message: string;
@@ -36,7 +36,10 @@ export type TablesView =
       readonly clusterId: string;
       /** The managers do not have the cluster's spec yet. */
       readonly isUndeclared?: boolean;
-      /** They accept tables that need up to this feature level: the cluster has it, or holds nothing yet and rises for such a table. */
+      /**
+       * The highest feature level that a table may need. It can exceed the level of an empty cluster, which then rises for such a
+       * table.
+       */
       readonly acceptedLevel?: number;
       readonly status: StatusReply;
       readonly tables: readonly TableReply[];
@@ -46,27 +49,30 @@ export type TablesView =
 export interface TableObservation {
   readonly live: LiveTable;
   readonly spec: TableSpec;
-  /** Undefined where there is none of that name. */
+  /** The PikaCluster that `spec.clusterRef` names. Undefined if it does not exist. */
   readonly cluster: LiveCluster | undefined;
-  /** The PikaTables of the cluster, this one too. */
+  /** All PikaTables of the cluster, including this one. */
   readonly siblings: readonly LiveTable[];
   readonly password: UserSecret;
   /** The Secrets that `spec.users` name, by name. */
   readonly userSecrets?: ReadonlyMap<string, UserSecret>;
-  /** Why the operator may not read a password's Secret, by its name. Such a Secret is undefined above. */
+  /**
+   * The permission error for each password Secret that may not be read, by name.
+   * Such a Secret is undefined in `password` and `userSecrets`.
+   */
   readonly unreadable?: ReadonlyMap<string, Blocker>;
   readonly manager: TablesView;
   readonly clusterDomain: string;
   readonly nowMs: number;
 }
 
-/** Whether it has `spec.restore`, and its status does not say that this has completed. */
+/** Whether the PikaTable has `spec.restore`, and its status does not record the restore as completed. */
 export function awaitsRestore({ spec, status }: LiveTable): boolean {
   const hasRestore = (spec as { readonly restore?: unknown } | undefined)?.restore !== undefined;
   return hasRestore && status?.restore?.completionTime === undefined;
 }
 
-/** Whether it has `spec.replicaOf`, and its status does not say that it has been promoted. */
+/** Whether the PikaTable has `spec.replicaOf`, and its status does not record a promotion. */
 export function awaitsPromotion({ spec, status }: LiveTable): boolean {
   const hasReplicaOf = (spec as { readonly replicaOf?: unknown } | undefined)?.replicaOf !== undefined;
   return hasReplicaOf && status?.standby?.promotedTime === undefined;
@@ -74,11 +80,11 @@ export function awaitsPromotion({ spec, status }: LiveTable): boolean {
 
 /** Name of the table in the cluster. */
 export function tableNameOf({ metadata, spec }: LiveTable): string {
-  // Also where this operator does not understand the rest of the spec.
+  // Read the raw spec, so that this works even if the rest of the spec cannot be parsed.
   return (spec as { readonly tableName?: string } | undefined)?.tableName || (metadata.name ?? "");
 }
 
-/** Name of its PikaCluster, also where this operator does not understand the rest of its spec. */
+/** The name of the table's PikaCluster, even if the rest of the spec cannot be parsed. */
 export function clusterNameOf({ spec }: LiveTable): string {
   return (spec as { readonly clusterRef?: { readonly name?: string } } | undefined)?.clusterRef?.name ?? "";
 }

@@ -29,17 +29,17 @@ import { judgeReadOnly } from "./read-only-status.ts";
 import { dynamicUsersPartOf, quotaPartOf, reportUsers } from "./table-conditions.ts";
 import type { TableObservation, TableStatus, TablesView } from "./table-observation.ts";
 
-/** As long as clusters have by default: for a table whose cluster is not there. */
+/** The progress deadline of a table whose cluster does not exist. It equals a cluster's default deadline. */
 const DEADLINE_MS = 600_000;
 
-/** A table has no deadline of its own: its cluster's. Suspended it waits for as long as somebody wants. */
+/** A table uses its cluster's progress deadline. There is no deadline while the cluster is suspended. */
 export function tableDeadlineMs(cluster: LiveCluster | undefined): number {
   const spec = specInForce(cluster);
   if (!spec) return DEADLINE_MS;
   return spec.suspend ? Number.POSITIVE_INFINITY : spec.progressDeadlineSeconds * 1000;
 }
 
-/** While slots move, a new count of them is written only with another change. */
+/** Builds the table's status. While slots move, `slots.migrating` is updated only when another field changes too. */
 export function reportTable(observation: TableObservation, plan: TablePlan): StatusReport<TableStatus> {
   const previous = observation.live.status;
   const report = reportConditions(observation, plan);
@@ -58,7 +58,7 @@ function reportConditions(observation: TableObservation, plan: TablePlan): Requi
     ...(known
       ? [isUnfilled(known) ? UNFILLED : judgeAvailable(health, known.slots), judgeReplication(health, known.slots)]
       : []),
-    // What the managers report about an earlier spec is no answer to this one.
+    // Omit `Placed` until the managers have the current spec, because their report would describe an earlier one.
     ...(known && isApplied ? judgePlaced(known, movesOf(observation.manager)) : []),
     ...judgeTablePasswords(observation),
     ...judgeOrderedKeys(observation, known),
@@ -75,7 +75,7 @@ function describeTable(observation: TableObservation, plan: TablePlan, report: R
   const replicas = known?.replicas ?? previous.replicas;
   const slots = known ? slotsOf(known) : slotsUnheard(observation);
   const heard = manager.kind === "Leads" ? tableUsageOf(known, manager.nodes) : undefined;
-  // A count from during a restore or a fill would stay for 20 s after the table has opened.
+  // Report no usage during a restore or a fill. The partial count would stay in the status for 20 s after the table has opened.
   const isClosed = known?.restore?.state === "restoring" || isUnfilled(known);
   const usage = isClosed ? undefined : settleUsage(usageBefore(previous), heard, nowMs);
   const host = `${spec.clusterRef.name}.${live.metadata.namespace}.svc.${clusterDomain}`;
@@ -101,7 +101,7 @@ function slotsOf({ slots: { total, withLeader, underReplicated, migrating = 0 } 
   return { total, withLeader, underReplicated, migrating, summary: `${withLeader}/${total}` };
 }
 
-/** The last counts stay, unless the PikaCluster's status says that its suspension has stopped all leaders. */
+/** The slot counts while no manager reports the table. The previous counts are kept, unless a suspension has stopped all leaders. */
 function slotsUnheard({ live, cluster, manager }: TableObservation): TableStatus["slots"] {
   const { slots } = live.status ?? {};
   if (!slots || !isSuspended(manager) || cluster?.status?.slots?.withLeader !== 0) return slots;
@@ -136,7 +136,7 @@ export function tableProgressOf(observation: TableObservation, { blocker, known 
     done: isSuspended(manager)
       ? { reason: SUSPENDED, message: `${manager.message}; the data is kept` }
       : { reason: "Ready", message: "every slot has a leader, and every follower is in sync" },
-    // A manager that leads says so: its store refuses what the table needs.
+    // For a table this is never a startup stage: it means that etcd refused a leading manager's request.
     failures: ["EtcdUnavailable"],
   };
 }

@@ -1,6 +1,6 @@
 /**
- * What the Secrets of the inner certificates hold, read and checked: nothing here is PEM that somebody has to trust.
- * A certificate is named by its fingerprint (SHA-256 of its DER, hex).
+ * The parsed and validated contents of the Secrets with the internal certificates. These types hold no raw PEM.
+ * A certificate is identified by its fingerprint (the SHA-256 of its DER, in hex).
  */
 
 import type { CertificateRole } from "../../../resources/child-names.ts";
@@ -12,11 +12,11 @@ export interface CertificateFacts {
   readonly notAfterMs: number;
 }
 
-/** `<c>-ca`. */
+/** The state of the CA's Secret, `<cluster>-ca`. */
 export type AuthorityFacts =
-  /** There is none, or an empty one of ours: `version` is then that of its Secret. */
+  /** The Secret is missing, or belongs to the cluster and is empty. `version` is the resourceVersion of an empty Secret. */
   | { readonly kind: "Absent"; readonly version: string | undefined }
-  /** There is an object of that name that isn't ours. */
+  /** A Secret of that name exists, but does not belong to this cluster. */
   | { readonly kind: "Foreign"; readonly message: string }
   | { readonly kind: "Malformed"; readonly message: string }
   | KnownAuthority;
@@ -24,15 +24,15 @@ export type AuthorityFacts =
 export interface KnownAuthority {
   readonly kind: "Known";
   readonly version: string;
-  /** What issues. Its key is missing where the Secret was lost and made again from what the bundles had: then `next` is there. */
+  /** The issuing CA. It has no key if its Secret was lost and rebuilt from the roles' CA bundles. In that case `next` is set. */
   readonly current: CertificateFacts & { readonly hasKey: boolean };
   readonly next: CertificateFacts | undefined;
   readonly previous: CertificateFacts | undefined;
-  /** Until when a certificate of the previous one may be alive. */
+  /** The time until which a certificate issued by the previous CA may still be valid. */
   readonly previousUntilMs: number | undefined;
 }
 
-/** `<c>-tls-<role>`. */
+/** The state of a role's certificate Secret, `<cluster>-tls-<role>`. */
 export type RoleFacts = { readonly role: CertificateRole } & (
   | { readonly kind: "Absent" }
   | { readonly kind: "Foreign"; readonly message: string }
@@ -42,9 +42,9 @@ export type RoleFacts = { readonly role: CertificateRole } & (
 export interface KnownCertificate {
   readonly kind: "Known";
   readonly version: string;
-  /** What `ca.crt` has; undefined where it cannot be read. */
+  /** The CAs in `ca.crt`. Undefined if it cannot be parsed. */
   readonly bundle: readonly CertificateFacts[] | undefined;
-  /** Since when; 0 where that is unknown. */
+  /** When the CA bundle last changed, in ms since 1970; 0 if unknown. */
   readonly bundleSinceMs: number;
   /** Undefined where certificate or key cannot be read, or do not belong together. */
   readonly certificate:
@@ -57,7 +57,7 @@ export interface CertificateObservation {
   readonly roles: readonly RoleFacts[];
 }
 
-/** Names as one text, to be compared. */
+/** Joins a certificate's host names into one sorted string, for comparison. */
 export function joinNames(names: readonly string[]): string {
   return names.toSorted().join(" ");
 }

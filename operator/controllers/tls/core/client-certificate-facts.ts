@@ -1,4 +1,4 @@
-/** What is known of the Secrets with a cluster's certificate for clients. */
+/** The observed state of the Secrets for a cluster's client TLS. */
 
 import type { ValidityPeriod } from "../../../../node/base/tls/validity.ts";
 import type { SecretFault } from "../../../api/v1alpha1/passwords.ts";
@@ -8,16 +8,16 @@ import type { Blocker } from "../../core/task.ts";
 
 /** The state of the cert-manager Certificate of `spec.tls.certManager`. */
 export interface Issuance {
-  /** Its name, as long as it may exist. */
+  /** The Certificate's name. It is set for as long as the Certificate may exist. */
   readonly name: string | undefined;
-  /** Why it does not exist as planned, or is not ready. */
+  /** Why the Certificate could not be applied, or is not ready. */
   readonly fault?: Blocker | undefined;
 }
 
 export interface GoodCertificate {
   readonly kind: "Good";
   readonly validity: ValidityPeriod;
-  /** The longest name of the cluster's Service that it is good for. */
+  /** The longest DNS name of the cluster's Service that the certificate covers. */
   readonly host: string | undefined;
   readonly texts: SecretTexts;
 }
@@ -32,6 +32,6 @@ export interface ClientTlsObservation {
   readonly authorities?: ClientAuthorities | undefined;
   /** The certificate in the Secret that the spec names, or undefined if there is none. */
   readonly given: ClientCertificate | undefined;
-  /** Our copy. */
+  /** The operator's copy of the last good certificate, which the nodes mount. */
   readonly kept: { readonly secret: Secret; readonly certificate: ClientCertificate } | undefined;
 }

@@ -1,6 +1,6 @@
 /**
- * TLS for clients (docs/operator.md, "TLS for clients"): which certificate the nodes have, which mode they are given, and what
- * the status says of both. Nodes mount a copy of the last good certificate, so a bad renewal does not keep one from starting. Pure.
+ * Plans TLS for clients (docs/operator.md, "TLS for clients"): the nodes' certificate, their TLS mode, and the status of both.
+ * Nodes mount a copy of the last good certificate, so a bad renewal never keeps a node from starting. Pure.
  */
 
 import { formatMoment } from "../../../../node/base/text/format-time.ts";
@@ -20,16 +20,16 @@ import { podsOf, setsOf } from "../../pods/core/node-sets.ts";
 import type { GoodCertificate } from "./client-certificate-facts.ts";
 
 interface Choice {
-  /** What the nodes shall have; undefined where there is nothing that they could. */
+  /** The certificate that the nodes should use. Undefined if there is no usable one. */
   readonly certificate?: GoodCertificate;
-  /** Why it is not what the spec names. */
+  /** The problem with the certificate that the spec names, if any. */
   readonly fault?: Blocker | undefined;
 }
 
 type ClientsStatus = NonNullable<ClusterStatus["tls"]>["clients"];
 
 const WARNING_MS = 14 * 86_400_000;
-/** A certificate of a short life is reported later: cert-manager renews when a third is left. */
+/** The expiry warning also waits until only this share of the lifetime is left, because cert-manager renews when a third is left. */
 const WARNING_SHARE = 0.25;
 
 /** What is wrong with the certificate for clients or with the CAs of their certificates, even if the nodes keep earlier ones. */
@@ -37,7 +37,10 @@ export function findClientTlsFault(observation: ClusterObservation): Blocker | u
   return chooseClientCertificate(observation).fault ?? chooseAuthorities(observation).fault;
 }
 
-/** A fault that leaves nothing to start nodes with. A bad renewal stops nothing, since the nodes keep what they have. */
+/**
+ * Returns a blocker if the nodes have no usable certificate or client CAs to start with.
+ * After a bad renewal they keep the previous ones.
+ */
 export function findClientTlsBlocker(observation: ClusterObservation): Blocker | undefined {
   const { certificate, fault } = chooseClientCertificate(observation);
   if (certificate === undefined) return fault;
@@ -66,14 +69,15 @@ function chooseClientCertificate({ live, spec, clientTls, issuance, nowMs }: Clu
   return { certificate: kept.certificate, fault: { ...fault, message: `${fault.message}; ${rest}` } };
 }
 
-/** The CAs of client certificates that the nodes' copy shall have. */
+/** Chooses the CAs for verifying client certificates, which go into the Secret that the nodes mount. */
 function chooseAuthorities(observation: ClusterObservation): {
   readonly pem?: string | undefined;
   readonly fault?: Blocker;
 } {
   const { authorities, kept } = observation.clientTls ?? {};
   if (typeof authorities === "string") return { pem: authorities };
-  // A pod that has the flag does not start without the file, even after the field was removed.
+  // Keep the CAs while any pod or template requires client certificates, even if the spec no longer does.
+  // Such a pod cannot start without them.
   const isUsed = nodeShapesOf(observation).some(requiresCertificate);
   const pem = (isUsed && decodeValues(kept?.secret.data)?.[CLIENT_CA_FILE]) || undefined;
   if (authorities === undefined) return { pem };
@@ -95,7 +99,10 @@ export function planClientCertificate(observation: ClusterObservation): PlannedC
   return [clientCertificateSecret({ namespace, name }, texts)];
 }
 
-/** Our copy, once the spec names no certificate and no pod can be made that mounts it. */
+/**
+ * The operator's copy of the certificate, if it can be deleted: the spec names no certificate, and no pod or template mounts the
+ * copy.
+ */
 export function findUnusedCopy(observation: ClusterObservation): Secret | undefined {
   const isMounted = nodeShapesOf(observation).some(hasCertificate);
   return hasCertificateSource(observation.spec.tls) || isMounted ? undefined : observation.clientTls?.kept?.secret;
@@ -116,7 +123,10 @@ function requiresCertificate(pod: PodShape): boolean {
   return Object.hasOwn(pod?.metadata?.annotations ?? {}, CLIENT_CERTIFICATES);
 }
 
-/** The nodes' live option. While some lack the certificate, none refuses plain clients: neither kind could reach them all. */
+/**
+ * The nodes' live option `tlsMode`. `Required` is lowered to `preferred` while some pods lack the certificate, because otherwise
+ * neither plain nor TLS clients could reach all nodes.
+ */
 export function tlsConfigOf(observation: ClusterObservation): { readonly tlsMode?: string } {
   const { spec, live } = observation;
   if (!hasCertificateSource(spec.tls)) return {};
@@ -125,7 +135,10 @@ export function tlsConfigOf(observation: ClusterObservation): { readonly tlsMode
   return { tlsMode: spec.tls.mode === "Required" && !mayRequire ? "preferred" : spec.tls.mode.toLowerCase() };
 }
 
-/** Connection Secrets follow this, so it says TLS only once every node speaks it, and stops saying so at once. */
+/**
+ * Computes `status.tls.clients`. Connection Secrets follow it, so it reports TLS only once every node serves TLS, and reports
+ * `Disabled` immediately.
+ */
 export function clientsStatusOf(observation: ClusterObservation): ClientsStatus {
   const { spec, live, manager, clientTls } = observation;
   const before = live.status?.tls?.clients;
@@ -135,7 +148,7 @@ export function clientsStatusOf(observation: ClusterObservation): ClientsStatus 
     manager.kind === "Leads" &&
     manager.cluster.spec?.nodeConfig?.tlsMode === spec.tls.mode.toLowerCase() &&
     (manager.status.behind?.config.length ?? 0) === 0;
-  // The nodes of a new cluster never speak anything else.
+  // A new cluster need not wait for the managers, because its nodes serve TLS from the start.
   const isServed = podsOf(observation, "node").every(hasCertificate) && (isSent || before === undefined);
   const mode = isServed || spec.tls.mode === "Disabled" ? spec.tls.mode : (before?.mode ?? "Disabled");
   const { host, validity } = certificate;

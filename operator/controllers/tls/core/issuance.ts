@@ -11,7 +11,7 @@ export interface Certificate extends KubeObject {
 /** Certificates are polled, because a watch would need their CRD in every installation. */
 export const ISSUANCE_POLL_MS = 5000;
 
-/** Undefined if it is ready for its current spec. It stays ready while cert-manager renews it. */
+/** Why the Certificate is not ready for its current spec, or undefined if it is. It stays ready while cert-manager renews it. */
 export function findIssuanceFault({ metadata, status }: Certificate): Blocker | undefined {
   const { name, generation } = metadata;
   const find = (wanted: string) =>
@@ -20,7 +20,7 @@ export function findIssuanceFault({ metadata, status }: Certificate): Blocker | 
     );
   const [ready, issuing] = [find("Ready"), find("Issuing")];
   if (ready?.status === "True") return undefined;
-  // Ready only says that the Secret is missing. A failed request is in Issuing.
+  // Prefer the message of `Issuing`, which describes a failed request. `Ready` only says that the Secret is missing.
   const reported = (issuing?.status === "False" && issuing.message) || ready?.message;
   const why = reported
     ? `${reported}; kubectl describe certificate ${name} has details`

@@ -1,15 +1,19 @@
 /**
- * What is wrong with the PEM that a user's Secret has, before a manager is started with it and ends: whether there are
- * blocks of the kind, whole and of DER. What a certificate says, and whether a key belongs to it, is not looked at. Pure.
+ * Checks the PEM in a user's Secret before a process is started with it and crashes. Pure.
+ * The text must have complete DER blocks of the expected kind. A certificate's contents, and whether a key matches it, are not
+ * checked.
  */
 
 export type PemKind = "certificate" | "private key";
 
 const BLOCK = /-----BEGIN ([A-Z0-9 ]+)-----([\s\S]*?)-----END \1-----/g;
-/** The tag of the SEQUENCE that both kinds are, in DER. */
+/** The DER tag of a SEQUENCE, with which both certificates and private keys begin. */
 const SEQUENCE = 0x30;
 
-/** As said after the key's name; undefined where nothing is wrong. @param text of the Secret's value. */
+/**
+ * Returns an error phrase that follows the name of the Secret's key, such as "is encrypted: …". Undefined if the PEM is valid.
+ * @param text the decoded value from the Secret.
+ */
 export function findPemFault(text: string, kind: PemKind): string | undefined {
   const wanted = kind === "certificate" ? /CERTIFICATE$/ : /PRIVATE KEY$/;
   const blocks = [...text.matchAll(BLOCK)].filter(([, label = ""]) => wanted.test(label));
@@ -29,7 +33,10 @@ function isDer(base64: string): boolean {
   return bytes[0] === SEQUENCE && bytes.length === derLength(bytes);
 }
 
-/** The length of the first element with its header: one byte, or the count of bytes that follow and say it (X.690, 8.1.3). */
+/**
+ * The length of the first DER element, including its header. The second byte is either the content's length, or 0x80 plus the
+ * number of length bytes that follow (X.690, 8.1.3).
+ */
 function derLength(bytes: Buffer): number | undefined {
   const first = bytes[1];
   if (first === undefined || first < 0x80) return first === undefined ? undefined : 2 + first;

@@ -1,9 +1,11 @@
 /**
- * What is due of a cluster's inner certificates (docs/operator.md, "Internal certificates"). Pure.
- * Invariants: whoever checks a certificate has had its authority in `ca.crt` for a day, or has been started with it;
- * an authority is taken out only when no certificate of it can be alive; one step of an authority's renewal at a time,
- * planned on a version of its Secret and written to that version alone.
- * Refuses an authority that is malformed, expired, or not the one of the certificates that are in use: it is never replaced.
+ * Plans the issuance and rotation of a cluster's internal certificates (docs/operator.md, "Internal certificates"). Pure.
+ * Invariants:
+ * - A process that verifies a certificate has had the issuing CA in `ca.crt` for a day, or was started with it.
+ * - A CA is removed only when no certificate that it issued can still be valid.
+ * - A CA rotation takes one step at a time, and each write is conditional on the Secret's observed resourceVersion.
+ *
+ * A CA that is malformed, has expired, or did not issue the certificates in use is refused, and never replaced automatically.
  */
 
 import { formatTime } from "../../../../node/base/text/format-time.ts";
@@ -21,16 +23,25 @@ const HOUR_MS = 3_600_000;
 const DAY_MS = 24 * HOUR_MS;
 export const AUTHORITY_LIFE_MS = 3650 * DAY_MS;
 export const CERTIFICATE_LIFE_MS = 90 * DAY_MS;
-/** Clocks differ: certificates are good from a little before they are made. */
+/** Certificates are backdated by this much to tolerate clock skew. */
 export const BACKDATED_MS = HOUR_MS;
-/** Where the authority cannot issue any more, its next one does it from then on, whoever has not read it yet. */
+/**
+ * If the current CA has lost its key, the next CA takes over this long before a certificate expires, even if some processes do
+ * not trust it yet.
+ */
 const LAST_MS = 10 * DAY_MS;
-/** Mounted files follow their Secret within minutes; processes look at them twice a minute. */
+/**
+ * The time allowed for a new CA bundle to reach all processes. Mounted Secrets update within minutes, and processes reread them
+ * twice a minute.
+ */
 const SPREAD_MS = DAY_MS;
 
 export type AuthorityStep =
   | { readonly kind: "create"; readonly version: string | undefined }
-  /** Its Secret was lost: it goes on without its key, out of the bundle that has it, until a next one issues. */
+  /**
+   * The CA's Secret was lost. Its certificate is recovered from a role's bundle, and stays trusted without a key until the next
+   * CA issues.
+   */
   | { readonly kind: "adopt"; readonly version: string | undefined; readonly fingerprint: string }
   | { readonly kind: "stage"; readonly version: string }
   | { readonly kind: "switch"; readonly version: string; readonly previousUntilMs: number }
@@ -38,9 +49,9 @@ export type AuthorityStep =
 
 export interface RoleStep {
   readonly role: CertificateRole;
-  /** Undefined where there is no Secret yet. */
+  /** The resourceVersion of the role's Secret. Undefined if the Secret does not exist yet. */
   readonly version: string | undefined;
-  /** By which authority; undefined where the certificate stays and its bundle alone is written. */
+  /** The CA that issues the new certificate. Undefined if the certificate is kept and only its CA bundle is updated. */
   readonly issuer: "current" | "next" | undefined;
   readonly notBeforeMs: number;
   readonly notAfterMs: number;
@@ -54,14 +65,14 @@ export interface CertificatePlan {
   readonly steps: readonly RoleStep[];
   /** Every role has a certificate and a bundle that can be read: pods can start. */
   readonly isInPlace: boolean;
-  /** The first end of a role's certificate. */
+  /** The earliest expiry among the roles' certificates. */
   readonly notAfterMs: number | undefined;
 }
 
 export interface CertificateInput extends CertificateObservation {
   /** The names that each role's certificate shall have (`joinNames`). */
   readonly namesOf: (role: CertificateRole) => string;
-  /** Whether all of etcd was started with the authorities that its Secret has: it does not read them again. */
+  /** Whether every etcd pod was started with the CA bundle that is now in its Secret. etcd does not reload CAs. */
   readonly isBundleLoaded: boolean;
   readonly nowMs: number;
 }
@@ -85,14 +96,17 @@ export function planCertificates(input: CertificateInput): CertificatePlan {
     return { ...idle, result: waitFor("CertificatesInvalid", fault ?? "") };
   }
   const step = planAuthority(authority, input);
-  // A step changes what the roles are compared with: they follow in the next look.
+  // A CA step changes the CAs that the roles are checked against, so the roles wait for the next reconcile.
   const steps = step ? [] : roles.flatMap((facts) => planRole(facts, authority, input) ?? []);
   const isDone = isInPlace && !steps.some(({ role }) => isDead(roles, role, nowMs));
   const result = isDone ? COMPLETE : retry("Creating", "creating the internal certificates", 0);
   return { ...common, result, authority: step, steps };
 }
 
-/** A new authority; where certificates of one whose Secret is lost are in use, one that follows it without a gap. */
+/**
+ * Plans the step for a missing CA. If certificates of a lost CA are still in use, that CA is adopted so that a new one can follow
+ * without an outage.
+ */
 function planBirth(roles: readonly RoleFacts[], version: string | undefined, nowMs: number): AuthorityStep {
   const [youngest] = roles
     .flatMap((facts) => issuerInUse(facts, nowMs) ?? [])
@@ -100,7 +114,7 @@ function planBirth(roles: readonly RoleFacts[], version: string | undefined, now
   return youngest ? { kind: "adopt", version, fingerprint: youngest.fingerprint } : { kind: "create", version };
 }
 
-/** The authority, out of its own bundle, of a certificate that is alive. */
+/** The CA that issued a role's certificate, taken from the role's own bundle. Undefined unless both are currently valid. */
 function issuerInUse(facts: RoleFacts, nowMs: number): CertificateFacts | undefined {
   if (facts.kind !== "Known" || facts.certificate === undefined || !isAlive(facts.certificate, nowMs)) return undefined;
   const { issuer } = facts.certificate;
@@ -111,7 +125,7 @@ function isAlive({ notBeforeMs, notAfterMs }: CertificateFacts, nowMs: number): 
   return notBeforeMs <= nowMs && nowMs < notAfterMs;
 }
 
-/** Why the authority must not be worked with. */
+/** Why the CA must not be used. Undefined if it is usable. */
 function findFault({ current, next }: KnownAuthority, { roles, nowMs }: CertificateInput): string | undefined {
   const remedy = "delete the Secret to get a new CA";
   if (current.notBeforeMs > nowMs) {
@@ -131,7 +145,7 @@ function planAuthority(authority: KnownAuthority, input: CertificateInput): Auth
   const { nowMs } = input;
   if (next) {
     const isDue = current.notAfterMs <= nowMs || isSpread(next, input) || (!current.hasKey && isLate(input));
-    // Later ones of the present authority are not issued any more.
+    // The current CA issues nothing after the switch, so all its certificates will have expired by this time.
     const previousUntilMs = nowMs + CERTIFICATE_LIFE_MS + SPREAD_MS;
     return isDue ? { kind: "switch", version, previousUntilMs } : undefined;
   }
@@ -144,14 +158,14 @@ function planAuthority(authority: KnownAuthority, input: CertificateInput): Auth
   return isTwoThirdsOver(current, nowMs) ? { kind: "stage", version } : undefined;
 }
 
-/** Whether a certificate is so close to its end that another one may not wait. */
+/** Whether any role's certificate expires so soon that its renewal cannot wait. */
 function isLate({ roles, nowMs }: CertificateInput): boolean {
   return roles.some(
     (facts) => facts.kind === "Known" && (facts.certificate?.notAfterMs ?? Number.POSITIVE_INFINITY) - LAST_MS <= nowMs,
   );
 }
 
-/** Whether everybody who checks certificates knows this authority. */
+/** Whether every process that verifies certificates trusts this CA by now. */
 function isSpread({ fingerprint }: CertificateFacts, { roles, isBundleLoaded, nowMs }: CertificateInput): boolean {
   return (
     isBundleLoaded &&
@@ -168,7 +182,7 @@ function isTwoThirdsOver({ notBeforeMs, notAfterMs }: CertificateFacts, nowMs: n
   return nowMs >= notBeforeMs + ((notAfterMs - notBeforeMs) * 2) / 3;
 }
 
-/** The authorities that every bundle shall have, in a fixed order. */
+/** The CAs that every bundle must contain, in a fixed order. */
 export function authoritiesOf({ current, next, previous }: KnownAuthority): readonly CertificateFacts[] {
   const all = [current, next, previous].filter((one) => one !== undefined);
   return all.toSorted((a, b) => a.notBeforeMs - b.notBeforeMs || (a.fingerprint < b.fingerprint ? -1 : 1));
@@ -179,7 +193,7 @@ function planRole(facts: RoleFacts, authority: KnownAuthority, input: Certificat
   const known = facts.kind === "Known" ? facts : undefined;
   const why = whyIssued(known, authority, { names: input.namesOf(facts.role), nowMs });
   const { current, next } = authority;
-  // Without its key only what cannot be waited for is issued: by the next one, which others may not know yet.
+  // If the current CA has no key, only urgent certificates are issued. They come from the next CA, which peers may not trust yet.
   const mayIssue = current.hasKey || why?.isUrgent === true;
   const isBundled = known !== undefined && hasAuthorities(known, authority);
   if (isBundled && (why === undefined || !mayIssue)) return undefined;
@@ -203,7 +217,7 @@ function hasAuthorities({ bundle }: KnownCertificate, authority: KnownAuthority)
 
 interface Due {
   readonly text: string;
-  /** Nobody takes the one that is there. */
+  /** Whether the existing certificate is missing or would be rejected by peers. */
   readonly isUrgent: boolean;
 }
 
@@ -224,7 +238,7 @@ function whyIssued(
   if (issuer !== current && !(issuer === next && !current.hasKey)) {
     return { text: "the CA was rotated", isUrgent: false };
   }
-  // One that ends with its authority cannot be made to last longer.
+  // A certificate cannot outlive its CA, so renewing one that already expires with its CA would gain nothing.
   const isAsLongAsMayBe = certificate.notAfterMs >= issuer.notAfterMs;
   if (isTwoThirdsOver(certificate, nowMs) && !isAsLongAsMayBe) {
     return { text: "two thirds of its lifetime had passed", isUrgent: false };
@@ -232,7 +246,7 @@ function whyIssued(
   return undefined;
 }
 
-/** Whether nobody takes a role's certificate any more. */
+/** Whether a role's certificate is missing, unreadable or outside its validity period. */
 function isDead(roles: readonly RoleFacts[], role: CertificateRole, nowMs: number): boolean {
   const facts = roles.find((one) => one.role === role);
   return facts?.kind !== "Known" || facts.certificate === undefined || !isAlive(facts.certificate, nowMs);

@@ -5,9 +5,9 @@ import type { NodeReply } from "../../../../node/meta/api/manager-api.ts";
 import { DAY_SECONDS, formatTimeLeft } from "../../../../node/meta/reports/disk-forecast.ts";
 import type { LeadingManager } from "../../core/cluster-observation.ts";
 
-/** The share of its usable space from which a node needs more. */
+/** A node needs more disk space once it has used this share of its usable space. */
 export const NEED_SHARE = 0.7;
-/** A warning stays until the use is below this share, so that a use near the threshold is reported once. */
+/** A warning stays until usage falls below this share, so that usage near `NEED_SHARE` is reported only once. */
 export const RELIEF_SHARE = 0.6;
 const FRESH_MS = 10_000;
 
@@ -37,8 +37,8 @@ export function measureDisk({ state, isAlive, silentMs, load }: NodeReply): Disk
 }
 
 /**
- * Whether the node has the cluster's options. Until then it reports its room above the default watermark, which makes a small
- * volume look full.
+ * Whether the node has applied the cluster's options. Until then it calculates its free space with the default watermark, which
+ * makes a small volume seem full.
  */
 export function hasOptions({ cluster, status }: LeadingManager, { name }: NodeReply): boolean {
   return cluster.spec !== null && !status.behind?.config.includes(name);

@@ -1,28 +1,31 @@
-/** The annotations in which a claim records its automatic growth, so that the operator remembers nothing. Pure. */
+/** The annotations in which a claim records its automatic expansions, so that the operator needs no state of its own. Pure. */
 
 import { z } from "zod";
 import { parseJson } from "../../../../node/base/plain-data.ts";
 import type { Claim } from "../../core/cluster-observation.ts";
 
-/** The last step, as JSON. It is written in the same patch as the new size. */
+/** The last automatic expansion, as JSON. It is written in the same patch as the new size. */
 export const LAST_GROWTH = "pika.io/last-growth";
-/** Why the API server refuses the step that is due, and when it said so, as JSON. */
+/** Why and when the API server refused the pending expansion, as JSON. */
 export const GROWTH_REFUSED = "pika.io/growth-refused";
 
 const lastGrowthSchema = z.object({
   /** The size that was requested. */
   size: z.string(),
-  /** The size of the file system before the step, or 0 if the node had not reported it. */
+  /** The size of the file system before the expansion, or 0 if the node had not reported it. */
   fromBytes: z.number(),
   time: z.iso.datetime(),
-  /** The time of the claim's first step. */
+  /** The time of the claim's first automatic expansion. */
   firstTime: z.iso.datetime(),
 });
 export type LastGrowth = z.infer<typeof lastGrowthSchema>;
 
 const refusalSchema = z.object({ message: z.string(), time: z.iso.datetime() });
 const MAX_REFUSAL_LENGTH = 500;
-/** Each write of a claim starts a reconcile, which tries the step again. A refusal that names its request would never let that end. */
+/**
+ * The minimum time between updates of the refusal annotation. Each update triggers a reconcile, which retries the expansion.
+ * Without this limit, a refusal whose message differs for each request would cause an endless loop.
+ */
 const REFUSAL_RENEWAL_MS = 5 * 60_000;
 
 /** Undefined if the annotation is absent or malformed. */

@@ -27,7 +27,7 @@ export interface Volume extends KubeObject {
 export interface StrandedPod {
   readonly pod: Pod;
   readonly role: VolumeRole;
-  /** Undefined once it is deleted. */
+  /** The pod's data claim. Undefined once the claim has been deleted. */
   readonly claim: Claim | undefined;
 }
 

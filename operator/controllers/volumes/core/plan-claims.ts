@@ -1,8 +1,11 @@
 /**
  * Plans the changes to volume claims: their size, their owner, and their deletion after a scale-in. Pure.
- * Invariants: a claim is deleted only if it was marked with its node's id before the StatefulSet shrank, the manager has
- * retired that id and has no member of that name, and the pod neither exists nor can be created. Switching to
- * `onScaleIn: Delete` marks no claim of a node that was removed earlier.
+ * Invariant: a claim is deleted only if all of these hold:
+ * - It was marked with its node's id before the StatefulSet shrank.
+ * - The manager has retired that id, and has no member of that name.
+ * - The pod neither exists nor can be created.
+ *
+ * Switching to `onScaleIn: Delete` does not mark the claims of nodes that were removed earlier.
  */
 
 import { DEFAULT_ETCD_SIZE } from "../../../api/v1alpha1/pika-cluster.ts";
@@ -18,14 +21,14 @@ import { findDiskNeed, measureDisk, RELIEF_SHARE } from "./disk-need.ts";
 import { GROWTH_REFUSED, refusalOf } from "./growth-marks.ts";
 import { findGrowthStep, isNodeClaim, nodeOf } from "./volume-growth.ts";
 
-/** Refused steps take turns, one for each poll, so that a large cluster does not flood the API server with them. */
+/** Refused expansions are retried round-robin, one claim per interval, so that a large cluster does not flood the API server. */
 const RETRY_TURN_MS = 5000;
 
 /** A merge patch of one claim. */
 export interface ClaimChange {
   readonly claim: Claim;
   readonly body: { readonly metadata?: object; readonly spec?: object };
-  /** Set for an automatic step, which gets an event, and whose refusal does not make the cluster unready. */
+  /** Set for an automatic expansion. Such an expansion emits an event, and its refusal does not make the cluster unready. */
   readonly growth?: { readonly cluster: LiveCluster; readonly message: string; readonly nowMs: number };
 }
 
@@ -45,13 +48,13 @@ export function planClaims(
     const spec =
       hasNode(observation, claim, plan.spread) && !isGrowing(claim) ? growthOf(observation, claim) : undefined;
     const hasMetadata = Object.keys(metadata).length > 0;
-    // Separate patches, so that a class without expansion refuses only the second.
+    // Use separate patches, so that the metadata are updated even if the StorageClass refuses the expansion.
     return [...(hasMetadata ? [{ claim, body: { metadata } }] : []), ...(spec ? [{ claim, body: { spec } }] : [])];
   });
   return [...automatic, ...declared];
 }
 
-/** The automatic steps that are due, and the removal of refusals that no longer matter. */
+/** Plans the automatic expansions that are due, and removes refusal annotations that no longer matter. */
 function planGrowth(observation: ClusterObservation, claims: readonly Claim[]): ClaimChange[] {
   const changes: ClaimChange[] = [];
   const retries: ClaimChange[] = [];
@@ -151,7 +154,7 @@ export function judgeClaims(observation: ClusterObservation, clusterId: string, 
   return waitFor("ResizingVolumes", message);
 }
 
-/** Whether a volume of etcd is smaller than the spec says: it grows later, or not at all, as its StorageClass lets it. */
+/** Whether an etcd volume is smaller than the spec says. Depending on its StorageClass, it may grow later or never. */
 export function hasSmallEtcdVolume(observation: ClusterObservation, clusterId: string): boolean {
   return ownClaims(observation, clusterId).some(
     (claim) => claim.metadata.labels?.[COMPONENT_LABEL] === "etcd" && isSmall(observation, claim),
@@ -187,7 +190,11 @@ function growthOf(observation: ClusterObservation, claim: Claim): object | undef
   return { resources: { requests: { storage } } };
 }
 
-/** With `Delete` the garbage collector takes volumes along: no finalizer, no running operator is needed. */
+/**
+ * The patch that adds or removes the PikaCluster as the claim's owner. Undefined if nothing changes.
+ * With `deletionPolicy: Delete`, ownership lets the garbage collector delete the claims without a finalizer or a running
+ * operator.
+ */
 export function ownershipOf(live: LiveCluster, { metadata }: Claim, isWanted: boolean): object | undefined {
   const uid = live.metadata.uid ?? "";
   const present = metadata.ownerReferences ?? [];

@@ -26,7 +26,7 @@ export interface UnboundPlan {
   readonly result: TaskResult;
   /** Roles whose StatefulSets must not be applied now. */
   readonly heldRoles: readonly VolumeRole[];
-  /** To be deleted. */
+  /** The StatefulSets and claims to delete. */
   readonly sets: readonly StatefulSet[];
   readonly claims: readonly Claim[];
 }
@@ -43,7 +43,7 @@ function claimsOf({ claims }: ClusterObservation, role: VolumeRole): Claim[] {
   return claims.filter(({ metadata }) => metadata.labels?.[COMPONENT_LABEL] === role);
 }
 
-/** A claim that names a volume or a data source is a restore that is under way. */
+/** Even a pending claim may hold data if it names a volume or a data source, because it is then being restored. */
 function mayHoldData({ spec, status }: Claim): boolean {
   const hasSource = Boolean(spec?.volumeName) || spec?.dataSource !== undefined || spec?.dataSourceRef !== undefined;
   return hasSource || status?.phase !== "Pending";
@@ -61,7 +61,10 @@ function wantedClass({ spec }: ClusterObservation, role: VolumeRole): string | u
   return (role === "node" ? spec.nodes.storage : spec.etcd?.managed?.storage)?.storageClassName;
 }
 
-/** StatefulSets of an earlier class. The status must agree, because an admission webhook may change a template's class. */
+/**
+ * The StatefulSets that still have an earlier StorageClass. The class in the status must differ from the spec too, because an
+ * admission webhook may have changed a template's class.
+ */
 function outdatedSets(observation: ClusterObservation, role: VolumeRole): StatefulSet[] {
   const wanted = wantedClass(observation, role);
   const recorded = statusOf(observation, role);
@@ -90,7 +93,7 @@ function planRole(observation: ClusterObservation, role: VolumeRole): UnboundPla
   const heldRoles = [role];
   if (wasBound(observation, role)) {
     if (sets.length === 0) return undefined;
-    // The claim was bound between the last status and the edit. The CRD accepts the way back.
+    // A claim was bound between the last status write and the edit of the class. The CRD's rules allow reverting that edit.
     const before = statusOf(observation, role)?.storageClassName;
     const remedy = before === undefined ? "remove the field again" : `set it back to "${before}"`;
     const message = `${CLASS_FIELDS[role]} was changed, but a volume is already bound: ${remedy}`;
@@ -103,7 +106,7 @@ function planRole(observation: ClusterObservation, role: VolumeRole): UnboundPla
     `${role} claims that were never bound are being replaced to match the spec`,
   );
   const isThere = ({ metadata }: Claim | StatefulSet): boolean => metadata.deletionTimestamp === undefined;
-  // An old StatefulSet would create its claims again.
+  // Delete the claims only after the old StatefulSets are gone, which would otherwise recreate them.
   return { result, heldRoles, sets: sets.filter(isThere), claims: sets.length > 0 ? [] : claims.filter(isThere) };
 }
 
@@ -121,7 +124,7 @@ function isOutdated(observation: ClusterObservation, { metadata, spec }: Claim, 
   return setsOf(observation, role).every((set) => Date.parse(set.metadata.creationTimestamp ?? "") > createdMs);
 }
 
-/** What the CRD's rules read to decide whether a class may change. */
+/** Computes `status.volumes`, which the CRD's validation rules read to decide whether a StorageClass may change. */
 export function volumesStatusOf(observation: ClusterObservation): NonNullable<ClusterStatus["volumes"]> {
   const describe = (role: VolumeRole): VolumeStatus => {
     const storageClassName = classInUse(observation, role);
@@ -132,7 +135,7 @@ export function volumesStatusOf(observation: ClusterObservation): NonNullable<Cl
 
 function classInUse(observation: ClusterObservation, role: VolumeRole): string | undefined {
   if (outdatedSets(observation, role).length > 0) return statusOf(observation, role)?.storageClassName;
-  // A cluster that cannot adopt its volumes may be edited to their class.
+  // A new cluster reports the class of its existing volumes, so that the CRD allows correcting a mismatched spec to that class.
   const isNew = observation.live.status?.clusterID === undefined;
   const adopted = isNew ? claimsOf(observation, role).find(mayHoldData) : undefined;
   const wanted = wantedClass(observation, role);

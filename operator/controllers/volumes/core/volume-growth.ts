@@ -1,7 +1,9 @@
 /**
- * When a node's volume grows by itself, and to which size (`spec.nodes.storage.maxSize`). Pure.
- * Invariants: no step without the field, above its limit, or while the claim's last step has not reached the node.
- * A volume that has a node grows only on a fresh report. A claim never shrinks.
+ * Decides when a node's volume is expanded automatically, and to which size (`spec.nodes.storage.maxSize`). Pure.
+ * Invariants:
+ * - A volume is never expanded without `maxSize` or beyond it, or before its previous expansion has reached the node.
+ * - A volume that has a node is expanded only on a fresh report from that node.
+ * - A claim never shrinks.
  */
 
 import { assert } from "../../../../node/base/assert.ts";
@@ -18,13 +20,16 @@ import { GROWTH_REFUSED, LAST_GROWTH, type LastGrowth, lastGrowthOf, refusalOf }
 const MIB = 1024 ** 2;
 const GIB = 1024 ** 3;
 const STEP_FACTOR = 1.5;
-/** From this size on, a step ends at a whole GiB, as most providers' volumes do. */
+/** From this size on, a new size is rounded up to whole GiB, the unit of most providers' volumes. */
 const WHOLE_GIB_FROM = 4 * GIB;
-/** A step goes straight to the limit if the one after it would be smaller than this. */
+/** An expansion goes straight to `maxSize` if the one after it would grow the volume by less than this factor. */
 const LEAST_FACTOR = 1.1;
-/** A file system has at least this share of its volume. One that is a step behind has two thirds. */
+/**
+ * A fully resized file system has at least this share of its volume's size.
+ * If the last expansion has not reached it, it has two thirds.
+ */
 const FILE_SYSTEM_SHARE = 0.75;
-/** A file system this many times larger than the claim is not the claim's own. */
+/** A file system more than this many times the claim's size is taken to be shared, rather than the claim's own. */
 const SHARED_FACTOR = 2;
 export const EXPANSION_DEADLINE_MINUTES = 10;
 const EXPANSION_DEADLINE_MS = EXPANSION_DEADLINE_MINUTES * 60_000;
@@ -33,7 +38,7 @@ export interface GrowthStep {
   readonly size: string;
   /** The merge patch of the claim. */
   readonly body: { readonly metadata: object; readonly spec: object };
-  /** The message of its event. */
+  /** The message of the `VolumeGrown` event. */
   readonly message: string;
 }
 
@@ -41,14 +46,14 @@ export type GrowthBlocker =
   | { readonly reason: "ClaimNotManaged" | "MaxSizeReached" | "SharedFileSystem" | "ExpansionDelayed" }
   | { readonly reason: "ExpansionRefused"; readonly refusal: string };
 
-/** The size after one step. */
+/** The volume's size after one automatic expansion. */
 function nextSizeBytes(bytes: number, maxBytes: number): number {
   const unit = bytes >= WHOLE_GIB_FROM ? GIB : MIB;
   const next = Math.ceil((bytes * STEP_FACTOR) / unit) * unit;
   return next * LEAST_FACTOR > maxBytes ? maxBytes : next;
 }
 
-/** What the operator knows of the claims beyond what they record, by their names. */
+/** The operator's in-memory knowledge about claims, keyed by claim name. */
 export interface ClaimFacts {
   /** The claims whose expansion the API server has refused in this reconcile. */
   readonly refused: ReadonlySet<string>;
@@ -57,9 +62,9 @@ export interface ClaimFacts {
 }
 
 /**
- * Whether a node that needs space gets it from its volume.
- * - `grows`: a step is in flight and on time, or would be taken if it were due.
- * - `pending`: an expansion is late, or a person has asked for it. It may still arrive.
+ * Whether expanding its volume will give a node the space that it needs.
+ * - `grows`: an automatic expansion is in flight and on time, or will start when it is due.
+ * - `pending`: an expansion is late, or was requested manually. It may still complete.
  * - `unconfirmed`: an expansion is due and may be refused, but this reconcile has seen no refusal.
  * - `stuck`: the volume does not grow.
  */
@@ -85,7 +90,7 @@ export function findNodeClaim({ claims }: ClusterObservation, nodeName: string):
   return claims.find((claim) => claim.metadata.name === claimNameOf(nodeName) && isNodeClaim(claim));
 }
 
-/** Why the claim cannot take another step, whether or not one is due. */
+/** Why the claim cannot be expanded again, whether or not an expansion is due. */
 export function findGrowthBlocker(
   observation: ClusterObservation,
   claim: Claim | undefined,
@@ -102,8 +107,9 @@ export function findGrowthBlocker(
 }
 
 /**
- * The step that is due. A refused one stays due for as long as its condition lasts, so that a remedy takes effect.
- * @param peers the claims of all nodes that the cluster has or is getting.
+ * The automatic expansion that is due for a claim. A refused expansion stays due while the space is needed, so it succeeds once
+ * the cause is fixed.
+ * @param peers the claims of all current and planned nodes.
  */
 export function findGrowthStep(
   observation: ClusterObservation,
@@ -146,8 +152,8 @@ export function nodeOf(observation: ClusterObservation, { metadata }: Claim): No
 }
 
 /**
- * The size that a new node takes from the others, or 0. A claim is new if its node has not joined, or if it has never grown
- * and is younger than another claim's first step.
+ * The size to which a new claim grows in order to match the other nodes' claims, or 0.
+ * A claim is new if its node has not joined, or if it has never grown and was created after another claim's first expansion.
  */
 function inheritedBytes(claim: Claim, peers: readonly Claim[], node: NodeReply | undefined): number {
   if (node !== undefined && (lastGrowthOf(claim) !== undefined || measureDisk(node) === undefined)) return 0;
@@ -164,7 +170,10 @@ function isExpanding(claim: Claim, node: NodeReply | undefined): boolean {
   return reportedBytes <= (pendingMarkOf(claim)?.fromBytes ?? 0) || reportedBytes < FILE_SYSTEM_SHARE * sizeOf(claim);
 }
 
-/** An expansion that a person asked for has no recorded time. It is overdue once the node is short of space. */
+/**
+ * Whether an expansion has failed or is late. A manual expansion has no recorded start, so it is late once the node is short of
+ * space.
+ */
 function isOverdue(observation: ClusterObservation, claim: Claim): boolean {
   if (isInfeasible(claim)) return true;
   const mark = pendingMarkOf(claim);
@@ -178,7 +187,7 @@ function isInfeasible({ status }: Claim): boolean {
   return status?.allocatedResourceStatuses?.storage?.endsWith("Infeasible") ?? false;
 }
 
-/** The mark of the last step, unless somebody has requested another size since. */
+/** The record of the last automatic expansion, unless a different size has been requested since. */
 function pendingMarkOf(claim: Claim): LastGrowth | undefined {
   const mark = lastGrowthOf(claim);
   return mark && toBytes(mark.size) === requestOf(claim) ? mark : undefined;
@@ -196,7 +205,7 @@ function maxBytesOf({ spec }: ClusterObservation): number {
   return toBytes(spec.nodes.storage.maxSize ?? "0");
 }
 
-/** A provider may give more than was requested. */
+/** The larger of the claim's request and capacity, since a provider may allocate more than was requested. */
 function sizeOf(claim: Claim): number {
   return Math.max(requestOf(claim), capacityOf(claim));
 }
