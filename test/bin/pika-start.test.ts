@@ -21,8 +21,8 @@ const TELL_LOADING = `data:text/javascript,import { registerHooks } from "node:m
 registerHooks({ resolve(name, context, next) { if (name.endsWith("pika.ts")) writeSync(1, "loading"); return next(name, context); } });`;
 
 // The kernel drops a signal that process 1 of a container does not listen to.
-describe.runIf(canRun("the program as process 1", lacks))("as process 1", () => {
-  test("SIGTERM ends it as soon as it has begun", async () => {
+describe.runIf(canRun("the program as process 1", lacks))("the program as PID 1", () => {
+  test("exits on a SIGTERM that arrives right after its start", async () => {
     const program = [process.execPath, "--import", TELL_LOADING, join(ROOT, "bin/pika-start.ts")];
     const verb = ["node", "--managers", "http://127.0.0.1:1"];
     const directory = mkdtempSync(join(tmpdir(), "pika-start-"));
@@ -43,7 +43,7 @@ describe.runIf(canRun("the program as process 1", lacks))("as process 1", () => 
 describe("exit codes", () => {
   const pika = join(ROOT, "bin/pika");
 
-  test("output that cannot be written is a failure, a reader that has enough is none", async () => {
+  test("a command fails if its output cannot be written, but not if the reader closes the pipe early", async () => {
     const full = await run("sh", ["-c", `${pika} crds > /dev/full`]);
     expect(full).toMatchObject({ code: 1, stderr: expect.stringContaining("the output cannot be written") });
     expect(await run("bash", ["-c", `set -o pipefail; ${pika} crds | head -c 1`])).toMatchObject({ code: 0 });

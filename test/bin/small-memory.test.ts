@@ -11,7 +11,7 @@ const launched = {
   environment: { HOME: "/home", MALLOC_MMAP_THRESHOLD_: /MALLOC_MMAP_THRESHOLD_:-(\d+)/.exec(launcher)?.[1] },
 };
 
-test("below 512 MiB two of the launcher's settings are exchanged, and only once", () => {
+test("below 512 MiB of memory, two of the launcher's settings are replaced, and only once", () => {
   expect(settingsForSmallMemory(launched, 512 * MIB)).toBeUndefined();
   const small = settingsForSmallMemory(launched, 511 * MIB);
   expect(small).toEqual({
@@ -21,7 +21,7 @@ test("below 512 MiB two of the launcher's settings are exchanged, and only once"
   expect(small && settingsForSmallMemory(small, 511 * MIB)).toBeUndefined();
 });
 
-test("what a user chose stays", () => {
+test("memory settings that the user chose are not replaced", () => {
   const environment = { MALLOC_MMAP_THRESHOLD_: "65536" };
   expect(settingsForSmallMemory({ ...launched, environment }, 200 * MIB)?.environment).toEqual(environment);
   expect(settingsForSmallMemory({ ...launched, flags: ["--max-semi-space-size=8"] }, 200 * MIB)).toBeUndefined();

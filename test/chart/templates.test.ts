@@ -101,19 +101,19 @@ describe.runIf(hasHelm())("the operator's pod", () => {
     expect(await Promise.all(probes).finally(() => http.stop())).toEqual([true, true]);
   });
 
-  test("keeps the user's tolerations for those taints", () => {
+  test("keeps the user's tolerations for the not-ready and unreachable taints", () => {
     const patient = { ...soon("unreachable"), tolerationSeconds: 600 };
     expect(operatorPod({ tolerations: [patient] }).tolerations).toEqual([patient, soon("not-ready")]);
     expect(operatorPod({ tolerations: [{ operator: "Exists" }] }).tolerations).toEqual([{ operator: "Exists" }]);
   });
 
-  test("names no user or group with omitUserIds, and tells the operator to do the same", () => {
+  test("has no user or group id with omitUserIds, and gets the flag --omit-user-ids", () => {
     expect(operatorPod({}).securityContext).toMatchObject({ runAsUser: 65_532, runAsGroup: 65_532 });
     expect(render({ omitUserIds: true, "crds.install": false })).not.toMatch(/runAsUser|runAsGroup|fsGroup/);
     expect(operatorPod({ omitUserIds: true }).containers[0]?.args).toContain("--omit-user-ids=true");
   });
 
-  test("takes security contexts field by field, false and null too", () => {
+  test("merges security contexts field by field, including false and null values", () => {
     const { securityContext, containers } = operatorPod({
       podSecurityContext: { runAsUser: 1000, runAsGroup: null },
       securityContext: { readOnlyRootFilesystem: false },
@@ -129,7 +129,7 @@ describe.runIf(hasHelm())("the operator's pod", () => {
     });
   });
 
-  test("takes more flags and variables as they are written, and has each variable once", () => {
+  test("gets extra flags and environment variables verbatim, without duplicate variables", () => {
     const env = [{ name: "NODE_OPTIONS", value: "--max-old-space-size=300" }];
     const [container] = operatorPod({ env, extraArgs: ["--lease-name", "a: {b} #c"] }).containers;
     expect([container?.env, container?.args.slice(-2)]).toEqual([env, ["--lease-name", "a: {b} #c"]]);
@@ -137,11 +137,11 @@ describe.runIf(hasHelm())("the operator's pod", () => {
 });
 
 describe.runIf(hasHelm())("the chart", () => {
-  test.each(Object.entries(CASES))("renders the values of %s as reviewed", async (name, values) => {
+  test.each(Object.entries(CASES))("matches the golden file for the values %s", async (name, values) => {
     await expect(render(values)).toMatchFileSnapshot(`golden/${name}.yaml`);
   });
 
-  test("has what belongs to no namespace only where it must", () => {
+  test("renders cluster-scoped objects only where they are needed", () => {
     const ofTheWhole = (values: object) =>
       readObjects(render({ ...values })).filter(({ kind }) => OF_THE_WHOLE.test(kind));
     const { namespaced, least } = CASES;
@@ -195,13 +195,13 @@ describe.runIf(hasHelm())("the chart", () => {
     expect(operatorPod(values).containers[0]?.args?.filter((arg) => arg.startsWith("--read-nodes"))).toEqual(flags);
   });
 
-  test("names what belongs to no namespace differently for releases of one name in two namespaces", () => {
+  test("prefixes ClusterRole names with the namespace, so that releases of the same name do not collide", () => {
     const roles = find(readObjects(render({})), "ClusterRole").map(({ metadata }) => metadata.name);
     expect(roles).not.toEqual([]);
     for (const name of roles) expect(name).toMatch(/^pika-system:/);
   });
 
-  test("selects by labels that no value changes, and puts them on the pods", () => {
+  test("uses selector labels that do not depend on the values, and puts them on the pods", () => {
     type Workload = {
       spec: { selector: { matchLabels: object }; template: { metadata: { labels: Record<string, string> } } };
     };
@@ -214,7 +214,7 @@ describe.runIf(hasHelm())("the chart", () => {
     expect(new Set(selectors.map((labels) => JSON.stringify(labels))).size).toBe(1);
   });
 
-  test("starts the operator with options that it has", () => {
+  test("passes only flags that the operator knows", () => {
     type Workload = { spec: { template: { spec: { containers: readonly { args: readonly string[] }[] } } } };
     for (const values of Object.values(CASES)) {
       const [deployment] = find(readObjects(render(values)), "Deployment") as unknown as [Workload];
@@ -237,7 +237,7 @@ describe.runIf(hasHelm())("the chart", () => {
     }
   });
 
-  test("gives the definitions of crds/, to be kept", () => {
+  test("renders the CRDs of crds/, annotated so that Helm and Argo CD keep them", () => {
     const rendered = find(readObjects(render({})), "CustomResourceDefinition");
     const names = ["pikabackups.pika.io", "pikaclusters.pika.io", "pikatables.pika.io"];
     expect(rendered.map(({ metadata }) => metadata.name)).toEqual(names);
@@ -252,7 +252,7 @@ describe.runIf(hasHelm())("the chart", () => {
     }
   });
 
-  test("guards them against older ones, where it installs them", async () => {
+  test("guards the CRDs against downgrades if it installs them", async () => {
     const flags = ["--show-only", "templates/crd-guard.yaml", "--show-only", "templates/downgrade-guard.yaml"];
     await expect(render({}, { flags })).toMatchFileSnapshot("golden/crd-guard.yaml");
     for (const off of ["crds.install", "crds.guard"]) {
@@ -267,7 +267,7 @@ describe.runIf(hasHelm())("the chart", () => {
     expect([chart.version, chart.appVersion]).toEqual([version, version]);
   });
 
-  test("lets nobody run commands in pods, nor read or write what it does not need", () => {
+  test("grants no pod exec, and no permission that the operator does not need", () => {
     interface Rule {
       readonly resources: readonly string[];
       readonly verbs: readonly string[];
@@ -287,7 +287,7 @@ describe.runIf(hasHelm())("the chart", () => {
     expect(rules.flatMap(({ verbs }) => verbs).filter((verb) => ["*", "escalate", "bind"].includes(verb))).toEqual([]);
   });
 
-  test("makes pods that Pod Security's level restricted lets in", () => {
+  test("renders pods that meet the restricted Pod Security level", () => {
     const objects = readObjects(render({}));
     const [deployment] = find(objects, "Deployment") as unknown as [{ spec: { template: { spec: PodSpec } } }];
     const [pod] = find(objects, "Pod") as unknown as [{ spec: PodSpec }];
@@ -304,7 +304,7 @@ describe.runIf(hasHelm())("the chart", () => {
     }
   });
 
-  test("raises no alarm at the right to Secrets that was left out", () => {
+  test("does not alert on Secret permissions that were left out on purpose", () => {
     const flags = ["--show-only", "templates/prometheus-rule.yaml"];
     const alert = (secrets: string) => {
       const text = render({ "monitoring.prometheusRule.enabled": true, "rbac.secrets": secrets }, { flags });
@@ -322,7 +322,7 @@ describe.runIf(hasHelm())("the chart", () => {
   test.each([
     ["cert-manager.io", "rbac.certManager"],
     ["monitoring.coreos.com", "rbac.monitoring"],
-  ])("may manage objects of %s by default only where its role is not narrowed", (group, value) => {
+  ])("grants access to %s by default only if the operator's role is not restricted", (group, value) => {
     const mayManage = (values: Record<string, unknown>) =>
       render({ "crds.install": false, ...values }).includes(`apiGroups: [${group}]`);
     const narrowed = [{ watchNamespaces: ["a"] }, { "rbac.secrets": "named" }];
@@ -330,7 +330,7 @@ describe.runIf(hasHelm())("the chart", () => {
     expect(narrowed.map((values) => mayManage({ ...values, [value]: true }))).toEqual([true, true]);
   });
 
-  test("shows and watches metrics that there are", () => {
+  test("uses only existing metrics in its dashboard and alerts", () => {
     const known = references().get("docs/reference/metrics.md") ?? "";
     const texts = [
       render({ "crds.install": false, "monitoring.prometheusRule.enabled": true }),

@@ -48,13 +48,13 @@ const REFUSED: readonly (readonly [path: string, value: unknown, words: string])
   ["monitoring.grafana", true, "grafana"],
 ];
 
-describe.runIf(hasHelm())("values", () => {
+describe.runIf(hasHelm())("the chart's values", () => {
   test.each(REFUSED)("%s: %j is refused", (path, value, words) => {
     expect(() => render({ [path]: value })).toThrow(/values don't meet the specifications of the schema/);
     expect(() => render({ [path]: value })).toThrow(words);
   });
 
-  test("each has its default, and each default its schema", () => {
+  test("every value in the schema has a default, and every default is in the schema", () => {
     interface Schema {
       readonly properties?: Readonly<Record<string, Schema>>;
     }

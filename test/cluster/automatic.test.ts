@@ -28,7 +28,7 @@ const SPEC = {
 const FILLING = { writers: 4, restMs: 10, paddingBytes: 8192, seconds: 900 };
 const STEADY = { writers: 4, restMs: 50, seconds: 900 };
 
-describe.runIf(hasCluster("growth and replacement without a person"))("without a person", () => {
+describe.runIf(hasCluster("growth and replacement without a person"))("automatic growth and replacement", () => {
   let stage: OwnStage;
   let place: StageNamespace;
   let client: ClientPod;

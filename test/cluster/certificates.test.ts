@@ -43,7 +43,7 @@ const socket = require("node:tls").connect({ host: "${host}", port: ${port}, rej
 });
 socket.once("error", (error) => { console.log(error.code ?? error.message); process.exit(0); });`;
 
-describe.runIf(hasCluster())("the inner certificates on a whole Kubernetes", () => {
+describe.runIf(hasCluster())("internal TLS on a full Kubernetes cluster", () => {
   let stage: OwnStage;
   let place: StageNamespace;
   const redis = (...args: readonly string[]): Promise<string> => place.redis("demo", ...args);
@@ -132,7 +132,7 @@ describe.runIf(hasCluster())("the inner certificates on a whole Kubernetes", () 
   });
   afterAll(() => stage?.stop());
 
-  test("etcd lets in who has a manager's certificate or a member's, and nobody else", async () => {
+  test("etcd accepts only clients with a manager's or an etcd member's certificate", async () => {
     const ask = async (role: Role | undefined): Promise<string> =>
       runIn("demo-manager-0", ASK(host("etcd", 1), 2379, role && (await materialOf(role))));
     expect(await ask("manager")).toBe("200");
@@ -142,7 +142,7 @@ describe.runIf(hasCluster())("the inner certificates on a whole Kubernetes", () 
     expect(await runIn("demo-manager-0", ASK(host("etcd", 1), 2379, { ca }))).not.toMatch(/^\d+$/);
   });
 
-  test("nothing within the cluster is spoken in the open", async () => {
+  test("no internal port serves plaintext", async () => {
     for (const [pod, at, port] of [
       ["demo-manager-0", host("manager", 1), 9230],
       ["demo-manager-0", host("etcd", 1), 2379],
@@ -156,12 +156,12 @@ describe.runIf(hasCluster())("the inner certificates on a whole Kubernetes", () 
     expect(await shown("demo-nodes-0", host("manager", 1), 9230)).toBe(await fingerprintOf("manager"));
   });
 
-  test("keys are read by their pods' group alone", async () => {
+  test("only a pod's own group can read its private key", async () => {
     const script = 'console.log((require("node:fs").statSync("/etc/pika/tls/tls.key").mode & 0o777).toString(8))';
     expect(await runIn("demo-manager-0", script)).toBe("440");
   });
 
-  test("certificates that are issued again are shown soon, and nobody restarts for it", async () => {
+  test("reissued certificates are served soon, without a restart", async () => {
     const before = await livesOf();
     const old = await Promise.all(ROLES.map(fingerprintOf));
     const end = useMeanwhile();
@@ -176,7 +176,7 @@ describe.runIf(hasCluster())("the inner certificates on a whole Kubernetes", () 
     expect(await livesOf()).toEqual(before);
   }, 400_000);
 
-  test("a new authority takes over step by step; etcd alone is renewed for it, one member after another", async () => {
+  test("a CA rotation proceeds in steps and restarts only etcd, one member at a time", async () => {
     const others = async () => ({ ...(await livesOf("manager")), ...(await livesOf("node")) });
     const [before, etcdBefore] = [await others(), await livesOf("etcd")];
     const end = useMeanwhile();

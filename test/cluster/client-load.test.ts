@@ -39,7 +39,7 @@ describe.runIf(hasCluster())("while clients write", () => {
     };
   };
 
-  test("the API is told only of keys and storage for a minute, and no client sees an error", async () => {
+  test("for a minute the operator writes only key counts and storage to the API, and no client sees an error", async () => {
     const report = await shop.underLoad("rest", async () => {
       let last = { writes: -1, sinceMs: 0 };
       const isQuiet = async (): Promise<boolean> => {

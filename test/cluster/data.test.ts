@@ -94,14 +94,14 @@ async function whyNoGrowth(): Promise<string | undefined> {
   return found ? `StorageClass ${found.metadata.name} does not grow volumes` : "there is no default StorageClass";
 }
 
-describe.runIf(hasAny)("data on a whole Kubernetes", () => {
+describe.runIf(hasAny)("on a full Kubernetes cluster", () => {
   beforeAll(async () => {
     stage = await Stage.openFor(["data", "nodes"]);
     await stage.installFor();
   });
   afterAll(() => stage?.stop());
 
-  describe.concurrent("outlive", () => {
+  describe.concurrent("stored keys", () => {
     let place: StageNamespace;
     beforeAll(async () => {
       place = await open("data");
@@ -111,7 +111,7 @@ describe.runIf(hasAny)("data on a whole Kubernetes", () => {
     });
     // This part ends last, and its namespace goes with the stage.
 
-    test("a rolling update, in which writers get no error reply", IN_ORDER, async () => {
+    test("survive a rolling update, in which writers get no error reply", IN_ORDER, async () => {
       await place.until("demo", { type: "FailoverEnabled", status: "True" });
       const client = await place.client("demo");
       const load = await client.load("update", { writers: 4, restMs: 10 });
@@ -130,7 +130,7 @@ describe.runIf(hasAny)("data on a whole Kubernetes", () => {
     });
 
     test(
-      "a hand that scales the StatefulSet while no operator runs: all nodes are back, with their data",
+      "survive a manual scale-in of the StatefulSet while the operator is down, and all nodes return",
       IN_ORDER,
       async () => {
         const system = new StageNamespace(stage, SYSTEM);
@@ -152,7 +152,7 @@ describe.runIf(hasAny)("data on a whole Kubernetes", () => {
       },
     );
 
-    test("volumes that grow, without a restart", IN_ORDER, async (context) => {
+    test("survive a volume expansion, which restarts no pod", IN_ORDER, async (context) => {
       const reason = await whyNoGrowth();
       if (reason !== undefined) {
         // Those of the test cluster grow: only somebody's own Kubernetes may lack it.
@@ -172,7 +172,7 @@ describe.runIf(hasAny)("data on a whole Kubernetes", () => {
       await checkKeys(place);
     });
 
-    test("a suspension", IN_ORDER, async () => {
+    test("survive a suspension of the cluster", IN_ORDER, async () => {
       await place.edit("demo", { suspend: true });
       await place.podsGone("pika.io/cluster=demo");
       await place.edit("demo", { suspend: false });
@@ -180,7 +180,7 @@ describe.runIf(hasAny)("data on a whole Kubernetes", () => {
       await checkKeys(place);
     });
 
-    test("the PikaCluster that is deleted and made again", IN_ORDER, async () => {
+    test("survive when the PikaCluster is deleted and recreated", IN_ORDER, async () => {
       const idOf = () => place.kubectl(["get", "pikacluster/demo", "-o", "jsonpath={.status.clusterID}"]);
       const id = await idOf();
       await place.kubectl(["delete", "pikacluster/demo", "--timeout=200s"]);
@@ -192,7 +192,7 @@ describe.runIf(hasAny)("data on a whole Kubernetes", () => {
     });
 
     test(
-      "nothing at all, with deletionPolicy Delete: volumes go, and the next cluster is another, and empty",
+      "are deleted with their volumes under deletionPolicy Delete, so a recreated cluster is new and empty",
       IN_ORDER,
       async () => {
         const { clusterID } = await place.status("demo");
@@ -214,7 +214,7 @@ describe.runIf(hasAny)("data on a whole Kubernetes", () => {
     );
   });
 
-  describe.concurrent("and nodes that come and go", () => {
+  describe.concurrent("adding and removing nodes", () => {
     let place: StageNamespace;
     beforeAll(async () => {
       place = await open("nodes");
@@ -242,22 +242,26 @@ describe.runIf(hasAny)("data on a whole Kubernetes", () => {
       await checkKeys(place);
     });
 
-    test("5 → 3 → 5 over kept volumes: the data move along, and nodes that return are new ones", IN_ORDER, async () => {
-      await scale(5);
-      // The scheduler may put three of the five pods on one of the three machines.
-      const spread = (await place.status("demo")).conditions?.find(({ type }) => type === "ReplicasSpread");
-      expect(spread?.reason).toMatch(hasOwn ? /^(AcrossZones|MajorityOnOneMachine)$/ : /./);
-      const [old, kept] = [await idOf("demo-nodes-4"), await volumesOf(place)];
-      await scale(3);
-      expect(await volumesOf(place)).toEqual(kept);
-      await scale(5);
-      expect(await idOf("demo-nodes-4")).not.toBe(old);
-      expect(await place.kubectl(["logs", "demo-nodes-4"])).toContain(`retired-${old}`);
-      expect(await volumesOf(place)).toEqual(kept);
-    });
+    test(
+      "scaling 5 → 3 → 5 with retained volumes moves the data, and returning pods join as new nodes",
+      IN_ORDER,
+      async () => {
+        await scale(5);
+        // The scheduler may put three of the five pods on one of the three machines.
+        const spread = (await place.status("demo")).conditions?.find(({ type }) => type === "ReplicasSpread");
+        expect(spread?.reason).toMatch(hasOwn ? /^(AcrossZones|MajorityOnOneMachine)$/ : /./);
+        const [old, kept] = [await idOf("demo-nodes-4"), await volumesOf(place)];
+        await scale(3);
+        expect(await volumesOf(place)).toEqual(kept);
+        await scale(5);
+        expect(await idOf("demo-nodes-4")).not.toBe(old);
+        expect(await place.kubectl(["logs", "demo-nodes-4"])).toContain(`retired-${old}`);
+        expect(await volumesOf(place)).toEqual(kept);
+      },
+    );
 
     test(
-      "with onScaleIn Delete the volumes of those that go are deleted, and a suspension keeps all others",
+      "onScaleIn Delete deletes the volumes of removed nodes, and a suspension keeps all other volumes",
       IN_ORDER,
       async () => {
         const all = await volumesOf(place);
@@ -294,7 +298,7 @@ describe.runIf(hasAny)("data on a whole Kubernetes", () => {
     );
   });
 
-  describe.runIf(hasOwn)("and an etcd that", { concurrent: true }, () => {
+  describe.runIf(hasOwn)("etcd failures", { concurrent: true }, () => {
     let place: StageNamespace;
     beforeAll(async () => {
       place = await open("metadata");
@@ -315,7 +319,7 @@ describe.runIf(hasAny)("data on a whole Kubernetes", () => {
     const areReady = async (): Promise<boolean> =>
       (await place.pods("etcd")).filter(({ status }) => status.containerStatuses?.[0]?.ready).length === 3;
 
-    test("loses the volume of one member: it is exchanged, nobody helps, nothing is lost", IN_ORDER, async () => {
+    test("a member that loses its volume is replaced automatically, without data loss", IN_ORDER, async () => {
       const before = await place.status("demo");
       const pod = await place.pod("demo-etcd-1");
       await lose("demo-etcd-1");
@@ -330,7 +334,7 @@ describe.runIf(hasAny)("data on a whole Kubernetes", () => {
       await place.ready("demo");
     });
 
-    test("has two members killed at one moment, amid a change: they go on over their volumes", IN_ORDER, async () => {
+    test("two members that are killed together during a change resume from their volumes", IN_ORDER, async () => {
       const pods = ["demo-etcd-0", "demo-etcd-2"];
       await place.wait("three members", areReady);
       const before = await Promise.all(pods.map((pod) => place.pod(pod)));
@@ -348,7 +352,7 @@ describe.runIf(hasAny)("data on a whole Kubernetes", () => {
     });
 
     test(
-      "loses the volumes of two members: it is said what is left, clients are served, nothing is made anew",
+      "if two members lose their volumes, the status lists what is left, clients are served, and etcd is not reset",
       IN_ORDER,
       async () => {
         await place.until("demo", { type: "Balanced", status: "True" });
@@ -371,6 +375,6 @@ describe.runIf(hasAny)("data on a whole Kubernetes", () => {
     );
 
     // This part is the shortest, so the examples take its turn at the cores.
-    describe("is followed by the large examples:", IN_ORDER, () => testLargeExamples(() => stage as OwnStage));
+    describe("the large examples, run afterwards", IN_ORDER, () => testLargeExamples(() => stage as OwnStage));
   });
 });

@@ -86,7 +86,7 @@ const post = (path, body) => new Promise((resolve, reject) => {
   await post("auth/enable", {});
 })();`;
 
-describe.runIf(hasCluster())("an etcd that somebody else runs", () => {
+describe.runIf(hasCluster())("an external etcd", () => {
   let stage: OwnStage;
   let place: StageNamespace;
   const redis = (...args: readonly string[]): Promise<string> => place.redis("shared", ...args);
@@ -142,7 +142,7 @@ describe.runIf(hasCluster())("an etcd that somebody else runs", () => {
     });
   };
 
-  test("holds what two clusters know of themselves, each under its prefix", async () => {
+  test("stores the metadata of two clusters under separate prefixes", async () => {
     await place.apply(...example("shared"), ...example("other"));
     await place.ready("shared", ["shared-table"]);
     await place.ready("other", ["other-table"]);
@@ -152,7 +152,7 @@ describe.runIf(hasCluster())("an etcd that somebody else runs", () => {
     expect((await place.status("shared")).clusterID).not.toBe((await place.status("other")).clusterID);
   }, 300_000);
 
-  test("is away: clients are served, and the status says where it does not answer", async () => {
+  test("while etcd is down, clients are served and the status names the unreachable endpoint", async () => {
     await place.kubectl(["scale", "sts/store", "--replicas=0"]);
     const { message } = await place.until("shared", { status: "False", reason: "EtcdUnavailable" });
     expect(message).toContain(`https://${HOST}:2379`);
@@ -163,7 +163,7 @@ describe.runIf(hasCluster())("an etcd that somebody else runs", () => {
     expect(await redis("incr", "n")).toBe("2");
   }, 300_000);
 
-  test("makes a cluster that was deleted with Retain again, over the same metadata and data", async () => {
+  test("a cluster that was deleted with Retain is recreated with the same metadata and data", async () => {
     const { clusterID } = await place.status("shared");
     await place.kubectl(["delete", "pikacluster/shared", "--timeout=120s"]);
     await waitFor(async () => (await place.pods("node")).length === 2, { timeoutMs: 120_000, what: "its pods to go" });

@@ -69,7 +69,7 @@ const services = [
   { name: "any", spec: { selector: { app: "web" }, ports: [{ port: 80, targetPort: 8080 }] } },
 ].map(({ name, spec }) => ({ apiVersion: "v1", kind: "Service", metadata: { name }, spec }));
 
-describe.runIf(hasCluster())("a cluster", () => {
+describe.runIf(hasCluster())("the Kubernetes test cluster", () => {
   const cluster = new Cluster({ images: ["program"] });
   const pods = (): Promise<readonly Pod[]> => cluster.api.list<Pod>("/api/v1/namespaces/default/pods");
   const run = (pod: string, code: string): Promise<string> =>
@@ -100,21 +100,21 @@ describe.runIf(hasCluster())("a cluster", () => {
     expect(new Set((await pods()).map(({ spec }) => spec.nodeName)).size).toBe(3);
   });
 
-  test("keeps the logs of its nodes apart, since kubelets delete those of pods that are not theirs", async () => {
+  test("keeps pod logs in a directory for each node, since a kubelet deletes the logs of unknown pods", async () => {
     for (const { metadata, spec } of await pods()) {
       const logs = await cluster.tree.run(["ls", `/var/log/pods/${spec.nodeName}`]);
       expect(logs).toContain(metadata.uid);
     }
   });
 
-  test("names pods and Services, and joins them", async () => {
+  test("resolves the DNS names of pods and Services, and routes traffic to them", async () => {
     await waitFor(async () => (await fetchFrom("web-0", "http://web-1.web:8080")) === "web-1");
     const any = "http://any.default.svc.cluster.local";
     await waitFor(async () => /^web-\d$/.test(await fetchFrom("web-0", any)));
     expect(await cluster.tree.run(["cat", "/etc/resolv.conf"])).toContain("198.51.101.2");
   });
 
-  test("enforces a NetworkPolicy, and lets go when it is gone", async () => {
+  test("enforces a NetworkPolicy until the policy is deleted", async () => {
     const path = "/apis/networking.k8s.io/v1/namespaces/default/networkpolicies";
     const from = [{ podSelector: { matchLabels: { "statefulset.kubernetes.io/pod-name": "web-2" } } }];
     await cluster.api.post(path, {
@@ -129,7 +129,7 @@ describe.runIf(hasCluster())("a cluster", () => {
     await waitFor(async () => (await fetchFrom("web-0", "http://web-1.web:8080")) === "web-1");
   });
 
-  test("fills a volume, grows it, loses what it held", async () => {
+  test("can fill, expand and wipe a volume", async () => {
     const write = `try{require("fs").writeFileSync("/data/x","y".repeat(1e6));console.log("ok")}catch(e){console.log(e.code)}`;
     await cluster.fillVolume("default/data-web-0");
     expect((await run("web-0", write)).trim()).toBe("ENOSPC");
@@ -141,7 +141,7 @@ describe.runIf(hasCluster())("a cluster", () => {
     expect((await run("web-0", `console.log(require("fs").readdirSync("/data").length)`)).trim()).toBe("0");
   });
 
-  test("cuts a node off and gives it back", async () => {
+  test("can partition a node and reconnect it", async () => {
     const node = (await pods()).find(({ metadata }) => metadata.name === "web-1")?.spec.nodeName as string;
     await cluster.cutOffNode(node);
     expect(await fetchFrom("web-0", "http://web-1.web:8080")).toBe("failed");
@@ -149,7 +149,7 @@ describe.runIf(hasCluster())("a cluster", () => {
     await waitFor(async () => (await fetchFrom("web-0", "http://web-1.web:8080")) === "web-1");
   });
 
-  test("drains a node, which pods leave, and takes it back", async () => {
+  test("can drain a node and uncordon it", async () => {
     await cluster.kubectl("drain", "n2", "--ignore-daemonsets", "--delete-emptydir-data");
     const isEmpty = async (): Promise<boolean> => (await pods()).every(({ spec }) => spec.nodeName !== "n2");
     await waitFor(isEmpty);

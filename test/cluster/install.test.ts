@@ -39,7 +39,7 @@ function rowOf(printed: string, object: string): Readonly<Record<string, string>
   return Object.fromEntries(cells) as Record<string, string>;
 }
 
-describe.runIf(hasAny)("on a whole Kubernetes", () => {
+describe.runIf(hasAny)("installation on a full Kubernetes cluster", () => {
   let stage: Stage;
   let place: StageNamespace;
   /** Only where it is ours. */
@@ -77,7 +77,7 @@ describe.runIf(hasAny)("on a whole Kubernetes", () => {
     await stage?.stop();
   });
 
-  test("kubectl apply of install.yaml, or helm beside other operators, starts the operator", async () => {
+  test("the operator starts from install.yaml, or from the Helm chart on a shared Kubernetes cluster", async () => {
     if (!hasOwn) return await stage.installFor(["replicas=2"]);
     // The images that this Kubernetes has: only the operator's is asked for by IMAGE=….
     const manifest = installManifest(localHelm, IMAGES.program).replace(/(--etcd-image=)\S+/, `$1${IMAGES.etcd}`);
@@ -94,7 +94,7 @@ describe.runIf(hasAny)("on a whole Kubernetes", () => {
     expect(await redis("--user", "orders", "--pass", "quick-start-only", "--no-auth-warning", "dbsize")).toBe("0");
   });
 
-  test.runIf(hasOwn)("the chart takes over from install.yaml: all pods stay, and the data", async () => {
+  test.runIf(hasOwn)("the chart takes over from install.yaml without replacing pods or losing data", async () => {
     const before = await podsIn(SYSTEM, NAMESPACE);
     await stage.install(SYSTEM, ["networkPolicy.restrictEgress=true"], ["--take-ownership", "--force-conflicts"]);
     expect(await podsIn(SYSTEM, NAMESPACE)).toEqual(before);
@@ -167,7 +167,7 @@ describe.runIf(hasAny)("on a whole Kubernetes", () => {
 
   describe("kubectl pika", () => definePluginCases(() => ({ stage, place })));
 
-  test("kubectl scale adds a node, and a table whose data go with it is deleted", async () => {
+  test("kubectl scale adds a node, and kubectl delete removes a table with deletionPolicy Delete", async () => {
     await kubectl("scale", "pikacluster/demo", "--replicas=4");
     await kubectl("wait", "--for=jsonpath={.status.nodes.summary}=4/4", "--timeout=200s", "pikacluster/demo");
     await place.ready("demo");
@@ -181,7 +181,7 @@ describe.runIf(hasAny)("on a whole Kubernetes", () => {
     expect(await counted("pika_operator_api_requests_total", `code="403"`)).toBe(0);
   });
 
-  test.runIf(hasOwn)("the operator is upgraded and uninstalled, and nobody who uses a cluster notices", async () => {
+  test.runIf(hasOwn)("upgrading and uninstalling the operator does not disturb a running cluster", async () => {
     const before = await podsIn(NAMESPACE);
     // What install.yaml made has two owners.
     const flags = ["-n", SYSTEM, "--wait", "--timeout", "200s", "--reset-then-reuse-values", "--force-conflicts"];
@@ -193,7 +193,7 @@ describe.runIf(hasAny)("on a whole Kubernetes", () => {
     expect(await redis("get", "hello")).toBe("world");
   });
 
-  test.runIf(hasOwn)("two releases take over a namespace each, with rights in it alone", async () => {
+  test.runIf(hasOwn)("two releases each manage one namespace, with permissions only in that namespace", async () => {
     await stage.createNamespace("second");
     const values = [`image.repository=${REPOSITORY}`, `image.tag=${TAG}`, `etcdImage=${IMAGES.etcd}`];
     const install = (release: string, ...more: readonly string[]) => {

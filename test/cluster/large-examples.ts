@@ -101,7 +101,7 @@ export function testLargeExamples(stageOf: () => OwnStage): void {
     cluster = stage.cluster;
   });
 
-  test("the example of three zones has a node in each, smaller and with TLS for clients", async () => {
+  test("the three-zone example, scaled down and with client TLS, runs a node in each zone", async () => {
     await stage.createNamespace("zoned");
     const place = new StageNamespace(stage, "zoned");
     const { ca, cert, key } = await (await TestAuthority.create("authority")).identity("zoned");
@@ -124,7 +124,7 @@ export function testLargeExamples(stageOf: () => OwnStage): void {
     await cluster.kubectl("-n", "zoned", "delete", "pikacluster/zoned", "--wait=false");
   });
 
-  test("the example for production lets in whom it names, smaller", async () => {
+  test("the production example, scaled down, admits only the clients that it lists", async () => {
     for (const name of ["production", "search", "elsewhere"]) await stage.createNamespace(name);
     await applySmaller("production", "production.yaml");
     await new StageNamespace(stage, "production").ready("main", ["default", "orders"]);

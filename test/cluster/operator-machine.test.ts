@@ -9,7 +9,7 @@ import { StageNamespace } from "../kube/stage/stage-namespace.ts";
 const IDS = { runAsUser: 1_000_680_000, fsGroup: 1_000_680_000 };
 const LEASE = `/apis/coordination.k8s.io/v1/namespaces/${SYSTEM}/leases/pika-operator`;
 
-describe.runIf(hasCluster("the loss of the operator's machine"))("the operator's machine", () => {
+describe.runIf(hasCluster("the loss of the operator's machine"))("when the operator's machine dies", () => {
   let stage: OwnStage;
   beforeAll(async () => {
     stage = await Stage.openOwn();
@@ -19,7 +19,7 @@ describe.runIf(hasCluster("the loss of the operator's machine"))("the operator's
   const activePod = async (): Promise<string | undefined> =>
     (await stage.get<{ spec: { holderIdentity?: string } }>(LEASE)).spec.holderIdentity?.split("_")[0];
 
-  test("dies: the standby takes over and reports the lost node", async () => {
+  test("the standby operator takes over and reports the lost node", async () => {
     await stage.createNamespace(SYSTEM);
     const ids = Object.entries(IDS).map(([field, id]) => `podSecurityContext.${field}=${id}`);
     await stage.install(SYSTEM, ["omitUserIds=true", ...ids]);

@@ -10,7 +10,7 @@ import { Shop } from "../kube/stage/shop.ts";
 import type { StagePod } from "../kube/stage/stage-namespace.ts";
 import { waitFor } from "../support/wait-for.ts";
 
-describe.runIf(hasCluster())("a Kubernetes node with a node of the cluster", () => {
+describe.runIf(hasCluster())("outages of a machine that runs a Pika node", () => {
   let shop: Shop;
   beforeAll(async () => {
     shop = await Shop.open();
@@ -36,7 +36,7 @@ describe.runIf(hasCluster())("a Kubernetes node with a node of the cluster", () 
     await allSlotsServe();
   };
 
-  test("is drained: its pods wait for it, and serve again when it takes pods", async () => {
+  test("the pods of a drained machine stay pending, and serve again once it is uncordoned", async () => {
     const node = await shop.victim();
     const report = await shop.underLoad("drained", async () => {
       await shop.stage.kubectl(["drain", node, "--ignore-daemonsets", "--delete-emptydir-data", "--timeout=100s"]);
@@ -49,7 +49,7 @@ describe.runIf(hasCluster())("a Kubernetes node with a node of the cluster", () 
     expect(report.errorReplies).toEqual({});
   }, 480_000);
 
-  test("is drained right after another one: the eviction waits until the peers reach the new pod", async () => {
+  test("when two machines are drained in a row, the second eviction waits until the peers reach the new pod", async () => {
     const machines = (await shop.namespace.pods("node")).map(({ spec }) => spec.nodeName ?? "");
     const others = new Set(machines.filter((name) => name !== shop.operator.spec.nodeName));
     expect(others.size).toBe(2);
@@ -63,7 +63,7 @@ describe.runIf(hasCluster())("a Kubernetes node with a node of the cluster", () 
     expect(report.errorReplies).toEqual({});
   }, 600_000);
 
-  test("is cut off: the status says so, and all is well when it is back", async () => {
+  test("the status reports a partitioned machine, and the cluster recovers when it reconnects", async () => {
     const node = await shop.victim();
     const pods = (await podsOn(node)).map(({ metadata }) => metadata.uid);
     const report = await shop.underLoad("cut-off", async () => {
@@ -76,7 +76,7 @@ describe.runIf(hasCluster())("a Kubernetes node with a node of the cluster", () 
     expect((await podsOn(node)).map(({ metadata }) => metadata.uid)).toEqual(pods);
   }, 480_000);
 
-  test("is lost with all that ran on it: the same volumes serve again when it is back", async () => {
+  test("the pods of a crashed machine serve from the same volumes when it returns", async () => {
     const node = await shop.victim();
     const pods = (await podsOn(node)).map(({ metadata }) => metadata.name);
     const volumes = (await claims()).map(({ spec }) => spec.volumeName);
@@ -90,7 +90,7 @@ describe.runIf(hasCluster())("a Kubernetes node with a node of the cluster", () 
     expect((await claims()).map(({ spec }) => spec.volumeName)).toEqual(volumes);
   }, 480_000);
 
-  test("is lost for good: without its Node and its volumes all is made again elsewhere, from the other replicas", async () => {
+  test("once a dead machine's Node and volumes are deleted, its pods are rebuilt elsewhere from other replicas", async () => {
     const node = await shop.victim();
     const lost = (await podsOn(node)).map(({ metadata }) => metadata.name);
     const owned = (await claims())

@@ -44,9 +44,10 @@ export function definePluginCases(groundOf: () => PluginGround): void {
   test("cli, export and import log in with the cluster's passwords", () => checkData(runner));
   test("status, handover, failover, move, drain and rebalance reach the managers", () => checkSteps(runner));
   test("the viewer's role reads the status, and changes nothing", () => checkViewer(runner));
-  test("backup and lost-writes run in the pods", () => checkPods(runner));
-  test("report holds each pod's log and metrics, and nothing that was planted", () => checkReport(runner));
-  test("logs and the console outlive a restart", () => checkRestart(runner));
+  test("the backup and lost-writes commands run inside the cluster's pods", () => checkPods(runner));
+  test("the report command collects each pod's log and metrics, and leaks none of the planted secrets", () =>
+    checkReport(runner));
+  test("the logs and console commands survive a pod restart", () => checkRestart(runner));
 }
 
 async function checkData({ plugin, place, pika }: Runner): Promise<void> {

@@ -30,7 +30,7 @@ function quota(pods: number): object {
   return { apiVersion: "v1", kind: "ResourceQuota", metadata: { name: "few" }, spec: { hard: { pods: `${pods}` } } };
 }
 
-describe.runIf(hasCluster())("what Kubernetes refuses", () => {
+describe.runIf(hasCluster())("the status reports the cause, and the cluster recovers after the fix", () => {
   let stage: OwnStage;
   const open = (name: string): Promise<StageNamespace> => new StageNamespace(stage, name).create();
 
@@ -39,7 +39,7 @@ describe.runIf(hasCluster())("what Kubernetes refuses", () => {
   });
   afterAll(() => stage?.stop());
 
-  test.concurrent("all pods, by a quota", async () => {
+  test.concurrent("when a ResourceQuota rejects all pods", async () => {
     const place = await open("no-pods");
     await place.apply(quota(0), small());
     const { message } = await place.until("small", { status: "Unknown", reason: "PodsRefused" });
@@ -48,7 +48,7 @@ describe.runIf(hasCluster())("what Kubernetes refuses", () => {
     await place.ready("small");
   }, 480_000);
 
-  test.concurrent("some pods, by a quota", async () => {
+  test.concurrent("when a ResourceQuota rejects some pods", async () => {
     const place = await open("few-pods");
     await place.apply(quota(3), small({ nodes: { replicas: 2 } }));
     const { message } = await place.until("small", { status: "Unknown", reason: "PodsRefused" });
@@ -57,7 +57,7 @@ describe.runIf(hasCluster())("what Kubernetes refuses", () => {
     await place.ready("small");
   }, 480_000);
 
-  test.concurrent("a pod that Pod Security does not let in", async () => {
+  test.concurrent("when Pod Security rejects a pod", async () => {
     const place = await open("insecure");
     const volumes = [{ name: "host", hostPath: { path: "/etc" } }];
     await place.apply(small({ nodes: { podTemplate: { volumes } } }));
@@ -67,7 +67,7 @@ describe.runIf(hasCluster())("what Kubernetes refuses", () => {
     await place.ready("small");
   }, 480_000);
 
-  test.concurrent("a pod that no Kubernetes node takes", async () => {
+  test.concurrent("when a pod is unschedulable", async () => {
     const place = await open("nowhere");
     await place.apply(small({ nodes: { podTemplate: { nodeSelector: { "example.com/disk": "nvme" } } } }));
     const { message } = await place.until("small", { status: "Unknown", reason: "PodUnschedulable" });
@@ -76,7 +76,7 @@ describe.runIf(hasCluster())("what Kubernetes refuses", () => {
     await place.ready("small");
   }, 480_000);
 
-  test.concurrent("an image that cannot be pulled", async () => {
+  test.concurrent("when an image cannot be pulled", async () => {
     const place = await open("absent");
     await place.apply(small({ image: "localhost/absent:1" }));
     const { message } = await place.until("small", { status: "Unknown", reason: "ImagePullFailed" });
@@ -85,7 +85,7 @@ describe.runIf(hasCluster())("what Kubernetes refuses", () => {
     await place.ready("small");
   }, 480_000);
 
-  test("an operator whose right to Services is taken away, until it is given back", async () => {
+  test("when the operator loses its permission for Services", async () => {
     const place = await open("rights");
     await place.apply(small());
     await place.ready("small");

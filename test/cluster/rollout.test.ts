@@ -28,7 +28,7 @@ describe.runIf(hasKubernetes())("a rolling update", () => {
     new Map((await shop.namespace.pods("node")).map((pod) => [pod.metadata.name, pod]));
   const hashOf = (pod: StagePod | undefined): string | undefined => pod?.metadata.annotations?.["pika.io/input-hash"];
 
-  test("stops at a pod that never gets ready, and the next edit renews that pod first", async () => {
+  test("stops at a pod that never gets ready, and restarts that pod first after the next edit", async () => {
     const { namespace, client } = shop;
     const before = await nodes();
     await namespace.edit("demo", { nodes: { podTemplate: { nodeSelector: NOWHERE } } });

@@ -150,7 +150,7 @@ describe.runIf(hasHelm() && hasOwnControlPlane("the chart by Helm"))("helm", { t
     await untilGuarded(false);
   }
 
-  test("kubectl finds the definitions through the links in crds/, and a packaged chart has them", () => {
+  test("kubectl finds the CRDs through the symlinks in crds/, and the packaged chart contains them", () => {
     const args = ["--kubeconfig", plane.kubeconfig, "apply", "--dry-run=server", "-o", "name", "-f"];
     const applied = spawnSync(programPath("kubectl"), [...args, join(CHART, "../../crds")], { encoding: "utf8" });
     const names = ["pikabackups.pika.io", "pikaclusters.pika.io", "pikatables.pika.io"];
@@ -160,7 +160,7 @@ describe.runIf(hasHelm() && hasOwnControlPlane("the chart by Helm"))("helm", { t
     expect(rendered.map(({ metadata }) => metadata.name)).toEqual(names);
   });
 
-  test("says after the install how a first cluster is made, as it can be pasted", async () => {
+  test("the install notes contain commands that create a first cluster when pasted", async () => {
     const said = runValidated("install", "pika-operator", CHART, "-n", NAMESPACE, "--set", "watchNamespaces={two}");
     expect(said).toMatch(/^kubectl wait -n two --for=condition=Ready/m);
     const [commands] = /^ *kubectl apply[\s\S]*?^ *END$/m.exec(said) ?? [];
@@ -179,7 +179,7 @@ describe.runIf(hasHelm() && hasOwnControlPlane("the chart by Helm"))("helm", { t
     }
   });
 
-  test("installs, upgrades, goes back, and leaves the definitions and what was made of them", async () => {
+  test("install, upgrade and rollback work, and uninstall keeps the CRDs and their resources", async () => {
     install("pika-operator");
     const cluster = {
       apiVersion: "pika.io/v1alpha1",
@@ -201,7 +201,7 @@ describe.runIf(hasHelm() && hasOwnControlPlane("the chart by Helm"))("helm", { t
     expect(roles.filter(({ metadata }) => /pika/.test(metadata.name))).toEqual([]);
   });
 
-  test("an older chart leaves newer definitions, says so, and the newer one takes them up again", async () => {
+  test("an older chart keeps newer CRDs and says so, and the newer chart manages them again", async () => {
     await deleteDefinitions();
     install("pika-operator");
     upgrade(newer);
@@ -215,7 +215,7 @@ describe.runIf(hasHelm() && hasOwnControlPlane("the chart by Helm"))("helm", { t
     expect(await versions()).toEqual(ALL_NEWER);
   });
 
-  test("a rollback to older definitions is refused, and an upgrade to the older chart is what goes", async () => {
+  test("a rollback to older CRDs is refused, but an upgrade to the older chart succeeds", async () => {
     await deleteDefinitions();
     install("pika-operator");
     upgrade(newer);
@@ -270,7 +270,7 @@ describe.runIf(hasHelm() && hasOwnControlPlane("the chart by Helm"))("helm", { t
     });
   }
 
-  test("another release takes the definitions over when it is told to, an older one without changing them", async () => {
+  test("another release adopts the CRDs with --take-ownership, and an older chart leaves them unchanged", async () => {
     await deleteDefinitions();
     run("install", "first", newer, "-n", NAMESPACE);
     run("uninstall", "first", "-n", NAMESPACE);
@@ -285,7 +285,7 @@ describe.runIf(hasHelm() && hasOwnControlPlane("the chart by Helm"))("helm", { t
     for (const annotations of owners) expect(annotations?.["meta.helm.sh/release-name"]).toBe("second");
   });
 
-  test("install.yaml is applied by kubectl, again without a change, and handed over to the chart", async () => {
+  test("install.yaml applies idempotently with kubectl, and the chart can take it over", async () => {
     await deleteDefinitions();
     const manifest = installManifest(helm, "");
     const first = kubectlApply(manifest);
@@ -308,7 +308,7 @@ describe.runIf(hasHelm() && hasOwnControlPlane("the chart by Helm"))("helm", { t
     expect(await versions()).toEqual(ALL_NEWER);
   });
 
-  test("an operator without definitions waits and says so, and begins when they are there", async () => {
+  test("the operator reports missing CRDs, and becomes ready once they are installed", async () => {
     await deleteDefinitions();
     const place = new OperatorPlace(api, "one", plane.kubeconfig);
     const { operator } = await place.operator();
@@ -341,7 +341,7 @@ describe.runIf(hasHelm() && hasOwnControlPlane("the chart by Helm"))("helm", { t
     expect(await isAllowed(ACCOUNT, "create coordination.k8s.io/leases", NAMESPACE)).toBe(true);
   });
 
-  test("the operator may do what it does, in all namespaces, and no more", async () => {
+  test("the operator has the permissions that it needs in all namespaces, and no others", async () => {
     install("pika-operator");
     const may: readonly (readonly [verb: string, what: string])[] = [
       ["watch", "pika.io/pikaclusters"],
@@ -370,7 +370,7 @@ describe.runIf(hasHelm() && hasOwnControlPlane("the chart by Helm"))("helm", { t
     for (const [verb, what] of mayNot) expect(await isAllowed(ACCOUNT, `${verb} ${what}`, "two"), what).toBe(false);
   });
 
-  test("the operator's requests have a level of their own, and its Lease comes before all", async () => {
+  test("the operator's API requests match its own FlowSchema, and its Lease requests match a separate one", async () => {
     install("pika-operator", { "flowControl.enabled": true });
     const schemas = "/apis/flowcontrol.apiserver.k8s.io/v1/flowschemas";
     const uidOf = async (name: string) => (await api.get<KubeObject>(`${schemas}/${name}`)).metadata.uid;
@@ -407,7 +407,7 @@ describe.runIf(hasHelm() && hasOwnControlPlane("the chart by Helm"))("helm", { t
     expect(roles).toMatchObject([{ rules: [rule] }]);
   });
 
-  test("who may view, edit or administer a namespace may do so with clusters and tables", async () => {
+  test("the built-in view, edit and admin roles cover PikaClusters and PikaTables", async () => {
     install("pika-operator");
     for (const role of ["view", "edit", "admin"]) {
       await api.apply(`/apis/rbac.authorization.k8s.io/v1/namespaces/one/rolebindings/${role}`, {

@@ -82,13 +82,13 @@ describe.runIf(hasControlPlane())("the CustomResourceDefinitions", () => {
   const create = (resource: Resource, spec: Spec, name = `o${count++}`): Promise<Custom> =>
     api.client.create<Custom>(resource, object(resource.kind, name, spec));
 
-  test.each(CREATED)("created: %s", async (_what, resource, spec, refusal) => {
+  test.each(CREATED)("validate a create: %s", async (_what, resource, spec, refusal) => {
     const created = create(resource, spec);
     if (refusal === "") expect((await created).metadata.uid).toBeTruthy();
     else await expect(created).rejects.toThrow(refusal);
   });
 
-  test.each(CHANGED)("changed: %s", async (_what, resource, from, to, refusal) => {
+  test.each(CHANGED)("validate an update: %s", async (_what, resource, from, to, refusal) => {
     const { metadata } = await create(resource, from);
     const changed = api.client.update<Custom>(resource, {
       ...object(resource.kind, metadata.name ?? "", to),
@@ -112,13 +112,13 @@ describe.runIf(hasControlPlane())("the CustomResourceDefinitions", () => {
     [TABLES, table(), "admin", "may not be called 'admin'"],
     [TABLES, table({ tableName: "" }), "admin", "may not be called 'admin'"],
     [TABLES, table({ tableName: "other" }), "admin", ""],
-  ])("named: %#", async (resource, spec, name, refusal) => {
+  ])("validate metadata.name (case %#)", async (resource, spec, name, refusal) => {
     const created = create(resource, spec, name);
     if (refusal === "") expect((await created).metadata.name).toBe(name);
     else await expect(created).rejects.toThrow(refusal);
   });
 
-  test("a table's name may be said where it was the object's own, and left out again", async () => {
+  test("tableName may be set to the object's own name and removed again, but not changed", async () => {
     const { metadata } = await create(TABLES, table(), "plain");
     const change = (tableName: string | null) =>
       api.client.merge<Custom>(TABLES, { scope: { namespace, name: "plain" }, body: { spec: { tableName } } });
@@ -128,7 +128,7 @@ describe.runIf(hasControlPlane())("the CustomResourceDefinitions", () => {
     expect((await change(null)).spec).toMatchObject({ tableName: "" });
   });
 
-  test("every rule is refused by a row, and names field and remedy", () => {
+  test("every validation rule has a failing test case, and its message names the field and a remedy", () => {
     // Some have tests of their own.
     const elsewhere = [
       "metadata.name must",
@@ -155,7 +155,7 @@ describe.runIf(hasControlPlane())("the CustomResourceDefinitions", () => {
     expect(helpless).toEqual([]);
   });
 
-  test("at feature level 1 a zone goes only when no node is there", async () => {
+  test("at feature level 1, a zone can be removed only if it has no nodes", async () => {
     const { metadata } = await create(CLUSTERS, zoned("a", "b"));
     const name = metadata.name ?? "";
     const report = (zones: readonly Spec[], featureLevel = "1") =>
@@ -180,7 +180,7 @@ describe.runIf(hasControlPlane())("the CustomResourceDefinitions", () => {
     expect((await change(zoned("c"))).spec).toMatchObject(zoned("c"));
   });
 
-  test("a restore keeps its source once it has found its moment, and stays until it has completed", async () => {
+  test("a restore's source is immutable once its time is resolved, and spec.restore must stay until it completes", async () => {
     const { name = "" } = (await create(TABLES, restore({ table: "orders", time: TIME }))).metadata;
     const report = (status: Spec) =>
       api.client.merge(TABLES, {
@@ -207,7 +207,7 @@ describe.runIf(hasControlPlane())("the CustomResourceDefinitions", () => {
     expect((await change(null)).spec).not.toHaveProperty("restore");
   });
 
-  test("a standby keeps its source once it has found it, and its promotion once that has finished", async () => {
+  test("a standby's source is immutable once it is found, and its promotion once it has finished", async () => {
     const { name = "" } = (await create(TABLES, standby())).metadata;
     const report = (status: Spec) =>
       api.client.merge(TABLES, {
@@ -226,7 +226,7 @@ describe.runIf(hasControlPlane())("the CustomResourceDefinitions", () => {
     expect((await change(null)).spec).not.toHaveProperty("replicaOf");
   });
 
-  test("defaults are filled in where there is an object to hold them, and nowhere else", async () => {
+  test("a default is filled in only if its parent object is present", async () => {
     expect((await create(CLUSTERS, nodes())).spec).toEqual({
       nodes: { replicas: 3 },
       version: "",
@@ -252,7 +252,7 @@ describe.runIf(hasControlPlane())("the CustomResourceDefinitions", () => {
     expect((await api.client.get<Custom>(CLUSTERS, { namespace, name }))?.spec).toMatchObject(nodes({ replicas: 5 }));
   });
 
-  test("a status is taken as the schema has it, and the spec stays", async () => {
+  test("a status update is validated against the schema and does not change the spec", async () => {
     const { metadata } = await create(TABLES, table());
     const name = metadata.name ?? "";
     const ready = { type: "Ready", status: "True", reason: "AsDesired", message: "all slots have a leader" };

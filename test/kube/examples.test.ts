@@ -75,7 +75,7 @@ function foreignDefinition({ apiVersion, kind }: (typeof FOREIGN)[number]): Reco
   };
 }
 
-test("there are the examples that the documents name", () => {
+test("the examples folder has exactly the files that the docs refer to", () => {
   expect(all).toEqual([
     "application.yaml",
     "external-etcd.yaml",
@@ -97,11 +97,11 @@ test("there are the examples that the documents name", () => {
 });
 
 describe.each(files.filter((name) => !name.startsWith("gitops/") && name !== IMPORT_JOB))("%s", (name) => {
-  test("is a manifest as the program reads them", () => {
+  test("parses as a manifest without problems", () => {
     expect(readManifest([{ name, text: readText(name) }]).problems).toEqual([]);
   });
 
-  test("leaves no table open, by a missing or a published password, unless it is for a trial", () => {
+  test("has no table with a missing or published password, unless the example is for a trial", () => {
     const { tables, secrets } = readManifest([{ name, text: readText(name) }]);
     const hasOpenTable = tables.some(({ object }) => object.spec.passwordSecretRef === undefined);
     const hasPassword = secrets.some(({ object }) => (object.data ?? object.stringData) !== undefined);
@@ -110,7 +110,7 @@ describe.each(files.filter((name) => !name.startsWith("gitops/") && name !== IMP
     );
   });
 
-  test("names options that nodes have", () => {
+  test("uses only valid node options", () => {
     for (const { object } of readManifest([{ name, text: readText(name) }]).clusters) {
       const values = object.spec.nodes.config;
       expect(() => readOptions(nodeOptions, [{ describe: (option) => option, values }])).not.toThrow();
@@ -127,7 +127,7 @@ describe.each(files.filter((name) => !name.startsWith("gitops/") && name !== IMP
 const noKubectl = missingPrograms(["kubectl"]).length === 0 ? "" : "no kubectl: run make test-tools";
 
 test.runIf(canRun("the example for kustomize", noKubectl))(
-  "kustomize names a whole cluster, and what refers to it",
+  "kustomize prefixes the names of a cluster's objects, and the references to them",
   () => {
     const run = spawnSync(programPath("kubectl"), ["kustomize", join(EXAMPLES, "kustomize")], { encoding: "utf8" });
     expect(run.stderr).toBe("");
@@ -173,7 +173,7 @@ describe.runIf(hasOwnControlPlane("the examples on an API server"))("a real API 
     await plane.stop();
   });
 
-  test.each(files.filter((name) => name !== LOCAL_ONLY))("takes %s", async (name) => {
+  test.each(files.filter((name) => name !== LOCAL_ONLY))("accepts the example %s", async (name) => {
     const objects = readObjects(name);
     expect(objects).not.toEqual([]);
     for (const object of objects) {
@@ -187,7 +187,7 @@ describe.runIf(hasOwnControlPlane("the examples on an API server"))("a real API 
     }
   });
 
-  test("refuses an example with a field that there is not", async () => {
+  test("refuses an example with an unknown field", async () => {
     const [cluster] = readObjects("quickstart.yaml") as [Manifest];
     await expect(dryRun({ ...cluster, spec: { ...cluster.spec, node: {} } })).rejects.toThrow(
       /unknown field .*spec\.node/,
@@ -210,7 +210,7 @@ function readField(object: unknown, path: string): unknown {
   return path.split(".").reduce((at, key) => (at as Record<string, unknown> | undefined)?.[key], object);
 }
 
-test("Flux is given the namespace that it puts clusters into: it makes none", () => {
+test("the Flux example declares its target namespace, because Flux does not create it", () => {
   const objects = readObjects("gitops/flux/clusters.yaml");
   const name = readField(
     objects.find(({ kind }) => kind === "Kustomization"),
@@ -220,16 +220,19 @@ test("Flux is given the namespace that it puts clusters into: it makes none", ()
 });
 
 describe.runIf(hasHelm())("the chart", () => {
-  test.each(CHART_USES)("is where %s looks for it, and does what its values say", (file, chartPath, valuesPath) => {
-    const user = readObjects(file).find((object) => readField(object, valuesPath) !== undefined);
-    expect(join(EXAMPLES, "..", `${readField(user, chartPath)}`)).toBe(CHART);
-    const values = readField(user, valuesPath) as UsedValues;
-    // It refuses values that it does not know: test/chart/values.test.ts.
-    const deployment = readRendered(render({ ...values })).find(({ kind }) => kind === "Deployment");
-    const container = { image: expect.stringMatching(`^${values.image.repository}:`) };
-    const template = { spec: { containers: [container] } };
-    expect(deployment?.spec).toMatchObject({ replicas: values.replicas, template });
-  });
+  test.each(CHART_USES)(
+    "is at the path that %s refers to, and honours the values in that file",
+    (file, chartPath, valuesPath) => {
+      const user = readObjects(file).find((object) => readField(object, valuesPath) !== undefined);
+      expect(join(EXAMPLES, "..", `${readField(user, chartPath)}`)).toBe(CHART);
+      const values = readField(user, valuesPath) as UsedValues;
+      // It refuses values that it does not know: test/chart/values.test.ts.
+      const deployment = readRendered(render({ ...values })).find(({ kind }) => kind === "Deployment");
+      const container = { image: expect.stringMatching(`^${values.image.repository}:`) };
+      const template = { spec: { containers: [container] } };
+      expect(deployment?.spec).toMatchObject({ replicas: values.replicas, template });
+    },
+  );
 });
 
 const READY = { type: "Ready", status: "True", message: "all is well" };
@@ -265,14 +268,14 @@ describe.runIf(canRun("Argo CD's health scripts", noLua))("Argo CD's health scri
     return JSON.parse(text.slice(text.indexOf("\n") + 1)) as { status: string; message: string };
   };
 
-  test("there is one for each kind", () => {
+  test("exist for each custom resource kind", () => {
     const kinds = ["PikaCluster", "PikaTable", "PikaBackup"].map(
       (kind) => `resource.customizations.health.pika.io_${kind}`,
     );
     expect(Object.keys(data)).toEqual(kinds);
   });
 
-  test.each(scripts)("%s", async (_name, script) => {
+  test.each(scripts)("%s maps conditions to the expected health", async (_name, script) => {
     const metadata = { name: "c", generation: 2 };
     expect(await assess(script, { metadata })).toMatchObject({ status: "Progressing" });
     for (const [conditions, observedGeneration, health] of STATES) {
@@ -283,7 +286,7 @@ describe.runIf(canRun("Argo CD's health scripts", noLua))("Argo CD's health scri
     }
   });
 
-  test("a suspended cluster is suspended", async () => {
+  test("report a suspended cluster as Suspended", async () => {
     const conditions = [WAITS, { type: "Suspended", status: "True", message: "no pods run" }];
     const cluster = { metadata: { generation: 1 }, status: { observedGeneration: 1, conditions } };
     expect(await assess(scripts[0]?.[1] ?? "", cluster)).toEqual({ status: "Suspended", message: "no pods run" });

@@ -84,7 +84,7 @@ describe.runIf(hasControlPlane())("kubectl pika", () => {
     });
   };
 
-  test("says where the clusters are, and asks which one of several is meant", async () => {
+  test("reports a namespace without clusters, and asks for --cluster if there are several", async () => {
     const other = await ground.place();
     const there = (...words: string[]) => plugin.run([...words, "-n", other.namespace]);
     expect((await there("status")).stderr).toMatch(
@@ -102,7 +102,7 @@ describe.runIf(hasControlPlane())("kubectl pika", () => {
   });
 
   test.runIf(hasHelm())(
-    "names each missing right, and the chart's role opens no Secret and no restart",
+    "names each missing permission, and the chart's role allows neither reading Secrets nor restarts",
     async () => {
       const file = await writeKubeconfig("on-call");
       const missing = async (line: string): Promise<string | undefined> => {
@@ -181,7 +181,7 @@ describe.runIf(hasControlPlane())("kubectl pika", () => {
     120_000,
   );
 
-  test("the read-only token's Secret has no key, and follows a rotation", async () => {
+  test("the read-only token's Secret has no private key, and follows a rotation of the cluster secret", async () => {
     const read = async (name: string) =>
       (await place.api.get<{ data: Record<string, string> }>(place.path("v1", "secrets", name))).data;
     const secret = atob((await read("shop-secret")).secret ?? "").trim();
@@ -195,7 +195,7 @@ describe.runIf(hasControlPlane())("kubectl pika", () => {
     });
   }, 60_000);
 
-  test("a report notes what it cannot read, and holds nothing that was planted", async () => {
+  test("a report lists what could not be read, and leaks none of the planted secrets", async () => {
     const { code, stdout } = await pika("report --file report.tar.gz");
     expect([code, stdout]).toEqual([0, expect.stringContaining("wrote report.tar.gz")]);
     const files = await unpackReport(readFileSync(join(plugin.directory, "report.tar.gz")));
@@ -225,7 +225,7 @@ describe.runIf(hasControlPlane())("kubectl pika", () => {
     expect(await pika("restart")).toMatchObject({ code: 1, stderr: expect.stringContaining("its updates are paused") });
   }, 200_000);
 
-  test("kubectl completes its tables", async () => {
+  test("completes table names through kubectl", async () => {
     const { stdout } = await plugin.start(["__complete", "pika", "cli", "-n", place.namespace, "o"], "").ended;
     expect(stdout).toBe("orders\n:4\n");
   });

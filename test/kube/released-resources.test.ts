@@ -94,7 +94,7 @@ describe.runIf(hasOwnControlPlane("released resources on an API server"))("resou
     await waitFor(() => api.post(path, object).catch(isUnknown), { what: `today's ${kind}` });
   };
 
-  test.each(releasesWith("crds"))("%s", async (release) => {
+  test.each(releasesWith("crds"))("the examples of %s stay valid under the current CRDs", async (release) => {
     const files = readdirSync(releasePath(release, "examples")).filter(
       (name) => name.endsWith(".yaml") && name !== LOCAL_ONLY,
     );

@@ -68,7 +68,7 @@ describe.runIf(hasControlPlane() && canRun("the page for teams", noKubectl))("a 
     return { code, output };
   }
 
-  test("gets a table that waits for its password, sets it, and has it Ready", async () => {
+  test("gets a table that becomes Ready once the team sets its password", async () => {
     expect(await run("administrator", `kubectl apply -f - <<'END'\n${manifests}END\n`)).toMatchObject({ code: 0 });
     await place.until("pikatables", "orders", { type: "Reconciling", status: "True", reason: "SecretNotFound" });
     expect(await run("team", setPassword.replace("kubectl wait", "kubectl wait --timeout=150s"))).toMatchObject({
@@ -90,7 +90,7 @@ describe.runIf(hasControlPlane() && canRun("the page for teams", noKubectl))("a 
     ["get pikatable/payments", "no"],
     ["patch pikacluster/main", "no"],
     ["create pods/exec", "no"],
-  ])("may it %s: %s", async (what, answer) => {
+  ])("kubectl auth can-i %s answers %s", async (what, answer) => {
     const { output } = await run("team", `kubectl auth can-i ${what} -n databases || true`);
     expect(output.trim()).toBe(answer);
   });

@@ -12,7 +12,7 @@ import { freePort } from "../support/free-port.ts";
 import { askEtcd, etcdProgram, hasEtcd } from "../support/managers/etcd.ts";
 import { waitFor } from "../support/wait-for.ts";
 
-describe("variables of etcd, as its configuration file has them", () => {
+describe("converting ETCD_ variables to etcd's configuration file", () => {
   test.each([
     ["LOG_OUTPUTS", "stderr,/tmp/log", { "log-outputs": ["stderr", "/tmp/log"] }],
     ["CIPHER_SUITES", "TLS_A", { "cipher-suites": ["TLS_A"] }],
@@ -27,11 +27,11 @@ describe("variables of etcd, as its configuration file has them", () => {
     ["PEER_CERT_ALLOWED_CN", "a,b", { "peer-transport-security": { "allowed-cn": ["a", "b"] } }],
     ["SOCKET_REUSE_PORT", "true", { "socket-options": { "reuse-port": true } }],
     ["LOG_FORMAT", "", {}],
-  ])("ETCD_%s=%s", (name, value, settings) => {
+  ])("ETCD_%s=%s becomes the matching setting", (name, value, settings) => {
     expect(readEnvironment({ [`ETCD_${name}`]: value, PATH: "/bin" }, new Set())).toEqual({ settings, ignored: [] });
   });
 
-  test("what the operator sets, and what the file cannot say, is left out with a word", () => {
+  test("variables that the operator sets or the file does not support are ignored with a message", () => {
     const environment = { ETCD_NAME: "x", ETCD_WAL_DIR: "/x", ETCD_DISCOVERY_SRV: "x", ETCD_RAFT_READ_TIMEOUT: "9s" };
     expect(readEnvironment(environment, new Set(["name"]))).toEqual({
       settings: {},
@@ -60,7 +60,7 @@ describe.runIf(hasEtcd())("a real etcd", () => {
     await rm(folder, { recursive: true, force: true });
   });
 
-  test("starts with variables of every kind, and does what they say", async () => {
+  test("starts with variables of every type, and applies them", async () => {
     const [client, peer] = [`http://127.0.0.1:${await freePort()}`, `http://127.0.0.1:${await freePort()}`];
     const flags = {
       name: "a",

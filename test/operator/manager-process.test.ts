@@ -40,7 +40,7 @@ async function isReady(port: number): Promise<boolean> {
   }
 }
 
-test("metrics and health are also on a port of their own, and no API is there", async () => {
+test("the manager also serves metrics and health on a separate port, which has no API", async () => {
   const [port, metricsPort] = [await freePort(), await freePort()];
   start({ port: String(port), metricsPort: String(metricsPort), newClusterId: "0".repeat(32) });
   const ask = async (at: number, path: string) => {

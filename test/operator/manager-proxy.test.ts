@@ -14,10 +14,10 @@ test.each([
   ["etcd.example.com:2379", "etcd.example.com:2380", true],
   ["10.1.2.3:2379", "10.0.0.0/8", false],
   ["10.1.2.3:2379", "*", false],
-])("%s with NO_PROXY=%j: %s", (address, noProxy, expected) => {
+])("the etcd at %s with NO_PROXY=%j may use the proxy: %s", (address, noProxy, expected) => {
   expect(mayUseProxy(address, { isManaged: false, noProxy })).toBe(expected);
 });
 
-test("a cluster's own etcd is never asked through one", () => {
+test("a managed etcd is never reached through a proxy", () => {
   expect(mayUseProxy("demo-etcd-0.demo-etcd.team.svc:2379", { isManaged: true, noProxy: "" })).toBe(false);
 });

@@ -4,7 +4,7 @@ import { comesByChance, dealDeaths, deathsAt } from "./deaths.ts";
 
 const anyWrites = fc.array(fc.constantFrom(..."abcdefghijklm", "demo/status", "delete pod"), { maxLength: 40 });
 
-test("every death is in one run, few share it, and a write's later occurrence has its phase to itself", () => {
+test("dealDeaths assigns each crash point to one run, limits them per phase, and isolates repeated writes", () => {
   const property = fc.property(
     fc.array(anyWrites, { minLength: 1 }),
     fc.integer({ min: 1, max: 4 }),

@@ -18,7 +18,7 @@ const SEED = seedOr(20_260_101);
 const clock = new SystemClock();
 
 for (const fsync of ["always", "everysec"] as const) {
-  test(`fsync ${fsync}: what was acknowledged outlives every kill (seed ${SEED})`, {
+  test(`fsync ${fsync}: acknowledged writes survive every kill (seed ${SEED})`, {
     timeout: hangLimitMs(),
   }, async () => {
     const random = new Prng(SEED);

@@ -122,7 +122,7 @@ describe.runIf(hasControlPlane())("an operator that is killed at each write", ()
   }, 60_000);
   afterAll(() => ground?.close(), 60_000);
 
-  test.for(SCENARIOS)("$name", { timeout: TIMEOUT_MS }, async (scenario, { task }) => {
+  test.for(SCENARIOS)("completes the scenario: $name", { timeout: TIMEOUT_MS }, async (scenario, { task }) => {
     swept ??= new Sweep(ground).run(SCENARIOS.filter((_, index) => task.suite?.tasks[index]?.mode !== "skip"));
     const sweep = await swept;
     const isOwn = (phase: Phase): boolean => scenario.phases.includes(phase);

@@ -31,14 +31,14 @@ test.each([
       throw new Error("409 Conflict");
     },
   ],
-])("an operator dies after a write that is %s", async (_what, send) => {
+])("the crash-test operator dies after a write that is %s", async (_what, send) => {
   const { operator, write } = await mortal(send, "after");
   expect([operator.isDoomed, operator.isDead]).toEqual([false, false]);
   await expect(write()).rejects.toThrow("this operator is dead");
   expect([operator.isDoomed, operator.isDead]).toEqual([true, true]);
 });
 
-test("an operator dies before a write, which is not sent", async () => {
+test("the crash-test operator can die before a write, which is then not sent", async () => {
   const sent: string[] = [];
   const { operator, write } = await mortal(async () => sent.push("it") as never, "before");
   await expect(write()).rejects.toThrow("this operator is dead");
@@ -46,7 +46,7 @@ test("an operator dies before a write, which is not sent", async () => {
   expect(sent).toEqual([]);
 });
 
-test("a successor dies at the deaths that are left, and a write that was not sent does not count", async () => {
+test("the next crash-test operator inherits the remaining crash points, and an unsent write does not count", async () => {
   const sent: string[] = [];
   const { operator, write } = await mortal(async () => sent.push("it") as never, "before", "after");
   await expect(write()).rejects.toThrow("this operator is dead");

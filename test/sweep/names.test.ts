@@ -56,7 +56,7 @@ const FOREIGN: readonly (readonly [apiVersion: string, kind: string, plural: str
     ],
   ];
 
-describe.runIf(hasControlPlane())("names", () => {
+describe.runIf(hasControlPlane())("name collisions and deletions", () => {
   let ground: OperatorGround;
   beforeAll(async () => {
     ground = await OperatorGround.open();
@@ -67,7 +67,7 @@ describe.runIf(hasControlPlane())("names", () => {
   const uidOf = async (place: OperatorPlace): Promise<string> =>
     (await place.custom("pikaclusters", "demo")).metadata.uid;
 
-  test("of children that are somebody else's: left alone, each is named, and the cluster is made when they are gone", async () => {
+  test("foreign objects with the children's names are reported and left alone, and block the cluster until deleted", async () => {
     const place = await ground.place();
     for (const [apiVersion, kind, plural, name, fields] of FOREIGN) {
       // Our labels make them ours no more than their names do.
@@ -101,7 +101,7 @@ describe.runIf(hasControlPlane())("names", () => {
   }, 180_000);
 
   test.each(["Background", "Foreground"])(
-    "of a cluster that is made again at once, while the earlier one is going (%s)",
+    "a cluster can be recreated at once while the old one is being deleted (%s)",
     async (propagationPolicy) => {
       const place = await ground.place();
       await place.operator();
@@ -136,7 +136,7 @@ describe.runIf(hasControlPlane())("names", () => {
     180_000,
   );
 
-  test("of a cluster that takes its volumes along and is made again at once: it is another one, and empty", async () => {
+  test("a cluster with deletionPolicy Delete that is recreated at once is a new, empty cluster", async () => {
     const place = await ground.place();
     await place.operator();
     await place.apply([cluster({ deletionPolicy: "Delete" })]);
@@ -156,7 +156,7 @@ describe.runIf(hasControlPlane())("names", () => {
   }, 180_000);
 
   test.each([0, 4, 12, 20])(
-    "of a namespace that is deleted after %i writes of a creation: it goes",
+    "a namespace can be deleted after %i writes of a cluster's creation",
     async (count) => {
       const place = await ground.place();
       const home = await ground.place();
@@ -175,7 +175,7 @@ describe.runIf(hasControlPlane())("names", () => {
     180_000,
   );
 
-  test("of a namespace that is deleted with the operator's Lease in it: it goes", async () => {
+  test("a namespace that holds the operator's Lease can be deleted", async () => {
     const place = await ground.place();
     await place.operator();
     await place.apply([cluster(), table]);

@@ -65,7 +65,7 @@ function noteCalls(told: string[]): (port: ManagerPort) => ManagerPort {
     });
 }
 
-describe.runIf(hasControlPlane())("operators", () => {
+describe.runIf(hasControlPlane())("concurrent and stale operators", () => {
   let ground: OperatorGround;
   beforeAll(async () => {
     ground = await OperatorGround.open();
@@ -87,7 +87,7 @@ describe.runIf(hasControlPlane())("operators", () => {
   const edit = (place: OperatorPlace, spec: object) => place.edit("pikaclusters", "demo", { spec });
   const renews = (image: string) => ({ image });
 
-  test("one that was deposed and does not know it tells nobody what an older spec wanted, and then does nothing", async () => {
+  test("an operator that has unknowingly lost its Lease applies no outdated spec, and then stays idle", async () => {
     const place = await ground.place();
     const deceived = new Deception();
     const told: string[] = [];
@@ -129,7 +129,7 @@ describe.runIf(hasControlPlane())("operators", () => {
     expect(deceived.attempts.slice(after)).toEqual([]);
   }, 300_000);
 
-  test("two with Leases of their own renew one pod at a time, and rest", async () => {
+  test("two operators with separate Leases still restart one pod at a time, and then stop writing", async () => {
     const place = await ground.place();
     const elsewhere = await ground.place();
     const first = await place.operator();
@@ -161,7 +161,7 @@ describe.runIf(hasControlPlane())("operators", () => {
     await untilRest(first, second);
   }, 400_000);
 
-  test("a Lease that is deleted is made again by one of them, and that one works", async () => {
+  test("one of two operators recreates a deleted Lease and continues reconciling", async () => {
     const place = await ground.place();
     const both = [await place.operator(), await place.operator()];
     const leading = () => both.filter(({ operator }) => operator.runtime.isLeading);
@@ -186,7 +186,7 @@ describe.runIf(hasControlPlane())("operators", () => {
     await place.ready("pikaclusters", "demo");
   }, 300_000);
 
-  test("one that is installed again in another namespace takes over at once from one that died with its Lease", async () => {
+  test("an operator reinstalled in another namespace takes over at once from one that died holding its Lease", async () => {
     const place = await ground.place();
     const elsewhere = await ground.place();
     const deceived = new Deception();
@@ -206,7 +206,7 @@ describe.runIf(hasControlPlane())("operators", () => {
     expect(await uidsOf(place)).toEqual(expect.arrayContaining(pods));
   }, 300_000);
 
-  test("one that does not hear that its cluster is gone makes none of it again, and no volume is left", async () => {
+  test("an operator that misses its cluster's deletion recreates no child, and leaves no volume behind", async () => {
     const place = await ground.place({ hasVolumes: true });
     const deceived = new Deception();
     await place.operator({ wrapTransport: (transport) => deceived.wrap(transport) });
@@ -234,7 +234,7 @@ describe.runIf(hasControlPlane())("operators", () => {
     await waitFor(areNone, { timeoutMs: LONG_MS, what: "Kubernetes to collect the volumes" });
   }, 300_000);
 
-  describe("that start with old lists", () => {
+  describe("an operator that starts with stale lists", () => {
     /** All lists of the namespace that an operator asks for, as they are now. */
     const lists = async (place: OperatorPlace): Promise<ReadonlyMap<string, string>> => {
       const kinds = [
@@ -273,7 +273,7 @@ describe.runIf(hasControlPlane())("operators", () => {
       return { deceived, operator, told, done, thaw };
     };
 
-    test("of before the cluster had an identity: it keeps the one that it has", async () => {
+    test("keeps the cluster id although its lists predate that id", async () => {
       const place = await ground.place();
       await place.apply([cluster(1)]);
       const old = await lists(place);
@@ -290,7 +290,7 @@ describe.runIf(hasControlPlane())("operators", () => {
       expect(late.done()).toEqual([]);
     }, 300_000);
 
-    test("of before it grew and was renewed: nothing shrinks, nothing goes back", async () => {
+    test("does not undo a scale-out or an update that its lists predate", async () => {
       const place = await ground.place();
       const first = await place.operator();
       await place.apply([cluster(2), table]);

@@ -16,7 +16,7 @@ const LIST_EVERY_MS = 30_000;
 /** 130 s are 43 minutes. */
 const HASTE = 20;
 
-describe.runIf(hasControlPlane())("for minutes at rest the operator", () => {
+describe.runIf(hasControlPlane())("over several idle minutes, the operator", () => {
   let ground: OperatorGround;
   beforeAll(async () => {
     ground = await OperatorGround.open();

@@ -60,7 +60,7 @@ describe.runIf(hasControlPlane())("operators that are killed at each write", () 
     return secrets.map(({ metadata, data }) => [metadata.uid, data]);
   };
 
-  test("make the same cluster, renew it, and keep its identity and its secrets", async () => {
+  test("still create and update the cluster, and keep its id and Secrets", async () => {
     const place = await ground.place();
     await place.apply([cluster, table]);
     expect(await runLives(place)).toBeGreaterThan(15);

@@ -103,7 +103,7 @@ test(`acknowledged writes survive kills at random (seed ${SEED})`, { timeout: ha
   expect(slotCount).toBe(16 + 4);
 });
 
-test("all nodes killed at once: what was acknowledged is there", async () => {
+test("acknowledged writes survive when all nodes are killed at once", async () => {
   // Followers that have restarted do not take over, so only what earlier failovers have lost may be missing.
   const setAsideBefore = readLostWrites(dataDirectories());
   for (const writer of writers) writer.start();

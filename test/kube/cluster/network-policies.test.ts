@@ -19,18 +19,18 @@ function rulesOf(...policies: NetworkPolicy[]): string {
   return renderRuleset({ pods, namespaces, policies, cutOff: [] });
 }
 
-describe("a ruleset", () => {
-  test("holds nobody to anything where there is no policy", () => {
+describe("the firewall ruleset for NetworkPolicies", () => {
+  test("drops nothing if there is no policy", () => {
     expect(rulesOf()).not.toContain("drop");
   });
 
-  test("denies all to a pod that a policy without rules selects, and only to it", () => {
+  test("denies all ingress only to the pods that a policy without rules selects", () => {
     const rules = rulesOf(policy({ podSelector: { matchLabels: { app: "db" } } }));
     expect(rules).toContain("ip daddr 198.51.100.2 drop");
     expect(rules).not.toContain("198.51.100.3");
   });
 
-  test("lets in those it names, at the ports it names", () => {
+  test("admits the peers that a policy lists, on the listed ports", () => {
     const from = [{ podSelector: { matchExpressions: [{ key: "app", operator: "In", values: ["web"] }] } }];
     const ingress = [{ from, ports: [{ port: 9221 }, { protocol: "UDP", port: 1, endPort: 9 }] }];
     const rules = rulesOf(policy({ podSelector: { matchLabels: { app: "db" } }, ingress }));
@@ -38,20 +38,20 @@ describe("a ruleset", () => {
     expect(rules).toContain("ip daddr 198.51.100.2 ip saddr { 198.51.100.3 } udp dport 1-9 return");
   });
 
-  test("lets nobody in where nobody is named so", () => {
+  test("admits no traffic if a rule's selector matches no pod", () => {
     const ingress = [{ from: [{ namespaceSelector: { matchLabels: { team: "b" } } }] }];
     const rules = rulesOf(policy({ podSelector: { matchLabels: { app: "db" } }, ingress }));
     expect(rules).toContain("ip daddr 198.51.100.2 drop");
   });
 
-  test("holds what goes out apart from what comes in", () => {
+  test("does not restrict ingress for an egress policy", () => {
     const egress = [{ to: [{ ipBlock: { cidr: "203.0.113.0/24" } }] }];
     const rules = rulesOf(policy({ podSelector: {}, policyTypes: ["Egress"], egress }));
     expect(rules).toContain("ip saddr 198.51.100.3 ip daddr 203.0.113.0/24 return");
     expect(rules).not.toContain("ip daddr 198.51.100.3");
   });
 
-  test("cuts an address off from all, established or not", () => {
+  test("drops all traffic of a partitioned address, including established connections", () => {
     const rules = renderRuleset({ pods, namespaces, policies: [], cutOff: ["198.51.100.2"] });
     expect(rules.indexOf("ip saddr 198.51.100.2 drop")).toBeLessThan(rules.indexOf("established"));
   });

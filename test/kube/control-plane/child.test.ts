@@ -14,11 +14,11 @@ import { Child } from "./child.ts";
 const lacks =
   process.platform === "linux" && missingCommands(["setpriv"]).length === 0 ? "" : "no setpriv, or no Linux";
 
-describe.runIf(canRun("tests of child processes", lacks))("a child", () => {
+describe.runIf(canRun("tests of child processes", lacks))("a child process", () => {
   const folder = mkdtempSync(join(tmpdir(), "pika-child-"));
   afterAll(() => rmSync(folder, { recursive: true }));
 
-  test("that is slow goes on, and is quick again", async () => {
+  test("makes progress while it is slowed down, and finishes after the slowdown ends", async () => {
     const log = join(folder, "slow.log");
     const child = new Child(["sh", "-c", "for i in 1 2 3 4 5; do echo $i; sleep 0.02; done; echo done; cat"], { log });
     const stop = child.slowDown({ runMs: 20, pauseMs: 20 });
@@ -38,7 +38,7 @@ describe.runIf(canRun("tests of child processes", lacks))("a child", () => {
     await child.end();
   });
 
-  test("ends with a starter that is killed", async () => {
+  test("exits when its parent is killed", async () => {
     const code = `import { Child } from ${JSON.stringify(join(import.meta.dirname, "child.ts"))};
       const child = new Child(["sh", "-c", "echo $$; exec sleep 600"], { log: ${JSON.stringify(join(folder, "dies.log"))} });
       setInterval(() => /\\d\\n/.test(child.lastWords) && process.stdout.write(child.lastWords), 20);`;
@@ -52,7 +52,7 @@ describe.runIf(canRun("tests of child processes", lacks))("a child", () => {
     await waitFor(() => !existsSync(`/proc/${pid}`));
   });
 
-  test("that cannot start says why", async () => {
+  test("reports why it could not start", async () => {
     const child = new Child(["/nowhere/at-all"], { log: join(folder, "none.log") });
     await waitFor(() => !child.isRunning);
     expect(child.lastWords).toContain("/nowhere/at-all");

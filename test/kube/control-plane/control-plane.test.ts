@@ -39,14 +39,14 @@ describe.runIf(hasOwnControlPlane("a control plane that is made to suffer"))("a 
     await waitFor(() => isThere(plane.kubeconfig, account));
   });
 
-  test("a paused API server answers nothing, and goes on", async () => {
+  test("a paused API server does not answer until it is resumed", async () => {
     plane.pauseApiServer();
     expect(await isThere(plane.kubeconfig, "/readyz", 1000)).toBe(false);
     plane.resumeApiServer();
     await waitFor(() => isThere(plane.kubeconfig, "/readyz"));
   });
 
-  test("a slow API server answers all the same", async () => {
+  test("a slowed API server still answers", async () => {
     plane.slowApiServer(100);
     expect(await isThere(plane.kubeconfig, "/api/v1/namespaces/default")).toBe(true);
     plane.resumeApiServer();
@@ -65,7 +65,7 @@ describe.runIf(hasOwnControlPlane("a control plane that is made to suffer"))("a 
     expect(await isThere(plane.kubeconfig, "/api/v1/namespaces/kept")).toBe(true);
   });
 
-  test("nothing is left when it stops", async () => {
+  test("leaves no file or process behind when it stops", async () => {
     const brief = new ControlPlane();
     await brief.start();
     const { kubeconfig } = brief;
@@ -77,7 +77,7 @@ describe.runIf(hasOwnControlPlane("a control plane that is made to suffer"))("a 
 });
 
 describe.runIf(hasControlPlane())("the shared control plane", () => {
-  test("is one for all that hold it, and answers", async () => {
+  test("is the same instance for all users, and keeps running after one of them releases it", async () => {
     const [one, other] = await Promise.all([shareControlPlane(), shareControlPlane()]);
     expect(other.kubeconfig).toBe(one.kubeconfig);
     one.release();

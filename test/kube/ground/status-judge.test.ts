@@ -12,7 +12,7 @@ const stalled = condition("Stalled", "True");
 const statusWith = (...conditions: readonly ReturnType<typeof condition>[]) => ({ observedGeneration: 1, conditions });
 
 test.each([[statusWith(unknown, reconciling)], [statusWith(failed, stalled)]])(
-  "a first status that is as it should be",
+  "findStatusFaults accepts a valid first status",
   (status) => {
     expect(findStatusFaults(status, true)).toEqual([]);
   },
@@ -22,7 +22,7 @@ test.each([
   [statusWith(ready)],
   [statusWith(ready, condition("Available", "False"))],
   [statusWith(failed, reconciling)],
-])("a later status that is as it should be", (status) => {
+])("findStatusFaults accepts a valid later status", (status) => {
   expect(findStatusFaults(status, false)).toEqual([]);
 });
 
@@ -43,16 +43,16 @@ test.each([
     statusWith({ ...ready, observedGeneration: undefined as never }),
     "Ready has no observedGeneration",
   ],
-])("is at fault: %s", (_, status, fault) => {
+])("findStatusFaults reports an invalid status: %s", (_, status, fault) => {
   expect(findStatusFaults(status, false)).toContain(fault);
 });
 
-test("a first status that is Ready already is at fault, and so is one that says False of what only takes its time", () => {
+test("a first status must not have Ready=True, or Ready=False while it is only reconciling", () => {
   expect(findStatusFaults(statusWith(ready), true)).toEqual(["the first status has Ready=True (X)"]);
   expect(findStatusFaults(statusWith(failed, reconciling), true)).toEqual(["the first status has Ready=False (X)"]);
 });
 
-test("the first is the first that the server took, or may have taken", async () => {
+test("StatusJudge counts a status as the first only if the server accepted it or may have accepted it", async () => {
   const judge = new StatusJudge();
   const answers: (() => { status: number; body: string })[] = [];
   const answer = { status: 200, body: "{}" };

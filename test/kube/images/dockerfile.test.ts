@@ -31,7 +31,7 @@ const only = (name: string): string => {
   return found[0]?.text ?? "";
 };
 
-test("the image starts the same program with the same environment as nobody", () => {
+test("the Dockerfile has the same entrypoint, environment and user as the test cluster's image", () => {
   expect(JSON.parse(only("ENTRYPOINT"))).toEqual(PROGRAM_LAYOUT.entrypoint);
   expect(only("ENV").split(/\s+/)).toEqual(PROGRAM_LAYOUT.environment);
   expect(only("USER")).toBe(`${USER}:${USER}`);
@@ -39,7 +39,7 @@ test("the image starts the same program with the same environment as nobody", ()
   expect(lastStage.map(({ name }) => name).filter((name) => ["RUN", "CMD", "VOLUME"].includes(name))).toEqual([]);
 });
 
-test("the image has Node and the program where the test cluster's has them", () => {
+test("the Dockerfile puts Node and the program at the same paths as the test cluster's image", () => {
   expect(only("COPY")).toBe("--from=build /image/ /");
   const script = buildStage.map(({ text }) => text).join("\n");
   expect(script).toContain(`cp node_modules/node-bin-linux-$cpu/bin/node /image${PROGRAM_LAYOUT.node}`);
@@ -56,7 +56,7 @@ test("the base image and the build image can be chosen", () => {
   expect(buildStage).toContainEqual({ name: "FROM", text: `\${BASE_IMAGE} AS ${lastStage[0]?.text}` });
 });
 
-test("what is copied into the build exists and is let through by .dockerignore", () => {
+test("every path that the build copies exists and is allowed by .dockerignore", () => {
   const allowed = readFileSync(join(ROOT, ".dockerignore"), "utf8")
     .split("\n")
     .filter((line) => line.startsWith("!"))

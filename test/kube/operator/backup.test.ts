@@ -86,7 +86,7 @@ describe.runIf(hasControlPlane() && hasHelm())("backup and restore", { timeout: 
   const health = (place: OperatorPlace, status: string, reason: string) =>
     place.until("pikaclusters", "demo", { type: "BackupHealthy", status, reason });
 
-  test("the archiver runs and follows its Secret, and a PikaBackup is held while it exists", async () => {
+  test("the archiver runs and picks up Secret changes, and a backup is held while its PikaBackup exists", async () => {
     const place = await restrictedPlace();
     const account = await OperatorAccount.create(place);
     const operator = await place.operator({ release, credentials: account.credentials });
@@ -264,7 +264,7 @@ describe.runIf(hasControlPlane() && hasHelm())("backup and restore", { timeout: 
     );
   });
 
-  test("a missing permission or definition disables only its feature, until it is there", async () => {
+  test("a missing permission or CRD disables only the feature that needs it, until it is added", async () => {
     const place = await restrictedPlace();
     const account = await OperatorAccount.create(place, { without: ["deployments", "jobs"] });
     let isHidden = true;

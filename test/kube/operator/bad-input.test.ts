@@ -91,7 +91,7 @@ describe.runIf(hasControlPlane())("bad input", () => {
   const edit = (spec: object) => place.edit("pikaclusters", "demo", { spec });
 
   test.each(SECRETS)(
-    "a table's password: %s",
+    "an unusable table password is reported until it is fixed: %s",
     async (_what, data, reason, words) => {
       if (data) await putSecret(data);
       await place.apply([table("locked", { passwordSecretRef: { name: "password", key: "k" } })]);
@@ -105,7 +105,7 @@ describe.runIf(hasControlPlane())("bad input", () => {
   );
 
   test.each(SECRETS)(
-    "the administrator's password: %s",
+    "an unusable admin password is reported until it is fixed: %s",
     async (_what, data, reason, words) => {
       const before = await pods();
       if (data) await putSecret(data);
@@ -122,7 +122,7 @@ describe.runIf(hasControlPlane())("bad input", () => {
   );
 
   test.each(OPTIONS)(
-    "%s: nothing that runs is touched, and it heals",
+    "%s: running pods are untouched, and the cluster recovers after the fix",
     async (_what, config, words) => {
       const before = await pods();
       await edit({ nodes: { config } });
@@ -135,7 +135,7 @@ describe.runIf(hasControlPlane())("bad input", () => {
     120_000,
   );
 
-  test("an unknown option of a new cluster: no child is made before it is put right", async () => {
+  test("a new cluster with an unknown option gets no child objects until the option is fixed", async () => {
     await place.apply([of("PikaCluster", "new", { ...small, nodes: { replicas: 1, config: { cashBytes: 1 } } })]);
     await says("pikaclusters", "new", { type: "Stalled", reason: "InvalidSpec", words: "cashBytes" });
     // Nor when it has its identity already.
@@ -150,7 +150,7 @@ describe.runIf(hasControlPlane())("bad input", () => {
     await place.api.delete(place.path(API, "pikaclusters", "new"));
   }, 120_000);
 
-  test("what Kubernetes refuses of a pod template is told with the field, and heals", async () => {
+  test("a pod template that Kubernetes rejects is reported with the field until it is fixed", async () => {
     const before = await pods();
     const podTemplate = (terms: object) => ({ manager: { podTemplate: { affinity: { nodeAffinity: terms } } } });
     await edit(podTemplate({ requiredDuringSchedulingIgnoredDuringExecution: { nodeSelectorTerms: [] } }));
@@ -161,14 +161,14 @@ describe.runIf(hasControlPlane())("bad input", () => {
     expect(await pods()).toEqual(before);
   }, 120_000);
 
-  test("a field of a pod template that Kubernetes does not know is told, and heals", async () => {
+  test("an unknown field in a pod template is reported until it is removed", async () => {
     await edit({ manager: { podTemplate: { resources: { limit: { memory: "1Gi" } } } } });
     await says("pikaclusters", "demo", { type: "Stalled", reason: "InvalidSpec", words: "limit" });
     await edit({ manager: { podTemplate: null } });
     await place.ready("pikaclusters", "demo");
   }, 120_000);
 
-  test("more replicas than nodes, and two tables of one name, heal by the cluster and by deletion", async () => {
+  test("a table with too many replicas recovers after a scale-out, and a duplicate after the older table is deleted", async () => {
     await place.apply([table("wide", { replicas: 2 }), table("twin", { tableName: "default" })]);
     await says("pikatables", "wide", { type: "Reconciling", reason: "InsufficientCapacity", words: "has 1 nodes" });
     await says("pikatables", "twin", { type: "Stalled", reason: "Conflict", words: "default is older" });
@@ -178,7 +178,7 @@ describe.runIf(hasControlPlane())("bad input", () => {
     await place.ready("pikatables", "twin");
   }, 120_000);
 
-  test("a pod that does not get ready is waited for, is Stalled after the deadline of progress, and heals", async () => {
+  test("an unready pod makes the cluster Stalled after the progress deadline, until the pod gets ready", async () => {
     place.kubelet.hold("demo-nodes-2");
     await edit({ progressDeadlineSeconds: 10, nodes: { replicas: 3 } });
     const why = { reason: "PodUnschedulable", words: "2 of 3 nodes are ready: demo-nodes-2" };
@@ -190,7 +190,7 @@ describe.runIf(hasControlPlane())("bad input", () => {
     expect(conditionOf(healed, "Stalled")).toBeUndefined();
   }, 120_000);
 
-  test("volumes are let go as soon as the spec says Retain, though it is refused for something else", async () => {
+  test("deletionPolicy Retain removes the volumes' owner references even while the spec is refused", async () => {
     const owners = async (): Promise<number[]> => {
       const claims = await place.list("v1", "persistentvolumeclaims");
       const own = claims.filter(({ metadata }) => metadata.labels?.["pika.io/cluster"] === "demo");
@@ -207,7 +207,7 @@ describe.runIf(hasControlPlane())("bad input", () => {
     await place.ready("pikaclusters", "demo");
   }, 120_000);
 
-  test("a second budget over the nodes holds up their renewal, and nothing else", async () => {
+  test("a second PodDisruptionBudget for the nodes blocks only their restart", async () => {
     await edit({ progressDeadlineSeconds: 600, nodes: { replicas: 3 } });
     await place.ready("pikaclusters", "demo");
     const path = place.path("policy/v1", "poddisruptionbudgets", "theirs");
@@ -227,7 +227,7 @@ describe.runIf(hasControlPlane())("bad input", () => {
     await place.ready("pikaclusters", "demo");
   }, 120_000);
 
-  test("a quota that leaves no pod, and Pod Security that refuses a sidecar, are told, and heal", async () => {
+  test("pods that a ResourceQuota or Pod Security rejects are reported until the cause is removed", async () => {
     const other = await ground.place();
     await other.operator();
     const path = other.path("v1", "resourcequotas", "none");
@@ -255,7 +255,7 @@ describe.runIf(hasControlPlane())("bad input", () => {
     await other.ready("pikaclusters", "rooted");
   }, 240_000);
 
-  test("a quota that leaves no Secret is told, and heals", async () => {
+  test("a ResourceQuota that allows no Secrets is reported until it is removed", async () => {
     const other = await ground.place();
     await other.operator();
     const path = other.path("v1", "resourcequotas", "secrets");

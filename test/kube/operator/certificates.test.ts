@@ -24,7 +24,7 @@ interface StatefulSet extends KubeObject {
   readonly spec: { readonly template: { readonly metadata: { readonly annotations: Record<string, string> } } };
 }
 
-describe.runIf(hasControlPlane())("the operator keeps certificates", () => {
+describe.runIf(hasControlPlane())("the operator's internal certificates", () => {
   let ground: OperatorGround;
   beforeAll(async () => {
     ground = await OperatorGround.open();
@@ -67,7 +67,7 @@ describe.runIf(hasControlPlane())("the operator keeps certificates", () => {
     return { place, operator, clock, secret, textOf, certificate, edit, remove, valid, goOn, renewed, serials };
   };
 
-  test("of one authority, for every role; at rest nothing is written, and after two thirds all are new", async () => {
+  test("are issued by one CA for every role, and are rewritten only after two thirds of their lifetime", async () => {
     const { place, operator, secret, certificate, valid, goOn, renewed, serials } = await open();
     const authority = await certificate("demo-ca", "ca.crt");
     for (const name of names) {
@@ -102,7 +102,7 @@ describe.runIf(hasControlPlane())("the operator keeps certificates", () => {
     );
   }, 200_000);
 
-  test("deleted, torn and expired ones are issued again", async () => {
+  test("are reissued if they are deleted, corrupt or expired", async () => {
     const { certificate, edit, remove, textOf, goOn, renewed, serials, valid } = await open();
     const authority = await certificate("demo-ca", "ca.crt");
     const before = await serials();
@@ -121,7 +121,7 @@ describe.runIf(hasControlPlane())("the operator keeps certificates", () => {
     await valid("True", "CertificatesValid");
   }, 200_000);
 
-  test("a malformed or expired authority is named and not replaced; the cluster heals when it is put back or deleted", async () => {
+  test("a malformed or expired CA is reported, not replaced, until its Secret is restored or deleted", async () => {
     const { place, edit, textOf, valid, secret, remove } = await open();
     const [certificate, key] = [await textOf("demo-ca", "ca.crt"), await textOf("demo-ca", "ca.key")];
     await edit("demo-ca", { "ca.crt": "rubbish" });
@@ -146,7 +146,7 @@ describe.runIf(hasControlPlane())("the operator keeps certificates", () => {
     await place.ready("pikaclusters", "demo");
   }, 200_000);
 
-  test("none is made for a cluster that is being deleted, though its cache has not heard of that", async () => {
+  test("are not issued for a cluster that is being deleted, even if the cache is stale", async () => {
     const place = await ground.place();
     const deceived = new Deception();
     await place.operator({ wrapTransport: (transport) => deceived.wrap(transport) });
@@ -168,7 +168,7 @@ describe.runIf(hasControlPlane())("the operator keeps certificates", () => {
     expect(made).toEqual([]);
   }, 200_000);
 
-  test("a Secret of that name that somebody else made is left alone", async () => {
+  test("a foreign Secret with the name of the CA's Secret is left alone", async () => {
     const place = await ground.place();
     await place.api.post(place.path("v1", "secrets"), {
       apiVersion: "v1",
@@ -184,7 +184,7 @@ describe.runIf(hasControlPlane())("the operator keeps certificates", () => {
     await place.ready("pikaclusters", "demo");
   }, 200_000);
 
-  test("the authority is followed by another in its time; etcd is renewed to read it, nobody else", async () => {
+  test("the CA is rotated when due, and only etcd is restarted to load it", async () => {
     const { place, certificate, textOf, goOn, valid } = await open();
     const old = await certificate("demo-ca", "ca.crt");
     const sets = async () =>

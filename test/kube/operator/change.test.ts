@@ -32,7 +32,7 @@ interface Claim extends KubeObject {
   readonly metadata: KubeObject["metadata"] & { readonly ownerReferences?: readonly { readonly kind: string }[] };
 }
 
-describe.runIf(hasControlPlane())("the operator changes", () => {
+describe.runIf(hasControlPlane())("changes to a running cluster", () => {
   let ground: OperatorGround;
   let place: Place;
   beforeAll(async () => {
@@ -65,7 +65,7 @@ describe.runIf(hasControlPlane())("the operator changes", () => {
     await waitFor(() => Date.now() > made + 1100);
   };
 
-  test("the image, pod by pod, and comes to rest at a partition that restarts nothing", async () => {
+  test("a new image rolls out pod by pod, and the final StatefulSet partition restarts nothing", async () => {
     const before = await podsOf("node");
     await edit({ image: "localhost/pika:next" });
     const cluster = await place.ready("pikaclusters", "demo");
@@ -80,7 +80,7 @@ describe.runIf(hasControlPlane())("the operator changes", () => {
     expect(spec.updateStrategy).toMatchObject({ type: "RollingUpdate", rollingUpdate: { partition: 3 } });
   }, 300_000);
 
-  test("policies and budgets that are not meant any more go, somebody else's stay", async () => {
+  test("obsolete NetworkPolicies and PodDisruptionBudgets are deleted, and foreign ones are kept", async () => {
     const policies = async () =>
       (await place.list<KubeObject>("networking.k8s.io/v1", "networkpolicies")).map(({ metadata }) => metadata.name);
     const budgets = async () =>
@@ -98,7 +98,7 @@ describe.runIf(hasControlPlane())("the operator changes", () => {
     await waitFor(async () => (await policies()).length === 4, { timeoutMs: 30_000 });
   }, 120_000);
 
-  test("no further than a pod that does not get ready, whose fellows keep their revision; the next edit goes on", async () => {
+  test("a rollout stops at an unready pod, the other pods keep their revision, and the next edit resumes it", async () => {
     for (const table of ["default", "orders"]) await place.ready("pikatables", table);
     const mayLose = async () =>
       (await place.api.get<Budget>(place.path("policy/v1", "poddisruptionbudgets", "demo-nodes"))).spec.maxUnavailable;
@@ -127,7 +127,7 @@ describe.runIf(hasControlPlane())("the operator changes", () => {
     ]);
   }, 300_000);
 
-  test("the number of nodes, by an autoscaler", async () => {
+  test("an autoscaler can change the number of nodes", async () => {
     const path = place.path("pika.io/v1alpha1", "pikaclusters", "demo");
     await place.api.patch(`${path}/scale?fieldManager=autoscaler`, { spec: { replicas: 4 } });
     const grown = await place.ready("pikaclusters", "demo");
@@ -154,7 +154,7 @@ describe.runIf(hasControlPlane())("the operator changes", () => {
     }
   }, 300_000);
 
-  test("a hand's scaling back, and nothing of the membership by suspension", async () => {
+  test("manual scaling of the StatefulSet is reverted, and a suspension does not change the membership", async () => {
     await place.api.patch(place.path("apps/v1", "statefulsets", "demo-nodes"), { spec: { replicas: 1 } });
     await waitFor(async () => (await replicas("demo-nodes")).spec.replicas === 3);
     await place.ready("pikaclusters", "demo");
@@ -167,7 +167,7 @@ describe.runIf(hasControlPlane())("the operator changes", () => {
     expect(resumed.status).toMatchObject({ nodes: { summary: "3/3" } });
   }, 300_000);
 
-  test("what becomes of volumes, by the deletion policy; a cluster made again over kept ones is the same, else another", async () => {
+  test("volumes follow the deletion policy, and a recreated cluster keeps its id only with retained volumes", async () => {
     const claims = () => place.list<Claim>("v1", "persistentvolumeclaims");
     const uids = async () => (await claims()).map(({ metadata }) => metadata.uid).toSorted();
     const owners = async (): Promise<number[]> =>
@@ -199,7 +199,7 @@ describe.runIf(hasControlPlane())("the operator changes", () => {
     expect((await uids()).filter((uid) => before.includes(uid))).toEqual([]);
   }, 300_000);
 
-  test("nothing of kept volumes of more members of etcd than a cluster made again has; with as many it is the same", async () => {
+  test("a recreated cluster refuses the retained volumes of a larger etcd, and adopts them once the sizes match", async () => {
     const { status } = await place.custom("pikaclusters", "demo");
     // Claims stay Pending here, and one that never had a volume would be replaced.
     await place.api.patch(place.path("v1", "persistentvolumeclaims", "data-demo-etcd-0"), {
@@ -218,7 +218,7 @@ describe.runIf(hasControlPlane())("the operator changes", () => {
     expect((await place.ready("pikaclusters", "demo")).status?.clusterID).toBe(status?.clusterID);
   }, 300_000);
 
-  test("an object of a name that isn't ours is left alone and named", async () => {
+  test("a foreign object with the name of a child object is left alone and reported", async () => {
     const path = place.path("v1", "services");
     const spec = { ports: [{ port: 1 }], selector: { a: "b" } };
     await place.api.post(path, { apiVersion: "v1", kind: "Service", metadata: { name: "other" }, spec });

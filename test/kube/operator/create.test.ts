@@ -17,7 +17,7 @@ interface KubeEvent extends KubeObject {
   readonly lastTimestamp: string | null;
 }
 
-describe.runIf(hasControlPlane())("the operator creates", () => {
+describe.runIf(hasControlPlane())("creating a cluster", () => {
   let ground: OperatorGround;
   beforeAll(async () => {
     ground = await OperatorGround.open();
@@ -25,7 +25,7 @@ describe.runIf(hasControlPlane())("the operator creates", () => {
   afterEach(() => ground.end(), 60_000);
   afterAll(() => ground?.close());
 
-  test("the quickstart: identity first, then children, Ready, and no writes at rest", async () => {
+  test("the quickstart gets its identity before its child objects, becomes Ready, and causes no writes when idle", async () => {
     const place = await ground.place({ isPatient: true });
     const operator = await place.operator();
     // An object's first reason is no event. So the tables come before their cluster, and its managers only after the event.

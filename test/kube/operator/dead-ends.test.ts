@@ -44,7 +44,7 @@ async function untilMessage(place: OperatorPlace, type: string, wanted: RegExp):
   await waitFor(matches, { timeoutMs: 60_000, what: `${type} to match ${wanted}` });
 }
 
-describe.runIf(hasControlPlane())("the operator shows a way out of", () => {
+describe.runIf(hasControlPlane())("remedies that the operator reports", () => {
   let ground: OperatorGround;
   beforeAll(async () => {
     ground = await OperatorGround.open();
@@ -52,7 +52,7 @@ describe.runIf(hasControlPlane())("the operator shows a way out of", () => {
   afterEach(() => ground.end(), 60_000);
   afterAll(() => ground?.close());
 
-  test("a StorageClass that does not exist: a cluster is created again over its claims, or edited", async () => {
+  test("a nonexistent StorageClass is fixed by editing the cluster, or by recreating it with its claims left in place", async () => {
     const place = await ground.place({ hasVolumes: true });
     for (const pod of ["demo-etcd-0", "demo-etcd-1", "demo-etcd-2", "demo-nodes-0"]) place.kubelet.hold(pod);
     // A real manager cannot lead without etcd.
@@ -79,7 +79,7 @@ describe.runIf(hasControlPlane())("the operator shows a way out of", () => {
     expect(await place.list("v1", "persistentvolumeclaims")).toHaveLength(2);
   }, 180_000);
 
-  test("a pruned PikaTable: its table is named, and is adopted or deleted as the message says", async () => {
+  test("the table of a pruned PikaTable is reported as orphaned, and can be adopted or deleted as the message says", async () => {
     const place = await ground.place({ hasVolumes: true });
     await place.operator();
     const remove = (name: string) => place.api.delete(place.path(apiVersion, "pikatables", name));

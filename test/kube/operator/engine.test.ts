@@ -20,7 +20,7 @@ describe.runIf(hasControlPlane())("the operator", () => {
   }, 60_000);
   afterAll(() => ground?.close(), 60_000);
 
-  test("converts one node at a time, also with a single replica, and reports a node that has no room", async () => {
+  test("converts the storage engine one node at a time, even with one replica, and reports a lack of disk space", async () => {
     const place = await ground.place();
     const blocker = "The conversion needs 2 GB more: enlarge the volume.";
     place.kubelet.storageOf = (pod) => {

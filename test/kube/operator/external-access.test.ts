@@ -73,7 +73,7 @@ describe.runIf(hasControlPlane() && hasHelm())("external addresses", { timeout: 
     await ground?.close();
   }, 60_000);
 
-  test("the API server refuses an unknown placeholder, and the operator a name that the nodes would share", async () => {
+  test("a hostTemplate is refused if it has an unknown placeholder, or gives all nodes the same host", async () => {
     const announce = (hostTemplate: string) => edit({ service: { announce: { type: "LoadBalancer", hostTemplate } } });
     await expect(announce("{name}.example.com")).rejects.toThrow(/spec\.service\.announce\.hostTemplate.*\{pod\}/);
     await announce("redis.example.com");
@@ -110,7 +110,7 @@ describe.runIf(hasControlPlane() && hasHelm())("external addresses", { timeout: 
     await untilTold(["203.0.113.10:6379", "203.0.113.21:6379"]);
   });
 
-  test("node ports are announced at the address of each pod's machine, and cost no write at rest", async () => {
+  test("node ports are announced with each pod's host IP, and cause no writes when idle", async () => {
     const moveTo = (ordinal: number, ip: string) => setStatus("pods", ordinal, { hostIP: ip, hostIPs: [{ ip }] });
     await edit({ service: { announce: { type: "NodePort", externalTrafficPolicy: "Local" } } });
     await until("AddressPending");
@@ -127,7 +127,7 @@ describe.runIf(hasControlPlane() && hasHelm())("external addresses", { timeout: 
     expect(countServiceWrites()).toBe(before);
   });
 
-  test("without the field all of it goes, and no pod was restarted", async () => {
+  test("removing service.announce removes the per-node Services and addresses, and restarts no pod", async () => {
     const { metadata } = await place.custom("pikaclusters", "demo");
     expect((await service("demo-nodes-0")).metadata.ownerReferences).toMatchObject([{ uid: metadata.uid }]);
     await edit({ service: { announce: null } });

@@ -25,7 +25,7 @@ function shop(name: string, external: object): Manifest[] {
   ];
 }
 
-describe.runIf(hasControlPlane() && hasEtcd())("the operator with an etcd that somebody else runs", () => {
+describe.runIf(hasControlPlane() && hasEtcd())("the operator with an external etcd", () => {
   let ground: OperatorGround;
   let place: Awaited<ReturnType<OperatorGround["place"]>>;
   const stops: (() => Promise<void>)[] = [];
@@ -83,7 +83,7 @@ describe.runIf(hasControlPlane() && hasEtcd())("the operator with an etcd that s
     await place.apply([manifest]);
   };
 
-  test("an endpoint where nothing answers is named; the cluster comes when it does, and when it comes back", async () => {
+  test("reports an unreachable endpoint, and the cluster becomes ready whenever etcd answers again", async () => {
     const { etcd, url } = await plainEtcd();
     await place.apply(shop("shop", { endpoints: [url] }));
     expect((await hindered("shop", "EtcdUnavailable")).message).toContain(`etcd at ${url} does not answer`);
@@ -99,7 +99,7 @@ describe.runIf(hasControlPlane() && hasEtcd())("the operator with an etcd that s
     expect((await ready("shop")).status?.clusterID).toBe(status?.clusterID);
   }, 200_000);
 
-  test("a prefix with the metadata of another cluster is left alone, with both ids; another etcd heals it", async () => {
+  test("refuses a prefix with another cluster's metadata, reports both ids, and recovers with another etcd", async () => {
     const [{ etcd, url }, other] = [await plainEtcd(), await plainEtcd()];
     await Promise.all([etcd.bootstrap(), other.etcd.bootstrap()]);
     await place.apply(shop("first", { endpoints: [url], prefix: PREFIX }));
@@ -117,7 +117,7 @@ describe.runIf(hasControlPlane() && hasEtcd())("the operator with an etcd that s
     expect((await ready("first")).status?.clusterID).toBe(first.status?.clusterID);
   }, 200_000);
 
-  test("an empty etcd in place of the one that has the metadata is refused, until the right one is named again", async () => {
+  test("refuses a switch to an empty etcd, until the spec names the original etcd again", async () => {
     const [right, empty] = [await plainEtcd(), await plainEtcd()];
     await Promise.all([right.etcd.bootstrap(), empty.etcd.bootstrap()]);
     await place.apply(shop("shop", { endpoints: [right.url], prefix: PREFIX }));
@@ -150,7 +150,7 @@ describe.runIf(hasControlPlane() && hasEtcd())("the operator with an etcd that s
     });
     const pair = () => ({ "tls.crt": tls.client.cert, "tls.key": tls.client.key });
 
-    test("the authority of another etcd is not believed until the Secret has the right one", async () => {
+    test("etcd is not trusted until the Secret has the right CA", async () => {
       const stranger = await TestAuthority.create("etcd");
       await secret("etcd-tls", { "ca.crt": stranger.ca, ...pair() });
       await unavailable(/etcd at https:\S+ does not answer: .*certificate/);
@@ -160,7 +160,7 @@ describe.runIf(hasControlPlane() && hasEtcd())("the operator with an etcd that s
       expect(await managerPod()).toEqual(before);
     }, 200_000);
 
-    test("a Secret that is not there, or lacks or has what no manager can read, is named with the key; nothing ends by it", async () => {
+    test("a missing, incomplete or malformed Secret is reported with the key, and no process exits", async () => {
       const files = { "ca.crt": tls.ca, ...pair() };
       const { "tls.key": _, ...noKey } = files;
       const { "ca.crt": __, ...noAuthority } = files;
@@ -196,7 +196,7 @@ describe.runIf(hasControlPlane() && hasEtcd())("the operator with an etcd that s
       expect(await managerPod()).toEqual(before);
     }, 200_000);
 
-    test("an expired certificate, of etcd or of the managers, is told as that, and heals with another", async () => {
+    test("an expired etcd or manager certificate is reported as expired until it is replaced", async () => {
       // The Secret lets the manager start, and a connection outlives the certificate that it began with.
       await etcd.show(await authority.issue("server", expired));
       await secret("etcd-tls", { "ca.crt": tls.ca, ...pair() });
@@ -210,7 +210,7 @@ describe.runIf(hasControlPlane() && hasEtcd())("the operator with an etcd that s
       await ready("shop");
     }, 200_000);
 
-    test("a Secret without the client certificate that etcd asks for heals when that is added", async () => {
+    test("the cluster recovers once the client certificate that etcd requires is added to the Secret", async () => {
       await secret("etcd-tls", { "ca.crt": tls.ca });
       expect((await hindered("shop", "EtcdUnavailable")).message).toContain(`etcd at ${url} does not answer`);
       const before = await managerPod();
@@ -220,7 +220,7 @@ describe.runIf(hasControlPlane() && hasEtcd())("the operator with an etcd that s
     }, 200_000);
   });
 
-  test("a user or password that etcd refuses is told; another user renews the managers, another password need not", async () => {
+  test("reports a login that etcd rejects, and restarts the managers for a new user but not for a new password", async () => {
     const { etcd, url } = await plainEtcd();
     await etcd.bootstrap();
     await addUser(url);

@@ -108,7 +108,7 @@ const EDITS: readonly (readonly [what: string, child: Child, change: object])[] 
   ["a pod's account", NODES, inPod({ serviceAccountName: "default" })],
 ];
 
-describe.runIf(hasControlPlane())("what the operator made, and people change", () => {
+describe.runIf(hasControlPlane())("manual changes to the operator's objects", () => {
   let ground: OperatorGround;
   let place: OperatorPlace;
   beforeAll(async () => {
@@ -155,7 +155,7 @@ describe.runIf(hasControlPlane())("what the operator made, and people change", (
   };
 
   test.each(EDITS)(
-    "%s is changed",
+    "a change is reverted: %s",
     async (_what, child, change) => {
       await heal(child, change);
       await atRest();
@@ -163,7 +163,7 @@ describe.runIf(hasControlPlane())("what the operator made, and people change", (
     120_000,
   );
 
-  test("a set and the operator's certificate lose the label that caches select by: both are seen again", async () => {
+  test("the label that the caches select by is restored on a StatefulSet and on the operator's certificate", async () => {
     for (const child of [MANAGERS, OPERATOR_CERTIFICATE]) {
       await heal(child, { metadata: { labels: { "pika.io/cluster": null } } });
     }
@@ -187,7 +187,7 @@ describe.runIf(hasControlPlane())("what the operator made, and people change", (
     (await nodes()).map(({ id, name, state }) => [name, id, state]).toSorted();
 
   test.each<Child>([SERVICE, HEADLESS, ETCD_SERVICE, MANAGER_SERVICE, ACCOUNT, CONFIG, ADMIN, POLICY, BUDGET])(
-    "%s %s %s is deleted, and comes back",
+    "%s %s %s is recreated after it is deleted",
     async (...child) => {
       const before = await read(child);
       const pods = await uids("pods");
@@ -200,7 +200,7 @@ describe.runIf(hasControlPlane())("what the operator made, and people change", (
     120_000,
   );
 
-  test("a set is deleted without its pods: they are taken over as they are", async () => {
+  test("a StatefulSet that is deleted without its pods is recreated and adopts them", async () => {
     const pods = await uids("pods");
     const { uid } = (await read(NODES)).metadata;
     await place.api.delete(place.path(...NODES), { propagationPolicy: "Orphan" });
@@ -218,7 +218,7 @@ describe.runIf(hasControlPlane())("what the operator made, and people change", (
   }, 120_000);
 
   test.each<Child>([NODES, MANAGERS, ETCD])(
-    "%s %s %s is deleted with its pods: they come back over their volumes, and nodes are who they were",
+    "after %s %s %s is deleted with its pods, they return with the same volumes and node ids",
     async (...set) => {
       const [before, volumes, pods] = [await identities(), await uids("persistentvolumeclaims"), await uids("pods")];
       await place.api.delete(place.path(...set), { propagationPolicy: "Foreground" });
@@ -233,7 +233,7 @@ describe.runIf(hasControlPlane())("what the operator made, and people change", (
     120_000,
   );
 
-  test("the secret between processes is deleted: another one is made, and all take it over as they run", async () => {
+  test("a deleted cluster secret is regenerated, and all processes adopt it without a restart", async () => {
     const [before, pods, known] = [await read<Values>(SECRET), await uids("pods"), await identities()];
     await place.api.delete(place.path(...SECRET));
     const next = await waitFor(

@@ -175,7 +175,7 @@ const RICH: Manifest = {
   },
 };
 
-describe.runIf(hasControlPlane())("intents and the API server", () => {
+describe.runIf(hasControlPlane())("desired objects and the API server", () => {
   let ground: OperatorGround;
   beforeAll(async () => {
     ground = await OperatorGround.open();
@@ -202,7 +202,7 @@ describe.runIf(hasControlPlane())("intents and the API server", () => {
     expect(wrong).toEqual([]);
   });
 
-  test.each(KINDS)("selectors in %s %s.%s have no keys but ours", async (path, prefix, kind) => {
+  test.each(KINDS)("an extra key in a selector of %s %s.%s counts as a difference", async (path, prefix, kind) => {
     const { components } = await ground.api.get<{ components: { schemas: Record<string, Schema> } }>(
       `/openapi/v3/${path}`,
     );
@@ -216,7 +216,7 @@ describe.runIf(hasControlPlane())("intents and the API server", () => {
     expect(selectors.filter(isBlind)).toEqual([]);
   });
 
-  test("all that a user can say of pods and Services is applied once", async () => {
+  test("a spec with every pod and Service setting is applied once, without repeated writes", async () => {
     const place = await ground.place();
     const operator = await place.operator();
     await place.apply([RICH]);
@@ -230,7 +230,7 @@ describe.runIf(hasControlPlane())("intents and the API server", () => {
     ["a name that is taken", { sidecars: [{ name: "manager", image: "y" }] }, /manager/],
     ["a value that is refused", { tolerations: [{ operator: "Often" }] }, /Often/],
   ])(
-    "what the API server does not take of a pod is the spec's fault: %s",
+    "a pod template that the API server rejects is reported as InvalidSpec: %s",
     async (_, podTemplate, words) => {
       const place = await ground.place();
       await place.operator();

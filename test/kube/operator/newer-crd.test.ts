@@ -56,7 +56,7 @@ function makeNewer(definition: Definition): Definition {
   return newer;
 }
 
-describe.runIf(hasOwnControlPlane("an operator with newer definitions"))("an operator with newer definitions", () => {
+describe.runIf(hasOwnControlPlane("an operator with newer definitions"))("an operator with newer CRDs", () => {
   const plane = new ControlPlane({ hasControllers: true });
   let ground: OperatorGround;
   let place: OperatorPlace;
@@ -97,12 +97,12 @@ describe.runIf(hasOwnControlPlane("an operator with newer definitions"))("an ope
     await waitFor(isKept, { timeoutMs: 30_000, what: "the newer definition to be served" });
   };
 
-  test("works on where nothing of the newer is used", async () => {
+  test("keeps working if no new field is used", async () => {
     await place.edit("pikaclusters", "demo", { spec: { nodes: { config: { idleSeconds: 60 } } } });
     await place.ready("pikaclusters", "demo");
   }, 100_000);
 
-  test("tells a field of a cluster that it does not know, leaves what runs, and does the rest once it is gone", async () => {
+  test("reports an unknown cluster field, leaves the children unchanged, and resumes once the field is removed", async () => {
     const before = await children();
     await setLater("pikaclusters", "demo");
     // Watches of before give objects without the field, until the API server ends them.
@@ -125,7 +125,7 @@ describe.runIf(hasOwnControlPlane("an operator with newer definitions"))("an ope
     expect(conditionOf(healed, "Stalled")).toBeUndefined();
   }, 150_000);
 
-  test("tells a field and a value of a table that it does not know, and heals", async () => {
+  test("reports an unknown field or value of a table, and recovers once it is removed", async () => {
     await setLater("pikatables", "default");
     const told = await place.until("pikatables", "default", stalled);
     expect(conditionOf(told, "Stalled")?.message).toMatch(/^spec: .*"later".*upgrade the operator/);

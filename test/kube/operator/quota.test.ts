@@ -19,7 +19,7 @@ const cluster = (nodes: object): Manifest => ({
   spec: { nodes: { ...one, ...nodes }, manager: one, etcd: { managed: one } },
 });
 
-describe.runIf(hasControlPlane())("the operator where a quota refuses pods", () => {
+describe.runIf(hasControlPlane())("the operator under a ResourceQuota that rejects pods", () => {
   let ground: OperatorGround;
   let place: Awaited<ReturnType<OperatorGround["place"]>>;
   beforeAll(async () => {
@@ -42,7 +42,7 @@ describe.runIf(hasControlPlane())("the operator where a quota refuses pods", () 
     (await place.list("v1", "pods")).find(({ metadata }) => metadata.name === "shop-nodes-0")?.metadata.uid;
   const refused = { type: "Ready", reason: "PodsRefused" } as const;
 
-  test("keeps a running pod whose successor would be refused, says why, and renews it once there is room", async () => {
+  test("keeps a pod whose replacement would be rejected, reports why, and restarts it once the replacement fits", async () => {
     place = await ground.place();
     await limit("2Gi");
     await place.operator();
@@ -61,7 +61,7 @@ describe.runIf(hasControlPlane())("the operator where a quota refuses pods", () 
     expect(await uidOfNode()).not.toBe(before);
   }, 200_000);
 
-  test("says why a new cluster gets no pods, in the words of the quota", async () => {
+  test("reports the quota's error message if a new cluster gets no pods", async () => {
     place = await ground.place();
     await limit("2Gi");
     await place.operator();

@@ -19,7 +19,7 @@ describe.runIf(hasControlPlane())("maxReplicas", () => {
   afterEach(() => ground.end(), 60_000);
   afterAll(() => ground?.close());
 
-  test("a node is added for full disks, and stays until a person changes the number", async () => {
+  test("a node is added when disks fill up, and stays until a user changes the node count", async () => {
     const place = await ground.place({ isPatient: true });
     const disk = { state: "Ok", sizeBytes: 10 * GIB, availableBytes: 2.5 * GIB };
     place.kubelet.load = () => ({ disk, diskBytes: 7.5 * GIB, roomBytes: 2.5 * GIB });

@@ -46,7 +46,7 @@ function table(name: string, over: object = {}): Manifest {
   };
 }
 
-describe.runIf(hasControlPlane())("nodes come and go", () => {
+describe.runIf(hasControlPlane())("adding and removing nodes", () => {
   let ground: OperatorGround;
   let place: Place;
   beforeAll(async () => {
@@ -108,7 +108,7 @@ describe.runIf(hasControlPlane())("nodes come and go", () => {
     });
   };
 
-  test("3 → 5 → 3 → 5 with the data, over kept volumes: those that return are new nodes", async () => {
+  test("scaling 3 → 5 → 3 → 5 with retained volumes moves the data, and returning pods join as new nodes", async () => {
     await open(cluster(3), table("first"));
     await place.ready("pikatables", "first");
     await scale(5);
@@ -131,7 +131,7 @@ describe.runIf(hasControlPlane())("nodes come and go", () => {
     await holding(3, 3, 3, 3, 4);
   }, 600_000);
 
-  test("moves show in the statuses and events; the number raised in their middle cancels the drain", async () => {
+  test("moves appear in statuses and events, and scaling back up cancels a running drain", async () => {
     await open(cluster(3), table("orders"));
     await place.ready("pikatables", "orders");
     const before = await members();
@@ -156,7 +156,7 @@ describe.runIf(hasControlPlane())("nodes come and go", () => {
     expect(await members()).toEqual(before);
   }, 600_000);
 
-  test("at level 1 what blocks is named by table; a table made meanwhile stays off; the number raised again cancels", async () => {
+  test("at level 1, a blocked drain names the tables, new tables avoid the node, and scaling up cancels the drain", async () => {
     await open(cluster(3, { featureLevel: "1" }), table("orders", { replicas: 2 }));
     await place.ready("pikatables", "orders");
     await scale(2);
@@ -181,7 +181,7 @@ describe.runIf(hasControlPlane())("nodes come and go", () => {
     expect(await statesOf("demo-nodes-2")).toEqual(["active"]);
   }, 600_000);
 
-  test("a table with more replicas than nodes would stay blocks the drain, until it wants fewer", async () => {
+  test("a table with more replicas than the remaining nodes blocks the drain until its replicas are lowered", async () => {
     await open(cluster(2), table("wide", { replicas: 2 }));
     await place.ready("pikatables", "wide");
     await scale(1);
@@ -199,7 +199,7 @@ describe.runIf(hasControlPlane())("nodes come and go", () => {
     await waitFor(async () => (await statesOf("demo-nodes-1"))[0] === "retired");
   }, 600_000);
 
-  test("a hand on a StatefulSet, and suspension, retire no node and delete no volume, with Delete too", async () => {
+  test("manual StatefulSet changes and a suspension retire no node and delete no volume, even with onScaleIn Delete", async () => {
     await open(cluster(3, { onScaleIn: "Delete" }), table("orders"));
     await place.ready("pikatables", "orders");
     const [before, kept] = [await members(), await volumes()];
@@ -224,7 +224,7 @@ describe.runIf(hasControlPlane())("nodes come and go", () => {
     expect(await volumes()).toEqual(kept);
   }, 600_000);
 
-  test("with Delete the volume of the node that went is deleted, and no other", async () => {
+  test("onScaleIn Delete deletes only the volume of the removed node", async () => {
     await open(cluster(2), table("orders", { replicas: 2 }));
     await place.ready("pikatables", "orders");
     await scale(4);
@@ -248,7 +248,7 @@ describe.runIf(hasControlPlane())("nodes come and go", () => {
     expect(again["data-demo-nodes-2"]).not.toBe(all["data-demo-nodes-2"]);
   }, 600_000);
 
-  test("a node whose volume is lost is new and a follower; what it alone held is told as lost", async () => {
+  test("a node that lost its volume rejoins as a new follower, and slots that only it held are reported as lost", async () => {
     await open(cluster(3), table("two", { replicas: 2 }));
     await place.ready("pikatables", "two");
     place.kubelet.handsOver = false;
@@ -270,7 +270,7 @@ describe.runIf(hasControlPlane())("nodes come and go", () => {
     expect(conditionOf(lost, "DataAtRisk")?.message).toMatch(/^table \S+: [1-8] of \d+ slots/);
   }, 600_000);
 
-  test("in zones the highest of the zone with the most goes, and a zone is exchanged for another", async () => {
+  test("a scale-in removes the highest ordinal of the largest zone, and one zone can replace another", async () => {
     await open(cluster(2, { zones: ["a", "b"] }), table("orders", { replicas: 2 }));
     await place.ready("pikatables", "orders");
     await scale(3);
@@ -289,7 +289,7 @@ describe.runIf(hasControlPlane())("nodes come and go", () => {
     expect(Object.fromEntries(held)).toEqual({ a: 8, c: 8 });
   }, 600_000);
 
-  test("a zone that is added at the same number of nodes takes one over, with its data", async () => {
+  test("adding a zone without adding nodes moves one node and its data into that zone", async () => {
     await open(cluster(2, { zones: ["a"] }), table("orders", { replicas: 2 }));
     await place.ready("pikatables", "orders");
     await place.edit("pikaclusters", "demo", { spec: { nodes: { zones: [{ name: "a" }, { name: "b" }] } } });
@@ -298,7 +298,7 @@ describe.runIf(hasControlPlane())("nodes come and go", () => {
     expect(held.map(({ zone, replicas }) => `${zone}: ${replicas}`).sort()).toEqual(["a: 8", "b: 8"]);
   }, 600_000);
 
-  test("operators that die at each write, one after another, end where one that lives does", async () => {
+  test("a scale-in reaches the same result if the operator crashes at every write", async () => {
     place = await ground.place();
     const first = await place.operator();
     await place.apply([cluster(1, { onScaleIn: "Delete" }), table("orders", { replicas: 1 })]);

@@ -99,7 +99,7 @@ describe.runIf(hasControlPlane())("the operator of a running cluster", () => {
   /** Without events, which are sent behind the rest. */
   const writes = () => operator.writes().filter((write) => !write.includes("/events"));
 
-  test("takes a live option over on all nodes without touching a pod, also where the operator dies at once", async () => {
+  test("applies a live option to all nodes without restarting a pod, even across an operator restart", async () => {
     const before = await workloads();
     await edit({ nodes: { config: { maxClients: 500, fsync: "always" } } });
     const applied = await place.ready("pikaclusters", "demo");
@@ -116,7 +116,7 @@ describe.runIf(hasControlPlane())("the operator of a running cluster", () => {
     expect(await workloads()).toEqual(before);
   }, 200_000);
 
-  test("gives a node that comes later the options, and refuses a wrong one with what is allowed", async () => {
+  test("passes the options to a node that is added later, and refuses an invalid value with the allowed range", async () => {
     await edit({ nodes: { replicas: 4, config: { idleSeconds: 60 } } });
     await place.ready("pikaclusters", "demo");
     expect(topologies().map(({ nodeConfig }) => nodeConfig)).toEqual(Array(4).fill({ idleSeconds: "60" }));
@@ -155,7 +155,7 @@ describe.runIf(hasControlPlane())("the operator of a running cluster", () => {
     expect(await workloads()).toEqual(before);
   }, 120_000);
 
-  test("tells what is stored, rounded, and writes nothing at rest and while clients write little", async () => {
+  test("reports rounded storage usage, and writes no status while usage changes little or not at all", async () => {
     let round = 0;
     let [keys, tableBytes, diskBytes] = [100_000, 50_000_000, 1];
     const load = (topology: Topology | undefined): Partial<NodeLoad> => {
@@ -207,7 +207,7 @@ describe.runIf(hasControlPlane())("the operator of a running cluster", () => {
     expect(await usages()).toMatchObject({ bytes: 1_200_000_000, size: "1.1GiB" });
   }, 120_000);
 
-  test("tells of managers that do not answer once that lasts, and writes nothing for some seconds of it", async () => {
+  test("reports unreachable managers only after the outage has lasted a few seconds", async () => {
     await looksAgain(2);
     const written = writes();
     areManagersAway = true;
@@ -228,7 +228,7 @@ describe.runIf(hasControlPlane())("the operator of a running cluster", () => {
     expect(edited.status?.observedGeneration).toBe(edited.metadata.generation);
   }, 200_000);
 
-  test("writes nothing from a manager that was just elected and did not hear the nodes", async () => {
+  test("writes no status based on a newly elected manager that has not heard from the nodes yet", async () => {
     await looksAgain(2);
     const bad = async () => {
       const events = await place.list<KubeEvent>("events.k8s.io/v1", "events");
@@ -243,7 +243,7 @@ describe.runIf(hasControlPlane())("the operator of a running cluster", () => {
     expect(await bad()).toBe(toldBad);
   }, 120_000);
 
-  test("looks once at the managers for all tables, and tells events that a person reads", async () => {
+  test("polls the managers once for all tables, and records readable events", async () => {
     const tables = Array.from({ length: 20 }, (_, i): Manifest => {
       const spec = { clusterRef: { name: "demo" }, slots: 1, replicas: 1 };
       return { apiVersion: "pika.io/v1alpha1", kind: "PikaTable", metadata: { name: `t${i}` }, spec };

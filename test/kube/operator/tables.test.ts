@@ -36,7 +36,7 @@ const cluster: Manifest = {
   spec: { nodes: { replicas: 2 } },
 };
 
-describe.runIf(hasControlPlane())("the operator's tables", () => {
+describe.runIf(hasControlPlane())("PikaTables", () => {
   let ground: OperatorGround;
   let place: Awaited<ReturnType<OperatorGround["place"]>>;
   let operator: RunningOperator;
@@ -61,7 +61,7 @@ describe.runIf(hasControlPlane())("the operator's tables", () => {
     place.until("pikatables", name, { type, status: "True", reason });
   const remove = (name: string): Promise<void> => place.api.delete(place.path(apiVersion, "pikatables", name));
 
-  test("wait for their cluster and for their Secret, and are woken by them", async () => {
+  test("wait for their cluster and their Secret, and are reconciled when those appear", async () => {
     await place.apply([table("early", { passwordSecretRef: { name: "p", key: "k" } })]);
     await until("early", "Reconciling", "ClusterNotFound");
     await place.apply([cluster]);
@@ -77,7 +77,7 @@ describe.runIf(hasControlPlane())("the operator's tables", () => {
     expect(ready.status).toMatchObject({ replicas: 2, slots: { summary: "4/4" } });
   }, 90_000);
 
-  test("of a new cluster begin at level 2, with its failover and their minInSyncReplicas", async () => {
+  test("can use failover settings and minInSyncReplicas right away in a new cluster", async () => {
     const spec = { nodes: { replicas: 2 }, failover: { mode: "Manual" } };
     await place.apply([table("plain"), table("careful", { minInSyncReplicas: 1 }), { ...cluster, spec }]);
     expect(conditionOf(await place.ready("pikatables", "careful"), "AvailabilityAtRisk")?.reason).toBe(
@@ -86,7 +86,7 @@ describe.runIf(hasControlPlane())("the operator's tables", () => {
     expect(conditionOf(await place.ready("pikaclusters", "demo"), "FailoverEnabled")?.reason).toBe("Manual");
   }, 90_000);
 
-  test("say that they are begun before a manager is told of them", async () => {
+  test("get Ready=Unknown before the table is sent to a manager", async () => {
     await operator.stop();
     const said: (string | undefined)[] = [];
     const wrapManager = (port: ManagerPort): ManagerPort =>
@@ -108,7 +108,7 @@ describe.runIf(hasControlPlane())("the operator's tables", () => {
     expect(said[0]).toBe("Unknown");
   }, 90_000);
 
-  test("of one name: the older one wins; with more replicas than nodes one waits for nodes", async () => {
+  test("yield to an older PikaTable with the same tableName, and wait if they need more nodes", async () => {
     await place.apply([cluster, table("first", { tableName: "t" })]);
     await place.ready("pikatables", "first");
     await place.apply([table("second", { tableName: "t" }), table("wide", { replicas: 3 })]);
@@ -121,7 +121,7 @@ describe.runIf(hasControlPlane())("the operator's tables", () => {
     expect(await tablesOf()).toEqual(["t", "wide"]);
   }, 90_000);
 
-  test("that lead together tell by an event when a real node's disk is nearly full", async ({ skip }) => {
+  test("with leaders Together get an event when a real node's disk is nearly full", async ({ skip }) => {
     const { bavail, bsize } = await statfs(tmpdir());
     skip(!canRun("a node without room", bavail * bsize < WATERMARK_BYTES ? "" : "set TMPDIR to a disk below 1 TiB"));
     place.kubelet.hold("demo-nodes-0");
@@ -149,7 +149,7 @@ describe.runIf(hasControlPlane())("the operator's tables", () => {
     );
   }, 120_000);
 
-  test("follow their spec: fewer and more replicas, another routing", async () => {
+  test("apply changes of replicas and clientRouting", async () => {
     await place.apply([cluster, table("t", { replicas: 1 })]);
     const told = async (replicas: number, routing: string) => {
       const { status } = await place.ready("pikatables", "t");
@@ -177,7 +177,7 @@ describe.runIf(hasControlPlane())("the operator's tables", () => {
     expect((await tables()).map(({ id }) => id)).toEqual([before?.id]);
   }, 90_000);
 
-  test("with ranges get a slot for each, and are adopted only with the same ranges", async () => {
+  test("with distribution Range get one slot per range, and adopt only a table with the same ranges", async () => {
     const ranges = (...splitKeys: string[]) => table("r", { distribution: "Range", splitKeys });
     await place.apply([cluster, ranges("g", "n")]);
     const { status } = await place.ready("pikatables", "r");
@@ -197,7 +197,7 @@ describe.runIf(hasControlPlane())("the operator's tables", () => {
     expect(await tables()).toMatchObject([{ id: before?.id, owner: metadata.uid }]);
   }, 90_000);
 
-  test("leave their data in the cluster and find them again, or take them along, and wait for no cluster that is gone", async () => {
+  test("retain or delete their data by deletionPolicy, adopt retained data, and do not wait for a deleted cluster", async () => {
     const goes = { deletionPolicy: "Delete" };
     await place.apply([cluster, table("kept"), table("gone", goes), table("last", goes)]);
     for (const name of ["kept", "gone", "last"]) await place.ready("pikatables", name);
@@ -229,7 +229,7 @@ describe.runIf(hasControlPlane())("the operator's tables", () => {
     await waitFor(async () => (await place.list(apiVersion, "pikatables")).length === 1);
   }, 120_000);
 
-  test("hold what they delete also while no manager answers", async () => {
+  test("with deletionPolicy Delete keep their finalizer while no manager answers", async () => {
     await place.apply([cluster, table("gone", { deletionPolicy: "Delete" })]);
     await place.ready("pikatables", "gone");
     await place.edit("pikaclusters", "demo", { spec: { suspend: true } });

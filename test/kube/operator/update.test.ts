@@ -33,7 +33,7 @@ function shop(nodes: object, table: object): Manifest[] {
   ];
 }
 
-describe.runIf(hasControlPlane())("the operator renews", () => {
+describe.runIf(hasControlPlane())("rolling restarts", () => {
   let ground: OperatorGround;
   let place: Awaited<ReturnType<OperatorGround["place"]>>;
   let operator: RunningOperator;
@@ -87,7 +87,7 @@ describe.runIf(hasControlPlane())("the operator renews", () => {
     }
   };
 
-  test("nothing when a newer one takes over, whatever its images; all of a cluster that is set to a version it knows", async () => {
+  test("an operator upgrade restarts no pod, and setting spec.version to a supported version upgrades the cluster", async () => {
     await begin({ replicas: 2 }, {});
     const before = await uidsOf();
     const { status } = await place.custom("pikaclusters", "shop");
@@ -127,7 +127,7 @@ describe.runIf(hasControlPlane())("the operator renews", () => {
     for (const [name, uid] of Object.entries(after)) expect(uid, name).not.toBe(before[name]);
   }, 200_000);
 
-  test("no pod while that is paused, and none whose slots no other replica keeps up unless that is allowed", async () => {
+  test("no pod restarts while updates are paused, or if slots would go down and allowInterruption is false", async () => {
     await begin({ replicas: 1 }, { replicas: 1 });
     const before = await uidsOf();
     await edit({ update: { paused: true, allowInterruption: false }, nodes: { config: { cacheBytes: "65Mi" } } });
@@ -161,7 +161,7 @@ describe.runIf(hasControlPlane())("the operator renews", () => {
     expect(hashOf(await node())).not.toBe(hashOf(old));
   }, 200_000);
 
-  test("all pods of a StatefulSet, once, where somebody asks for it by kubectl rollout restart", async () => {
+  test("kubectl rollout restart restarts each pod of the StatefulSet once", async () => {
     await begin({ replicas: 2 }, {});
     const before = await uidsOf();
     // What kubectl does.
@@ -182,7 +182,7 @@ describe.runIf(hasControlPlane())("the operator renews", () => {
     expect(after).toMatchObject({ "shop-etcd-0": before["shop-etcd-0"], "shop-manager-0": before["shop-manager-0"] });
   }, 200_000);
 
-  test("a zone at once with maxUnavailable, after one pod alone, while no drain gets another pod", async () => {
+  test("with maxUnavailable, one pod restarts first and then a zone at a time, while drains can evict no other pod", async () => {
     place.kubelet.isPatient = true;
     await begin({ replicas: 6, zones: [{ name: "a" }, { name: "b" }, { name: "c" }] }, { slots: 16, replicas: 3 });
     const names = (await podsOf("node")).map(({ metadata }) => metadata.name).toSorted();
@@ -217,7 +217,7 @@ describe.runIf(hasControlPlane())("the operator renews", () => {
     );
   }, 200_000);
 
-  test("one pod at a time over the StatefulSets of all zones", async () => {
+  test("pods restart one at a time across the StatefulSets of all zones", async () => {
     await begin({ replicas: 3, zones: [{ name: "a" }, { name: "b" }] }, { replicas: 2 });
     const names = (await podsOf("node")).map(({ metadata }) => metadata.name);
     const before = await uidsOf();

@@ -79,7 +79,7 @@ describe.runIf(hasControlPlane())("users and certificates", () => {
   afterEach(() => ground.end(), 60_000);
   afterAll(() => ground?.close());
 
-  test("users reach the nodes and get Secrets, and a refused field delays no revocation", async () => {
+  test("declared users reach the nodes and get Secrets, and a refused field does not delay a user's removal", async () => {
     const place = await ground.place();
     const { credentials } = await OperatorAccount.create(place);
     const operator = await place.operator({ release: RELEASE, credentials });
@@ -156,7 +156,7 @@ describe.runIf(hasControlPlane())("users and certificates", () => {
     expect((await readSecret(place, "demo-admin"))?.["password-previous"]).toBe(password);
   }, 240_000);
 
-  test("a quota that would evict most of a table waits for its annotation, and the eviction is an event", async () => {
+  test("a quota that would evict most of a table waits for a confirming annotation, and the eviction emits an event", async () => {
     const place = await ground.place();
     await place.operator({ release: RELEASE });
     place.kubelet.load = (topology) => {
@@ -188,7 +188,7 @@ describe.runIf(hasControlPlane())("users and certificates", () => {
     );
   }, 240_000);
 
-  test("mistakes in the cluster's spec delay neither a revocation nor the cluster's other changes", async () => {
+  test("invalid fields in the cluster's spec delay neither a user's removal nor the cluster's other changes", async () => {
     const place = await ground.place();
     await place.operator({ release: RELEASE });
     const table = () => [...(place.kubelet.topologies().get("demo-nodes-0")?.tables.values() ?? [])][0];
@@ -218,7 +218,7 @@ describe.runIf(hasControlPlane())("users and certificates", () => {
     await place.ready("pikaclusters", "demo");
   }, 240_000);
 
-  test("with named Secrets, one that may not be read holds back its own user alone", async () => {
+  test("with rbac.secrets=named, a forbidden Secret blocks only the user that needs it", async () => {
     const place = await ground.place();
     const own = ["admin", "secret", "ca", "tls-etcd", "tls-manager", "tls-node", "tls-operator"].map(
       (name) => `demo-${name}`,
@@ -272,7 +272,7 @@ describe.runIf(hasControlPlane())("users and certificates", () => {
     expect(tables.find(({ name }) => name === "default")?.redisVersion).toBe("7.4");
   }, 240_000);
 
-  test("where clients need certificates, a restore starts only with one", async () => {
+  test("a restore needs a client certificate if the cluster requires client certificates", async () => {
     const place = await ground.place();
     await place.operator({ release: RELEASE });
     const { ca, cert, key } = await (await TestAuthority.create("ca")).identity("demo", { untilDays: 90 });
@@ -299,7 +299,7 @@ describe.runIf(hasControlPlane())("users and certificates", () => {
 
   // In a cluster of your own, this would replace the real definition.
   test.runIf(!process.env.KUBECONFIG)(
-    "a Certificate is created, awaited, kept and deleted",
+    "a cert-manager Certificate is created, awaited, reconciled and deleted",
     async () => {
       const place = await ground.place();
       const account = await OperatorAccount.create(place);

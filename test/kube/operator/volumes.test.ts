@@ -34,7 +34,7 @@ describe.runIf(hasControlPlane())("the operator's volumes", () => {
     await ground?.close();
   });
 
-  test("of a class that does not grow are named, other changes are made, and they grow when it does", async () => {
+  test("are reported if their class forbids expansion, block no other change, and grow once it is allowed", async () => {
     const place = await ground.place({ hasVolumes: true });
     await place.operator();
     const storage = { size: "1Gi", storageClassName };
@@ -75,7 +75,7 @@ describe.runIf(hasControlPlane())("the operator's volumes", () => {
     await place.ready("pikaclusters", "demo");
   }, 180_000);
 
-  test("grow by themselves once their class allows it, one step for each reported size, up to maxSize", async () => {
+  test("grow automatically up to maxSize once their class allows it, one step per reported disk size", async () => {
     await ground.api.patch(`${CLASSES}/${storageClassName}`, { allowVolumeExpansion: false });
     const place = await ground.place({ hasVolumes: true });
     const report = (sizeMi: number) => {
@@ -124,7 +124,7 @@ describe.runIf(hasControlPlane())("the operator's volumes", () => {
     expect(await size()).toBe("400Mi");
   }, 180_000);
 
-  test("that are refused add a node, but not once their class allows expansion", async () => {
+  test("cause a scale-out while their class forbids expansion, but not once it is allowed", async () => {
     const allow = (allowVolumeExpansion: boolean) =>
       ground.api.patch(`${CLASSES}/${storageClassName}`, { allowVolumeExpansion });
     await allow(false);

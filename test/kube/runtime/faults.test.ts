@@ -55,7 +55,7 @@ const WAYS = [
   ...(canStreamLists ? [{ way: "as a stream", canStream: true }] : []),
 ];
 
-describe.runIf(hasControlPlane())("behind a proxy that does its worst", () => {
+describe.runIf(hasControlPlane())("the runtime behind a fault-injecting proxy", () => {
   let cluster: SharedCluster;
   let api: ApiClient;
   let namespace: string;
@@ -78,12 +78,12 @@ describe.runIf(hasControlPlane())("behind a proxy that does its worst", () => {
     cluster?.release();
   });
 
-  describe.each(WAYS)("events, after a list $way,", ({ canStream }) => {
+  describe.each(WAYS)("watch events after a list $way", ({ canStream }) => {
     beforeEach(() => {
       subject.proxy.canStreamLists = canStream;
     });
 
-    test("that come twice change nothing the second time", async () => {
+    test("a duplicate event changes nothing", async () => {
       subject.proxy.relay = (line, send) => {
         send(line);
         send(line);
@@ -96,7 +96,7 @@ describe.runIf(hasControlPlane())("behind a proxy that does its worst", () => {
       expect(told).toBeLessThanOrEqual(20);
     });
 
-    test("that come late and out of order end in the last state", async () => {
+    test("the cache converges although events arrive late and out of order", async () => {
       const random = seededRandom();
       subject.proxy.relay = (line, send) => void system.after(random() * 100, () => send(line));
       await subject.start();
@@ -105,7 +105,7 @@ describe.runIf(hasControlPlane())("behind a proxy that does its worst", () => {
       expect(subject.listCount).toBe(1);
     });
 
-    test("of links that break all the time are missed by nobody, without a list", async () => {
+    test("watches that keep breaking miss no event and need no relist", async () => {
       let count = 0;
       let isBreaking = false;
       subject.proxy.relay = (line, send) => {
@@ -128,7 +128,7 @@ describe.runIf(hasControlPlane())("behind a proxy that does its worst", () => {
       expect(subject.proxy.count("watch")).toBeGreaterThan(3);
     });
 
-    test("that are dropped without a trace are made up for by the next whole list", async () => {
+    test("the next full list makes up for silently dropped events", async () => {
       let count = 0;
       subject.proxy.relay = (line, send) => void (++count % 2 === 0 && send(line));
       await subject.start({ haste: 2000 });
@@ -145,12 +145,12 @@ describe.runIf(hasControlPlane())("behind a proxy that does its worst", () => {
     });
   });
 
-  describe.each(WAYS)("links, after a list $way,", ({ canStream }) => {
+  describe.each(WAYS)("connections after a list $way", ({ canStream }) => {
     beforeEach(() => {
       subject.proxy.canStreamLists = canStream;
     });
 
-    test("that are half open are noticed by their silence", async () => {
+    test("a half-open watch is detected by its silence", async () => {
       await subject.start();
       await subject.watching();
       subject.proxy.freezeWatches();
@@ -159,7 +159,7 @@ describe.runIf(hasControlPlane())("behind a proxy that does its worst", () => {
       expect(subject.listCount).toBe(1);
     });
 
-    test("that take the answer away: what was applied is applied once, and known", async () => {
+    test("an apply whose response is lost takes effect once, and the writer learns the result", async () => {
       await subject.start();
       await subject.watching();
       const owner = await subject.create("owner");
@@ -191,8 +191,8 @@ describe.runIf(hasControlPlane())("behind a proxy that does its worst", () => {
     });
   });
 
-  describe("answers", () => {
-    test("of too many requests and of inner errors are waited out", async () => {
+  describe("responses", () => {
+    test("429 and 500 responses are retried with backoff", async () => {
       let left = 12;
       subject.proxy.fault = ({ kind }) => {
         if (kind === "other" || left-- <= 0) return undefined;
@@ -205,7 +205,7 @@ describe.runIf(hasControlPlane())("behind a proxy that does its worst", () => {
       expect(subject.proxy.seen.length).toBeLessThan(40);
     });
 
-    test("that the version is gone, by status and in the stream, cost one list each, spaced", async () => {
+    test("each 410 Gone, as an HTTP status or a watch event, causes one relist with backoff", async () => {
       let isGone = true;
       const random = seededRandom();
       subject.proxy.fault = ({ kind }) =>
@@ -221,7 +221,7 @@ describe.runIf(hasControlPlane())("behind a proxy that does its worst", () => {
       expect(subject.listCount).toBeLessThan(25);
     });
 
-    test("with an old list bring nothing back that is gone", async () => {
+    test("a stale list does not bring deleted objects back", async () => {
       const gone = await subject.create("gone");
       await subject.start();
       await subject.watching();
@@ -247,7 +247,7 @@ describe.runIf(hasControlPlane())("behind a proxy that does its worst", () => {
     });
   });
 
-  test("conflicts on children, statuses and the Lease cost another try each, and nothing is lost", async () => {
+  test("write conflicts on children, statuses and the Lease are retried, and no update is lost", async () => {
     const { proxy } = subject;
     await proxy.start();
     const ground = new RuntimeGround(upstream);
@@ -323,7 +323,7 @@ describe.runIf(hasControlPlane())("behind a proxy that does its worst", () => {
   }, 90_000);
 
   test.runIf(canStreamLists)(
-    "a streamed list that breaks in the middle takes nothing away, and the next one is whole",
+    "a streamed list that breaks halfway removes nothing from the cache, and the next list completes",
     async () => {
       subject.proxy.canStreamLists = true;
       const made: KubeObject[] = [];
@@ -351,7 +351,7 @@ describe.runIf(hasControlPlane())("behind a proxy that does its worst", () => {
     },
   );
 
-  test("a token that is rotated is read again, with few refusals", async () => {
+  test("a rotated token is reloaded after at most two 401 responses", async () => {
     const tokens = ["old", "new"];
     let wanted = "old";
     let refusals = 0;
@@ -371,7 +371,7 @@ describe.runIf(hasControlPlane())("behind a proxy that does its worst", () => {
   });
 
   test.each([false, true])(
-    "a list of 100 MB is held once, and not at once on its way; streamed: %s",
+    "a 100 MB list is kept in memory once and is never buffered whole (streamed: %s)",
     async (isStreamed) => {
       const total = 2000;
       const object = (i: number) => ({
@@ -427,7 +427,7 @@ describe.runIf(hasOwnControlPlane("an API server that compacts every second"))(
       await plane.stop();
     });
 
-    test("under a watch that was cut off: all is listed once more, nothing is missed", async () => {
+    test("a watch that was disconnected during a compaction relists once and misses nothing", async () => {
       api = connectApi(plane.kubeconfig);
       const upstream = new KubeconfigCredentials({ file: plane.kubeconfig, context: "" });
       subject = new FaultSubject(await new RuntimeGround(upstream).namespace(api.client), api.client, upstream);

@@ -47,7 +47,7 @@ describe.runIf(hasControlPlane())("the operator's runtime on a real API server",
 
   const selection = () => ({ resource: CONFIG_MAPS, namespace, labelSelector: "pika.io/test=yes" });
 
-  test("a cache has what is there, what comes, changes and goes, and only what is selected", async () => {
+  test("a cache tracks existing, added, changed and deleted objects that match its selector", async () => {
     await api.client.create(CONFIG_MAPS, configMap(namespace, "before", { a: "1" }));
     await api.client.create(CONFIG_MAPS, { metadata: { namespace, name: "unlabelled" } });
     const { runtime, metrics } = ground.runtime(namespace);
@@ -107,7 +107,7 @@ describe.runIf(hasControlPlane())("the operator's runtime on a real API server",
     };
 
     test.each(Object.entries(intents()))(
-      "%s at rest costs nothing, whatever the server adds",
+      "an unchanged %s is not applied again, whatever fields the server adds",
       async (_, [resource, spec]) => {
         await lead();
         const intent = { metadata: { namespace, name: "rest", labels: { app: "x" } }, ...spec };
@@ -124,7 +124,7 @@ describe.runIf(hasControlPlane())("the operator's runtime on a real API server",
       },
     );
 
-    test("a hand edit heals, a field that is meant no more goes, what others set stays", async () => {
+    test("an apply reverts manual edits, removes obsolete fields, and keeps fields that others set", async () => {
       await lead();
       const scope = { namespace, name: "edited" };
       await apply(CONFIG_MAPS, { metadata: scope, data: { a: "1", b: "2" } });
@@ -138,7 +138,7 @@ describe.runIf(hasControlPlane())("the operator's runtime on a real API server",
       expect(await api.client.get<Data>(CONFIG_MAPS, scope)).toMatchObject({ data: { a: "1", other: "x" } });
     });
 
-    test("an object that isn't ours is left alone, also one that the cache does not select", async () => {
+    test("a foreign object is left alone, even if the cache does not select it", async () => {
       await lead();
       const scope = { namespace, name: "foreign" };
       const made = await api.client.create<Data>(CONFIG_MAPS, { metadata: scope, data: { a: "theirs" } } as Data);
@@ -149,7 +149,7 @@ describe.runIf(hasControlPlane())("the operator's runtime on a real API server",
       expect(after?.metadata.resourceVersion).toBe(made.metadata.resourceVersion);
     });
 
-    test("one that was made anew meanwhile is neither changed nor deleted", async () => {
+    test("an object that someone recreated in the meantime is neither changed nor deleted", async () => {
       await lead();
       const scope = { namespace, name: "replaced" };
       const result = await apply(CONFIG_MAPS, { metadata: scope, data: { a: "1" } });
@@ -195,7 +195,7 @@ describe.runIf(hasControlPlane())("the operator's runtime on a real API server",
     expect(await read()).toEqual(written);
   });
 
-  test("an event is there to be read, and repeated ones are one", async () => {
+  test("a recorded event can be read back, and repeats are merged into one Event", async () => {
     const { runtime } = ground.runtime(namespace);
     const object = await api.client.create<KubeObject>(CONFIG_MAPS, configMap(namespace, "told"));
     const news = {
@@ -215,7 +215,7 @@ describe.runIf(hasControlPlane())("the operator's runtime on a real API server",
     await runtime.start();
   });
 
-  test("one of two operators works; at its stop the other one does, on everything; at rest nobody writes", async () => {
+  test("only one of two operators reconciles, the other takes over all keys when it stops, and neither writes when idle", async () => {
     const worked: string[] = [];
     const start = async (who: string) => {
       const { runtime, metrics } = ground.runtime(namespace, { leaseName: "two" });

@@ -71,7 +71,7 @@ describe.runIf(hasControlPlane())("through a proxy", () => {
     await new Promise((resolve) => proxy.close(resolve));
   });
 
-  test("a cache is filled and hears what comes, over connections that are kept", async () => {
+  test("a cache syncs and receives updates over reused connections", async () => {
     await api.client.create(CONFIG_MAPS, configMap(namespace, "before"));
     const ground = new RuntimeGround(await credentials());
     const { runtime } = ground.runtime(namespace);
@@ -93,7 +93,7 @@ describe.runIf(hasControlPlane())("through a proxy", () => {
   });
 
   test.each<Answer>(["refuse", "mute"])(
-    "that does not let us through (%s) the server is unreachable, in time",
+    "a request fails with ApiUnreachable within its timeout if the proxy blocks it (%s)",
     async (how) => {
       answer = how;
       const { client, transport } = await open();

@@ -6,7 +6,7 @@ const fieldOf = (field: z.ZodType) =>
   (toStructuralSchema(z.strictObject({ field })).properties as Record<string, unknown>).field;
 
 describe("toStructuralSchema", () => {
-  test("keeps scalar defaults and limits, in objects without their own default", () => {
+  test("keeps the defaults and limits of scalars, but drops the default of their parent object", () => {
     const part = z.strictObject({ size: z.string().max(20).default("10Gi") }).prefault({});
     expect(fieldOf(part)).toEqual({
       type: "object",
@@ -14,12 +14,12 @@ describe("toStructuralSchema", () => {
     });
   });
 
-  test("what must be given is required, what has a default is not", () => {
+  test("marks a field as required unless it is optional or has a default", () => {
     const schema = z.strictObject({ must: z.boolean(), may: z.boolean().optional(), preset: z.int().default(1) });
     expect(toStructuralSchema(schema)).toMatchObject({ required: ["must"] });
   });
 
-  test("a map of anything keeps what it does not know, also beside named fields", () => {
+  test("preserves unknown fields in untyped maps and in loose objects", () => {
     expect(fieldOf(z.record(z.string(), z.unknown()))).toEqual({
       type: "object",
       "x-kubernetes-preserve-unknown-fields": true,
@@ -32,7 +32,7 @@ describe("toStructuralSchema", () => {
     });
   });
 
-  test("choices become int-or-string, one enum, or the longer text", () => {
+  test("converts a union to int-or-string, an enum, or a string with the larger maxLength", () => {
     expect(fieldOf(z.union([z.int(), z.string().max(9)]))).toEqual({ "x-kubernetes-int-or-string": true });
     expect(fieldOf(z.union([z.literal(1), z.literal(3)]).default(3))).toEqual({
       type: "integer",
@@ -66,7 +66,7 @@ describe("toStructuralSchema", () => {
     expect(() => fieldOf(field)).toThrow(`${what} has a maximum: $.field`);
   });
 
-  test("refuses what has no structural form", () => {
+  test("refuses a type that has no structural schema", () => {
     expect(() => fieldOf(z.unknown())).toThrow("$.field");
     expect(() => fieldOf(z.union([z.boolean(), z.string().max(3)]))).toThrow("$.field");
   });

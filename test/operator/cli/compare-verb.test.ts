@@ -56,7 +56,7 @@ test("compare passes its flags on, and exits with 3 unless the sides are equal",
   expect((await run("compare redis://a redis://b --settle -1")).errors).toContain("expected seconds");
 });
 
-test("in the plugin, either side may be a table", async () => {
+test("in the kubectl plugin, either side of compare may be a table name", async () => {
   expect((await run("compare orders redis://b", TABLES)).options).toMatchObject({
     source: { side: "source", label: "table orders" },
     target: { url: "redis://b" },

@@ -46,7 +46,7 @@ test("export passes its flags on, and exits with 3 if something was left out", a
   });
 });
 
-test("import takes a source that is no URL for a file", async () => {
+test("import treats a source that is not a URL as a file", async () => {
   expect(
     await run("import", "dump.rdb", "redis://127.0.0.1", "--replace", "--salvage", "--source-database", "2"),
   ).toMatchObject({
@@ -61,7 +61,7 @@ test("import takes a source that is no URL for a file", async () => {
   });
 });
 
-test("flags that do not fit the source are refused", async () => {
+test("import refuses flags that do not apply to its kind of source", async () => {
   const url = "redis://127.0.0.1:1";
   expect((await run("import", url, url, "--salvage")).errors).toContain("need an RDB file as the source");
   expect((await run("import", "dump.rdb", url, "--source-ca-file", "ca")).errors).toContain("need a URL as the source");

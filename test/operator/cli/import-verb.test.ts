@@ -38,7 +38,7 @@ async function run(args: readonly string[], environment: Readonly<Record<string,
   return seen;
 }
 
-test("the exit code tells whether keys were left out", async () => {
+test("import exits with 3 if keys were skipped, and with 0 otherwise", async () => {
   const [source, target] = await Promise.all([startRedis(), startRedis("--requirepass", "secret")]);
   await source.send([
     ["SET", "k", "new"],
@@ -58,7 +58,7 @@ test("the exit code tells whether keys were left out", async () => {
   expect(await target.ask("GET", "k")).toBe("new");
 });
 
-test("wrong usage does not repeat a password", async () => {
+test("a usage error of import does not print the password", async () => {
   const { errors } = await run(["a", "b", "--to=redis://user:secret@host"]);
   expect(errors).toContain("unknown option '--to=redis://…@host'");
 });
@@ -110,7 +110,7 @@ test("a client certificate is presented to a server that requires one", async ()
   expect(await target.ask("GET", "k")).toBe("v");
 });
 
-test("finish is a verb without a target, and a file with one", async () => {
+test("`import finish` is a subcommand, but `finish` is a file name if a target follows", async () => {
   const target = "redis://127.0.0.1:1";
   expect((await run(["finish"])).failure).toMatch(/^no import is running with /);
   expect((await run(["finish", target])).failure).toBe("the source is no file");
@@ -120,7 +120,7 @@ test("finish is a verb without a target, and a file with one", async () => {
   expect((await run(["--delete-extra", target, target])).errors).toContain("--delete-extra needs --follow");
 });
 
-test("--max-keys-per-second makes the pages small, and needs a server and a number above 0", async () => {
+test("import --max-keys-per-second lowers the SCAN count, and needs a source URL and a positive number", async () => {
   const [source, target] = await Promise.all([startRedis(), startRedis()]);
   await source.ask("SET", "k", "v");
   const scans: string[] = [];

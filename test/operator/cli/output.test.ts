@@ -17,7 +17,7 @@ describe("Output", () => {
     expect(text()).toBe("starting a \r\x1b[Knote\nstarting a \r\x1b[K");
   });
 
-  test("elsewhere a status is a line, once for each change", () => {
+  test("without a terminal, each change of the status is printed as one line", () => {
     const { output, text } = setUp(false);
     output.status("a");
     output.status("a");

@@ -36,7 +36,7 @@ async function given(
 }
 
 describe("options of a process", () => {
-  test("a list joins what is repeated and what commas separate", async () => {
+  test("a list option combines repeated flags and comma-separated values", async () => {
     const args = ["--watch-namespace", "a", "--watch-namespace", "b, c", "--name", "x"];
     expect(await given(args)).toEqual({ watchNamespace: ["a", "b", "c"], name: "x" });
   });
@@ -47,12 +47,12 @@ describe("options of a process", () => {
     expect((await given(["--watch-namespace", "a"], environment)).watchNamespace).toEqual(["a"]);
   });
 
-  test("of another option given twice the last counts", async () => {
+  test("the last value wins if a scalar option is given twice", async () => {
     expect((await given(["--name", "x", "--name", "y"])).name).toBe("y");
   });
 });
 
-test("up refuses what is no endpoint of etcd, as wrong usage, and names its own help", async () => {
+test("`pika up` refuses an invalid etcd endpoint as a usage error, and points to its help", async () => {
   const program = createProgram({ version: "0", environment: {}, processes: [] } as unknown as Parameters<
     typeof createProgram
   >[0]);
@@ -87,7 +87,7 @@ describe("status of a cluster that is not local", () => {
     return { ...(access && { access }), failure };
   }
 
-  test("asks plain managers with the secret, and managers with TLS with certificates or an authority alone", async () => {
+  test("connects with the secret over HTTP, and adds certificates or just a CA over HTTPS", async () => {
     expect((await run(["--manager", "http://a:9230", ...SECRET])).access).toEqual({
       urls: ["http://a:9230"],
       secretFile: "/s",
@@ -99,7 +99,7 @@ describe("status of a cluster that is not local", () => {
     expect(alone.access).toEqual({ urls, secretFile: "/s", caFile: "/ca" });
   });
 
-  test("refuses https without an authority, http with one, and certificates for a local cluster", async () => {
+  test("refuses HTTPS without a CA, HTTP with a CA, and TLS flags for a local cluster", async () => {
     expect((await run([...URLS, ...SECRET])).failure).toBe(
       "--manager https://a:9230 needs --inner-tls-dir or --ca-file because it is https://",
     );
@@ -144,7 +144,7 @@ describe("the exit code of status", () => {
     [1, { slots: unserved }],
     [3, { slots: served, isSettling: true }],
     [3, undefined],
-  ])("is %i with --check for %j, and is left alone without it", async (code, status) => {
+  ])("is %i with --check for %j, and is not set without --check", async (code, status) => {
     expect(await exitCodeOf(status, "--check")).toBe(code);
     expect(await exitCodeOf(status, "--check", "-o", "json")).toBe(code);
     expect(await exitCodeOf(status)).toBeUndefined();

@@ -29,7 +29,7 @@ function makeCaches(): Caches {
   return new Caches(runtime as unknown as OperatorRuntime, []);
 }
 
-test("what a cache has at first is nobody's edit, what changes then is", () => {
+test("objects in a cache's initial list do not count as edits, but later changes do", () => {
   const caches = makeCaches();
   const woken: string[] = [];
   const wake = (key: string, isEdit: boolean) => void woken.push(`${key}${isEdit ? " edited" : ""}`);
@@ -46,7 +46,7 @@ test("what a cache has at first is nobody's edit, what changes then is", () => {
   expect(woken).toEqual(["ns/b edited", "ns/c edited", "ns/t edited", "ns/a edited"]);
 });
 
-test("clusters that are deleted are told, whether or not this operator leads", () => {
+test("listeners are notified of deleted clusters, whether or not this operator leads", () => {
   const caches = makeCaches();
   const gone: (string | undefined)[] = [];
   caches.onClusterGone(({ metadata }) => gone.push(metadata.name));

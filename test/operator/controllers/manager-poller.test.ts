@@ -52,7 +52,7 @@ function setUp() {
 const caller = (object: string) => ({ cluster: "team/demo", object });
 const READS = ["status", "cluster", "nodes", "tables"];
 
-test("many that ask within a second share one look, and one under way however long it takes", async () => {
+test("callers within one second share a poll, and a poll in flight is shared however long it takes", async () => {
   const { clock, calls, port, poller, hold, letGo } = setUp();
   hold();
   const all = Promise.all(Array.from({ length: 50 }, (_, i) => poller.poll(port, caller(`table ${i}`))));
@@ -71,7 +71,7 @@ test("many that ask within a second share one look, and one under way however lo
   expect(calls).toHaveLength(12);
 });
 
-test("a failure is shared like an answer, and the next look asks again", async () => {
+test("a failed poll is shared by its callers, and the next poll tries again", async () => {
   const { clock, port, poller } = setUp();
   let tries = 0;
   const broken = new Proxy(port, {
@@ -85,7 +85,7 @@ test("a failure is shared like an answer, and the next look asks again", async (
   await expect(poller.poll(broken, caller("a"))).rejects.toThrow("try 2");
 });
 
-test("managers are briefly away for fifteen seconds since the first look that failed, where the next may not", async () => {
+test("a retryable manager outage counts as brief for 15 seconds after the first failed poll", async () => {
   const { clock, port, poller } = setUp();
   const unavailable = new OperatingError("ManagerUnavailable", "no manager answered");
   const away = { ...port, status: async () => Promise.reject(unavailable) } as unknown as ManagerPort;
@@ -111,7 +111,7 @@ test.each<[string, Partial<Record<keyof ManagerPort, () => Promise<unknown>>>]>(
   ["its status says so", { status: async () => ({ isSettling: true, notes: ["just elected"] }) }],
   ["another one leads since its status", { tables: async () => [{}, { isSettling: true }] }],
   ["another one leads since its status, and there are no tables", { nodes: async () => [{ isSettling: true }] }],
-])("a manager that was just elected and knows little is briefly away: %s", async (_, over) => {
+])("a newly elected manager that is still settling counts as a brief outage: %s", async (_, over) => {
   const { clock, port, poller } = setUp();
   const young = new Proxy(port, {
     get: (target, name) => over[name as keyof ManagerPort] ?? Reflect.get(target, name),
@@ -123,7 +123,7 @@ test.each<[string, Partial<Record<keyof ManagerPort, () => Promise<unknown>>>]>(
   expect(await poller.poll(port, caller("a"))).toMatchObject({ nodes: [], tables: [] });
 });
 
-test("who told a manager something gets a look that began later, at once or at the others' time", async () => {
+test("a caller that wrote to a manager gets a poll that began after its write", async () => {
   const { clock, calls, port, poller } = setUp();
   const [mine, other] = [caller("mine"), caller("other")];
   const before = await poller.poll(port, mine);
@@ -139,7 +139,7 @@ test("who told a manager something gets a look that began later, at once or at t
   expect(calls.filter((name) => name === "status")).toHaveLength(2);
 });
 
-test("of a draining node what it holds is asked for, too", async () => {
+test("a poll also fetches the tables on each draining node that holds replicas", async () => {
   const { clock, port, poller } = setUp();
   const nodes = [1, 2, 3, 4, 5, 6].map((n) => ({
     id: `n${n}`,
@@ -161,7 +161,7 @@ test("of a draining node what it holds is asked for, too", async () => {
   await clock.advanceAsync(1);
 });
 
-test("what has happened since a look outdates it for whom it is about, one under way, too", async () => {
+test("an invalidation forces a new poll for that caller, even if a poll is in flight", async () => {
   const { clock, calls, port, poller, hold, letGo } = setUp();
   hold();
   const first = poller.poll(port, caller("mine"));
@@ -176,7 +176,7 @@ test("what has happened since a look outdates it for whom it is about, one under
   expect(calls.filter((name) => name === "status")).toHaveLength(2);
 });
 
-test("a word whose outcome is unknown counts as said; questions do not", async () => {
+test("a write with an unknown outcome invalidates the last poll, but a read does not", async () => {
   const { clock, port, poller } = setUp();
   await poller.poll(port, caller("mine"));
   await clock.advanceAsync(1);
@@ -207,7 +207,7 @@ async function rest(
 }
 const countIn = (calls: readonly string[]): number => calls.filter((name) => name === "status").length;
 
-test("a cluster and its tables at rest share one look in five seconds, whenever each began", async () => {
+test("an idle cluster and its tables share one poll every five seconds, whenever each started", async () => {
   const world = setUp();
   const askers = [0, 2100, 3300].map((afterMs, i) => ({ caller: caller(`object ${i}`), afterMs }));
   await rest(world, askers, 10_000);
@@ -217,7 +217,7 @@ test("a cluster and its tables at rest share one look in five seconds, whenever 
   expect(countIn(world.calls) - before).toBeLessThanOrEqual(12 + askers.length);
 });
 
-test("of many clusters each is looked at less often: all together forty times a second", async () => {
+test("with many clusters, polling slows down to 40 polls per second in total", async () => {
   const world = setUp();
   const clusters = Array.from({ length: 400 }, (_, i) => ({ cluster: `team/c-${i}`, object: "a" }));
   await rest(
@@ -236,7 +236,7 @@ test("of many clusters each is looked at less often: all together forty times a 
   expect(world.poller.idleDelayMs("team/c-7")).toBeLessThanOrEqual(6000);
 });
 
-test("another port is asked at once", async () => {
+test("a different manager client is polled at once instead of sharing the last poll", async () => {
   const { calls, port, poller } = setUp();
   await poller.poll(port, caller("a"));
   const before = calls.length;

@@ -91,7 +91,7 @@ describe("over random clusters", () => {
       }
     }));
 
-  test("no finding is there twice, each fits the schema, and remarks come last", () =>
+  test("findings are unique and match the schema, and those of severity info come last", () =>
     check((replies, ofCluster) => {
       for (const findings of [ofCluster, ...replies.tables.map((table) => readTableFindings(replies, table))]) {
         expect(new Set(findings.map(describeFinding)).size).toBe(findings.length);
@@ -101,7 +101,7 @@ describe("over random clusters", () => {
       }
     }));
 
-  test("a node that does not serve has one finding for that, and is not blamed for what follows", () =>
+  test("a node that does not serve gets one finding for that, and none for the consequences", () =>
     check(({ nodes }, findings) => {
       const REASON_OF = { down: "NodeDown", busy: "NodeBusy", starting: "NodeStarting" } as Record<string, string>;
       for (const node of nodes) {
@@ -115,7 +115,7 @@ describe("over random clusters", () => {
       }
     }));
 
-  test("a healthy cluster of any size has none", () =>
+  test("a healthy cluster of any size has no findings", () =>
     fc.assert(
       fc.property(fc.integer({ min: 1, max: 9 }), fc.nat(20), fc.nat(79), (nodeCount, tableCount, busyPercent) => {
         const nodes = Array.from({ length: nodeCount }, (_, i) =>
@@ -131,13 +131,13 @@ describe("over random clusters", () => {
 });
 
 describe("ranking", () => {
-  test("a node that is down takes the headline from a table at its quota, also after its failover", () => {
+  test("a node that is down outranks a table at its quota, even after the failover", () => {
     const nodes = [nodeReply(0), nodeReply(1, { isAlive: false, leads: 0 })];
     const findings = readFindings(snapshotOf({ nodes, tables: [tableReply(1, { quota: FULL })] }));
     expect(judgeHealth(findings, "").sentence).toBe("demo-nodes-1 is down, and there is 1 more problem.");
   });
 
-  test("a table without leaders blames the node that is down, and not its password", () => {
+  test("a table without leaders reports the node that is down, not the password that this node lacks", () => {
     const table = tableReply(1, { slots: { ...WHOLE, withLeader: 0 }, behind: ["demo-nodes-0"] });
     const replies = snapshotOf({ nodes: [nodeReply(0, { isAlive: false })] });
     expect(readTableFindings(replies, table).map(describeFinding)).toEqual([
@@ -179,7 +179,7 @@ describe("rules", () => {
     expect([...find(101, 3), ...find(100, 101)]).toMatchObject([warning, warning]);
   });
 
-  test("disks: the worst first, without nodes that are down or retired and without states of later versions", () => {
+  test("disk findings are ordered worst first, and ignore down nodes, retired nodes and unknown states", () => {
     const nodes = [
       loaded(0, disk("Low")),
       loaded(1, disk("Full"), { leads: 0 }),
@@ -198,19 +198,19 @@ describe("rules", () => {
     );
   });
 
-  test("a text names five nodes and counts the rest", () => {
+  test("a finding's text names five nodes and counts the rest", () => {
     const nodes = Array.from({ length: 7 }, (_, i) => loaded(i, disk("Full")));
     expect(readFindings(snapshotOf({ nodes }))[0]?.text).toContain("demo-nodes-4 and 2 more:");
   });
 
-  test("a node that serves on with damaged data says what it has found", () => {
+  test("a node that keeps serving with damaged data gets a finding that describes the damage", () => {
     const nodes = [loaded(0, { storage: { engine: "RocksDB", damage: "checksum mismatch in 000011.sst" } })];
     expect(readFindings(snapshotOf({ nodes }))).toMatchObject([
       { reason: "DataDamaged", text: expect.stringMatching(/^demo-nodes-0 has damaged data.*000011\.sst/) },
     ]);
   });
 
-  test("clocks: the slots of a table are joined over its leaders, and a node that is down is left out", () => {
+  test("clock findings merge a table's slots across its leaders, and ignore a node that is down", () => {
     const nodes = [
       loaded(0, { slotsAhead: [{ table: "t", count: 1, slots: [10], aheadMs: 8000 }] }),
       loaded(1, { ...WRONG_CLOCK, slotsAhead: [{ table: "t", count: 1, slots: [2], aheadMs: 30_000 }] }),
@@ -223,7 +223,7 @@ describe("rules", () => {
     ]);
   });
 
-  test("a table is fragile by the mode that it has now, and a change of mode names both", () => {
+  test("a table's availability risk follows its current consistency mode, and a mode change names both modes", () => {
     const spec = { ...tableReply(1).spec, consistency: "Consistent", minInSyncReplicas: 2 } as const;
     const findingsOf = (over: Partial<TableReply>) =>
       readTableFindings(snapshotOf(), tableReply(1, { spec, replicas: 3, ...over }));
@@ -245,7 +245,7 @@ describe("rules", () => {
     ]);
   });
 
-  test("a table that leads together outgrows only its own leader, and keeps the finding down to 70 %", () => {
+  test("a Together table gets DiskNearlyFull only for its own leader, and keeps the finding down to 70 %", () => {
     const table = tableReply(1, { isTogether: true, bytes: 5e9 });
     const textsAt = (percent: number, led: number, previous: Finding[] = []) => {
       const load = { diskBytes: percent * 1e8, roomBytes: (100 - percent) * 1e8, ...disk("Ok") };
@@ -259,7 +259,7 @@ describe("rules", () => {
   });
 });
 
-test("a follower whose copies keep failing is named with the cause, for its table only and while it runs", () => {
+test("a live follower whose copies keep failing gets a finding with the cause, for that table only", () => {
   const load = { failingCopies: [{ table: "t1", count: 2, reason: "the log is gone: raise copyLogBytes" }] };
   const [behind, other] = [tableReply(1, { slots: { ...WHOLE, underReplicated: 2 } }), tableReply(2)];
   const repliesWith = (isAlive: boolean) =>
@@ -283,7 +283,7 @@ describe("a manager before 0.4.0", () => {
     expect(notesOf(readTableFindings(replies, table))).toEqual(["is odd"]);
   });
 
-  test("loses no note of a table that its status has cut off", () => {
+  test("has a table's notes shown even if they were truncated from the cluster status", () => {
     const notes = Array.from({ length: 100 }, (_, i) => `note ${i}`);
     const replies = snapshotOf({ tables: [tableReply(1, { notes: ["is odd"] })] }, { notes });
     expect(notesOf(readFindings(replies))).toEqual([...notes, "table t1: is odd"]);
@@ -299,6 +299,6 @@ test.each([
   ],
   ["kubectl pika", "`pika backup run`, `pika up`, pika status, `pika statuses`", undefined],
   ["pika", "`pika status` or `pika export`", "`pika status -n 'a b'` or `pika export`"],
-] as const)("%s renders %s", (program, text, rendered) => {
+] as const)("commands in a finding are rewritten for %s: %s", (program, text, rendered) => {
   expect(renderCommands(text, { program, flags: ["-n", "a b"] })).toBe(rendered ?? text);
 });

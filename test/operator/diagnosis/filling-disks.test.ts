@@ -17,7 +17,7 @@ function find(days: number, state = "Ok", previous: PreviousFinding[] = []) {
     .filter(({ reason }) => reason.startsWith("Disk"));
 }
 
-test("a disk that is full within three days is a finding, which stays until there are four and a half", () => {
+test("DiskFillingUp starts when a disk will be full within three days, and clears at four and a half days", () => {
   expect(find(3)).toEqual([]);
   const near = find(2);
   const figures = ["demo-nodes-0: 2 GiB of 4 GiB free, 1 GiB above the watermark, full in 2 days"];
@@ -27,7 +27,7 @@ test("a disk that is full within three days is a finding, which stays until ther
   expect(find(4.5, "Ok", near)).toEqual([]);
 });
 
-test("a disk that is low already has one finding, with the forecast", () => {
+test("a disk with low space gets only DiskSpaceLow, which includes the forecast", () => {
   expect(find(1, "Low")).toMatchObject([
     { reason: "DiskSpaceLow", figures: [expect.stringMatching(/full in 24 hours$/)] },
   ]);
@@ -38,6 +38,6 @@ test.each([
   [7140, "119 minutes"],
   [7200, "2 hours"],
   [172_800, "2 days"],
-])("%i s are %s", (seconds, text) => {
+])("%i seconds left are formatted as %s", (seconds, text) => {
   expect(formatTimeLeft(seconds)).toBe(text);
 });

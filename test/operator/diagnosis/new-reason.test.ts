@@ -28,7 +28,7 @@ const findHeat: Rule = ({ nodes }) =>
     }),
   );
 
-test("it appears in the manager's replies, pika status, the console, a condition, an event and the reference", async () => {
+test("a new finding reason reaches the manager's API, pika status, the console, conditions, events and the docs", async () => {
   Object.assign(REASONS, { NodeTooHot: ROW });
   (SHARED_RULES as Rule[]).push(findHeat);
   onTestFinished(() => {

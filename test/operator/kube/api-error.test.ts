@@ -1,32 +1,32 @@
 import { expect, test } from "vitest";
 import { ApiError, isOtherUid, readApiError, statusOf } from "../../../operator/kube/api-error.ts";
 
-test("a Status gives reason and message, the header gives the pause", () => {
+test("readApiError takes the reason and message from the Status, and the delay from Retry-After", () => {
   const body = JSON.stringify({ kind: "Status", code: 409, reason: "AlreadyExists", message: "x exists" });
   const error = readApiError({ what: "create things", status: 409, body, retryAfter: "3" });
   expect(error).toMatchObject({ code: "ApiRefused", status: 409, reason: "AlreadyExists", retryAfterMs: 3000 });
   expect(error.message).toBe("create things: 409 AlreadyExists: x exists");
 });
 
-test("an ERROR event has its code in the body, and its pause in the details", () => {
+test("readApiError takes an ERROR event's code from its body, and the retry delay from its details", () => {
   const body = JSON.stringify({ code: 410, reason: "Expired", message: "old", details: { retryAfterSeconds: 1 } });
   expect(readApiError({ what: "watch", status: 0, body })).toMatchObject({ status: 410, retryAfterMs: 1000 });
   expect(readApiError({ what: "watch", status: 0, body: "{}" }).status).toBe(500);
 });
 
-test("what is no Status is shown in part; a pause is bounded", () => {
+test("readApiError truncates a body that is not a Status, and caps the retry delay", () => {
   const error = readApiError({ what: "get", status: 502, body: `<html>${"x".repeat(5000)}`, retryAfter: "86400" });
   expect(error.message.length).toBeLessThan(300);
   expect(error).toMatchObject({ status: 502, reason: "", retryAfterMs: 60_000 });
   expect(readApiError({ what: "get", status: 503, body: "", retryAfter: "Wed, 21 Oct" }).retryAfterMs).toBeUndefined();
 });
 
-test("only an answer has a status", () => {
+test("statusOf returns an HTTP status only for an ApiError", () => {
   expect(statusOf(new ApiError("", { status: 404, reason: "" }))).toBe(404);
   expect(statusOf(new Error("x"))).toBeUndefined();
 });
 
-test("a write to another UID is told by conflict, or by the field that cannot change", () => {
+test("isOtherUid recognises a 409 Conflict, and a 422 about metadata.uid", () => {
   const details = { causes: [{ field: "metadata.uid", message: "field is immutable" }] };
   const error = readApiError({ what: "apply", status: 422, body: JSON.stringify({ reason: "Invalid", details }) });
   expect(error.fields).toEqual(["metadata.uid"]);
@@ -36,7 +36,7 @@ test("a write to another UID is told by conflict, or by the field that cannot ch
   expect(isOtherUid(new Error("x"))).toBe(false);
 });
 
-test("what an apply says of a wrong field is the sender's fault, not the server's", () => {
+test("a 500 for an undeclared field in an apply is treated as a 422", () => {
   const message =
     "failed to create typed patch object (ns/a; apps/v1, Kind=StatefulSet): .spec.x: field not declared in schema";
   const read = (text: string) => readApiError({ what: "apply", status: 500, body: JSON.stringify({ message: text }) });

@@ -27,7 +27,7 @@ beforeEach(() => {
   writer = new ChildWriter(options, { client, reader: new ObjectReader({ client, clock: new VirtualClock() }), fence });
 });
 
-test("a child is made with its owner and the hash, is read at once, and costs nothing at rest", async () => {
+test("a child is created with its owner and hash, is cached at once, and causes no request while unchanged", async () => {
   expect(await writer.apply(intent({ k: "1" }), call())).toMatchObject({ kind: "Applied" });
   const stored = api.objects.get(PATH);
   expect(stored?.metadata.ownerReferences).toEqual([{ ...owner, controller: true, blockOwnerDeletion: true }]);
@@ -39,7 +39,7 @@ test("a child is made with its owner and the hash, is read at once, and costs no
   expect(api.requests).toEqual([]);
 });
 
-test("without the right to watch, what is there is asked for, so that a hand edit heals and nobody's is taken", async () => {
+test("without watch permission, the writer reads the live object, so it reverts edits and spares foreign objects", async () => {
   await writer.apply(intent({ k: "1" }), call());
   store.forbid("no rights");
   api.put(PATH, { ...api.objects.get(PATH), data: { k: "edited" } });
@@ -50,7 +50,7 @@ test("without the right to watch, what is there is asked for, so that a hand edi
   expect(await writer.apply(other, call())).toMatchObject({ kind: "FieldConflict" });
 });
 
-test("a Secret that another operator made between the look and the write keeps its value", async () => {
+test("a Secret that another operator created between the read and the write keeps its value", async () => {
   const secrets = { ...resource, plural: "secrets", kind: "Secret" };
   const path = "/api/v1/namespaces/ns/secrets/a";
   const made = api.put(path, { metadata: { namespace: "ns", name: "a" }, data: { k: "theirs" } });
@@ -67,13 +67,13 @@ test("the hash does not depend on the order of fields", async () => {
   expect(await writer.apply(intent({ l: "2", k: "1" }), call())).toMatchObject({ kind: "Unchanged" });
 });
 
-test("a changed intent is applied, to the object that was seen", async () => {
+test("a changed desired object is applied with the UID of the cached object", async () => {
   await writer.apply(intent({ k: "1" }), call());
   expect(await writer.apply(intent({ k: "2" }), call())).toMatchObject({ kind: "Applied", difference: "the intent" });
   expect(api.bodies.at(-1)).toMatchObject({ metadata: { uid: api.objects.get(PATH)?.metadata.uid } });
 });
 
-test("a hand edit heals, what others add stays", async () => {
+test("a manual edit is reverted, and fields that others add are kept", async () => {
   await writer.apply(intent({ k: "1" }), call());
   const live = api.objects.get(PATH);
   store.put(trimObject(api.put(PATH, { ...live, data: { k: "edited", other: "x" } })));
@@ -100,7 +100,7 @@ describe("an object that isn't ours is left alone", () => {
   });
 });
 
-test("one that is being deleted is waited for", async () => {
+test("a terminating child is reported as Terminating and not written", async () => {
   const ownerReferences = [{ ...owner, controller: true }];
   const metadata = { namespace: "ns", name: "a", ownerReferences, deletionTimestamp: "2026-01-01T00:00:00Z" };
   store.put(api.put(PATH, { metadata }));
@@ -108,7 +108,7 @@ test("one that is being deleted is waited for", async () => {
   expect(api.requests).toEqual([]);
 });
 
-test("one that was replaced since it was seen is not touched", async () => {
+test("a child that was replaced since it was cached is not changed", async () => {
   await writer.apply(intent({ k: "1" }), call());
   api.objects.delete(PATH);
   api.put(PATH, { metadata: { namespace: "ns", name: "a", uid: "another" } });
@@ -117,7 +117,7 @@ test("one that was replaced since it was seen is not touched", async () => {
 });
 
 describe("without a fresh Lease", () => {
-  test("nothing is written, what needs no write is answered", async () => {
+  test("a write fails with NotLeading, but an unchanged child still returns Unchanged", async () => {
     await writer.apply(intent({ k: "1" }), call());
     fence.isFresh = false;
     api.requests.length = 0;
@@ -136,7 +136,7 @@ describe("without a fresh Lease", () => {
 });
 
 describe("a deletion", () => {
-  test("goes to the UID and version that were seen", async () => {
+  test("uses the cached UID and resourceVersion as preconditions", async () => {
     await writer.apply(intent({ k: "1" }), call());
     const child = store.get("ns", "a");
     if (!child) throw new Error("the child is cached");
@@ -147,18 +147,18 @@ describe("a deletion", () => {
     expect(await writer.remove(child, call())).toBe(false);
   });
 
-  test("of what isn't ours is a mistake of the program", async () => {
+  test("throws an assertion error for an object that the owner does not control", async () => {
     const child = api.put(PATH, { metadata: { namespace: "ns", name: "a" } });
     await expect(writer.remove(child, call())).rejects.toThrow(/only what the owner controls/);
   });
 });
 
-test("Secrets are written by data", async () => {
+test("a Secret must be written with data, not stringData", async () => {
   const secret = { metadata: { namespace: "ns", name: "a" }, stringData: { k: "v" } };
   await expect(writer.apply(secret, call())).rejects.toThrow(/`data`/);
 });
 
-test("what was looked at in a version is changed in that version alone, and not made again where it is gone", async () => {
+test("an apply with a resourceVersion returns Outdated if the object has changed or been deleted", async () => {
   const first = await writer.apply(intent({ k: "1" }), call());
   const { resourceVersion } = (first as { object: { metadata: { resourceVersion: string } } }).object.metadata;
   const live = api.objects.get(PATH);

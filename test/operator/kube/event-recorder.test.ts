@@ -60,7 +60,7 @@ test("an event has the older fields, by which kubectl describe, Lens and k9s ord
   expect(later).toMatchObject({ firstTimestamp: time, lastTimestamp: "2026-01-01T00:01:01Z", count: 2 });
 });
 
-test("events of one second are in their order by their names", async () => {
+test("the names of events from the same second sort in the order of recording", async () => {
   const words = Array.from({ length: 20 }, (_, i) => `event ${i}`);
   for (const word of words) recorder.record(eventInput(word));
   await recorder.flush();
@@ -68,7 +68,7 @@ test("events of one second are in their order by their names", async () => {
   expect(sorted.map(([, event]) => event.message)).toEqual(words);
 });
 
-test("where only the rights of an earlier operator are given, events are told as it told them", async () => {
+test("events fall back to events.k8s.io if the operator has only an earlier release's permissions", async () => {
   api.before = ({ path }) => {
     if (path.startsWith("/api/v1/")) throw new ApiError("forbidden", { status: 403, reason: "Forbidden" });
   };
@@ -96,7 +96,7 @@ test("repetitions become a series of the same event", async () => {
   expect([...api.objects.values()][0]).toMatchObject({ series: { count: 7 } });
 });
 
-test("an event that is gone is made anew", async () => {
+test("a repeated event is recreated if its Event was deleted", async () => {
   recorder.record(eventInput("x"));
   await recorder.flush();
   api.objects.clear();
@@ -108,7 +108,7 @@ test("an event that is gone is made anew", async () => {
   expect(api.objects.size).toBe(1);
 });
 
-test("a server that refuses does no harm", async () => {
+test("a failed event write is dropped and does not affect later events", async () => {
   let failures = 3;
   api.before = () => {
     if (failures-- > 0) throw new Error("away");
@@ -118,7 +118,7 @@ test("a server that refuses does no harm", async () => {
   expect(api.objects.size).toBe(2);
 });
 
-test("a storm is cut: by object, and by what waits", async () => {
+test("an event storm is bounded by the size of the send queue", async () => {
   const gate = Promise.withResolvers<void>();
   api.gate = gate.promise;
   for (let i = 0; i < 5000; i++) {
@@ -130,7 +130,7 @@ test("a storm is cut: by object, and by what waits", async () => {
   expect(api.objects.size).toBeLessThanOrEqual(1001);
 });
 
-test("a long text is cut to what the API takes; an object without namespace has its events in default", async () => {
+test("a long event message is truncated, and events of cluster-scoped objects go to the default namespace", async () => {
   recorder.record({ ...eventInput("y".repeat(5000)), object: { metadata: { name: "n", uid: "u" } } });
   await recorder.flush();
   const [event] = [...api.objects.values()];
@@ -138,8 +138,9 @@ test("a long text is cut to what the API takes; an object without namespace has 
   expect(event?.metadata.namespace).toBe("default");
 });
 
-test("what is told again and again keeps nothing else of the same object from being told", async () => {
-  for (let i = 0; i < 100; i++) recorder.record({ ...eventInput(`${i} slots have no leader`), reason: "SlotsWithoutLeader" });
+test("a flood of events with one reason does not suppress the same object's other events", async () => {
+  for (let i = 0; i < 100; i++)
+    recorder.record({ ...eventInput(`${i} slots have no leader`), reason: "SlotsWithoutLeader" });
   recorder.record({ ...eventInput("node 3 is back"), reason: "NodeBack" });
   await recorder.flush();
   const reasons = [...api.objects.values()].map((event) => (event as unknown as EventInput).reason);

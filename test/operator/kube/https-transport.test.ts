@@ -107,13 +107,13 @@ async function settleWith<T>(promise: Promise<T>): Promise<T> {
 }
 
 describe("connections", () => {
-  test("are kept: ten exchanges one after another use one", async () => {
+  test("are reused: ten sequential requests use one connection", async () => {
     server.script = [answer(200)];
     for (let i = 0; i < 10; i++) await transport.send(get);
     expect(new Set(server.received.map(({ socket }) => socket)).size).toBe(1);
   });
 
-  test("are limited: the third exchange waits for one of the first two", async () => {
+  test("are limited: the third request waits for one of the first two", async () => {
     const waiting: ServerResponse[] = [];
     server.script = [(_, response) => waiting.push(response)];
     const sent = [1, 2, 3].map(() => transport.send(get));
@@ -125,7 +125,7 @@ describe("connections", () => {
     expect(new Set(server.received.map(({ socket }) => socket)).size).toBe(2);
   });
 
-  test("that are waited for are waited for no longer than the caller wants", async () => {
+  test("a request that waits for a free connection can be aborted", async () => {
     server.script = [() => {}];
     const first = [1, 2].map(() => transport.send(get).catch(() => {}));
     await waitFor(() => server.received.length === 2);
@@ -138,7 +138,7 @@ describe("connections", () => {
     expect(clock.pendingCount).toBe(0);
   });
 
-  test("that give no answer in time are closed, with the idle ones, and a read is tried on a new one", async () => {
+  test("a timeout closes the connection and the idle ones, and a read is retried on a new connection", async () => {
     server.script = [answer(200), () => {}, answer(200, '{"a":1}')];
     await transport.send(get);
     expect(await settleWith(transport.send(get))).toMatchObject({ status: 200, body: '{"a":1}' });
@@ -156,7 +156,7 @@ describe("retries", () => {
     expect(server.received).toHaveLength(1);
   });
 
-  test("a write that was refused for load is sent again after the pause asked for", async () => {
+  test("a write that gets a 429 is retried after the Retry-After delay", async () => {
     server.script = [answer(429, "{}", { "retry-after": "1" }), answer(201)];
     const sent = transport.send(post);
     await waitFor(() => server.received.length === 1 && clock.pendingCount > 0);
@@ -166,35 +166,32 @@ describe("retries", () => {
     expect(server.received).toHaveLength(2);
   });
 
-  test.each([429, 500])(
-    "a refusal (%i) that answers what was asked is the caller's at once, and costs no budget",
-    async (status) => {
-      server.script = [answer(status, "{}")];
-      for (let i = 1; i <= 30; i++) {
-        await expect(transport.send({ ...post, isRepeatable: true, isRefusalFinal: true })).rejects.toMatchObject({
-          status,
-        });
-        expect(server.received).toHaveLength(i);
-      }
-      server.script = [answer(429, "{}", { "retry-after": "1" }), answer(201)];
-      await settleWith(transport.send(post));
-      expect(server.received).toHaveLength(32);
-    },
-  );
+  test.each([429, 500])("with isRefusalFinal, a %i is thrown at once and uses no retry budget", async (status) => {
+    server.script = [answer(status, "{}")];
+    for (let i = 1; i <= 30; i++) {
+      await expect(transport.send({ ...post, isRepeatable: true, isRefusalFinal: true })).rejects.toMatchObject({
+        status,
+      });
+      expect(server.received).toHaveLength(i);
+    }
+    server.script = [answer(429, "{}", { "retry-after": "1" }), answer(201)];
+    await settleWith(transport.send(post));
+    expect(server.received).toHaveLength(32);
+  });
 
-  test("a conflict is the caller's", async () => {
+  test("a 409 Conflict is thrown without a retry", async () => {
     server.script = [answer(409, '{"reason":"Conflict","message":"changed"}')];
     await expect(transport.send(get)).rejects.toMatchObject({ status: 409, reason: "Conflict" });
     expect(server.received).toHaveLength(1);
   });
 
-  test("a refused token is read again once", async () => {
+  test("a 401 reloads the token and retries once", async () => {
     server.script = [answer(401), answer(200)];
     await settleWith(transport.send(get));
     expect(server.received.map(({ token }) => token)).toEqual(["first", "second"]);
   });
 
-  test("an answer cut off in the middle of its body is no answer", async () => {
+  test("a read is retried if its response body is truncated", async () => {
     const cut: Answer = (request, response) => {
       response.writeHead(200, { "content-length": "100" }).write("{", () => request.socket.destroy());
     };
@@ -202,7 +199,7 @@ describe("retries", () => {
     expect(await settleWith(transport.send(get))).toMatchObject({ body: "{}" });
   });
 
-  test("a caller who gave up is not kept waiting", async () => {
+  test("an abort ends the wait before a retry", async () => {
     server.script = [answer(503, "{}", { "retry-after": "5" })];
     const controller = new AbortController();
     const sent = transport.send({ ...get, signal: controller.signal });
@@ -213,7 +210,7 @@ describe("retries", () => {
 });
 
 describe("streams", () => {
-  test("give their parts as they come and have no deadline once open", async () => {
+  test("yield chunks as they arrive, and have no deadline once open", async () => {
     let response: ServerResponse | undefined;
     server.script = [
       (_, opened) => {
@@ -230,7 +227,7 @@ describe("streams", () => {
     expect((await parts.next()).done).toBe(true);
   });
 
-  test("a refusal is thrown with its status; without headers in time it is unreachable", async () => {
+  test("throw a refusal with its status, and ApiUnreachable if the headers do not arrive in time", async () => {
     server.script = [answer(410, '{"reason":"Expired"}'), () => {}];
     await expect(transport.open({ ...get, verb: "watch" })).rejects.toMatchObject({ status: 410 });
     await expect(settleWith(transport.open({ ...get, verb: "watch" }))).rejects.toMatchObject({
@@ -238,14 +235,14 @@ describe("streams", () => {
     });
   });
 
-  test("a refusal whose text never ends is given up in time", async () => {
+  test("time out if the body of an error response never ends", async () => {
     server.script = [(_, response) => response.writeHead(500).write("x")];
     await expect(settleWith(transport.open({ ...get, verb: "watch" }))).rejects.toMatchObject({
       code: "ApiUnreachable",
     });
   });
 
-  test("a broken connection throws, one that we close ends at the server too", async () => {
+  test("throw if the connection breaks, and close the server's connection when they are closed", async () => {
     let isClosed = false;
     server.script = [
       (request, response) => response.writeHead(200).write("x", () => request.socket.destroy()),
@@ -276,7 +273,7 @@ test("requests are counted by verb, resource and code, and as controller-runtime
   expect(text).toMatch(/rest_client_requests_total\{code="200",method="GET",host="127\.0\.0\.1:\d+"\} 1/);
 });
 
-test("after close nothing is sent", async () => {
+test("a closed transport sends no request", async () => {
   server.script = [answer(200)];
   transport.close();
   await expect(transport.send(get)).rejects.toThrow();

@@ -22,7 +22,7 @@ function setup(host = "10.0.0.1") {
   return { clock, credentials, token: async () => (await credentials.current()).headers.authorization };
 }
 
-test("the token is read again after a minute, the authority with it", async () => {
+test("the service account's token and CA are reloaded after a minute", async () => {
   write("one");
   const { clock, credentials, token } = setup();
   expect(await token()).toBe("Bearer one");
@@ -43,7 +43,7 @@ test("a refused token is read again at once", async () => {
   expect(await token()).toBe("Bearer two");
 });
 
-test("while the files cannot be read the last token is used; without any it says what is missing", async () => {
+test("the last token is used while its file is unreadable, and without any token the error names the mount", async () => {
   const { credentials, token } = setup();
   await expect(token()).rejects.toThrow(/cannot read the service account in .*is its token mounted/);
   write("one");

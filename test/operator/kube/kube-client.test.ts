@@ -32,7 +32,7 @@ function setup(...answers: (string | Error)[]) {
 
 const notFound = new ApiError("", { status: 404, reason: "NotFound" });
 
-test("an object that is not there is undefined, another refusal is thrown", async () => {
+test("get returns undefined for a missing object, and throws other errors", async () => {
   const { client } = setup(notFound, new ApiError("", { status: 403, reason: "Forbidden" }), '{"metadata":{}}');
   const scope = { namespace: "ns", name: "a" };
   expect(await client.get(maps, scope)).toBeUndefined();
@@ -40,7 +40,7 @@ test("an object that is not there is undefined, another refusal is thrown", asyn
   expect(await client.get(maps, scope)).toEqual({ metadata: {} });
 });
 
-test("apply says who applies, whether with force, and may be repeated", async () => {
+test("apply sends the field manager and the force flag, and is retryable", async () => {
   const { client, sent } = setup();
   await client.apply(maps, object, { fieldManager: "m", isForced: true, subresource: "status", isDryRun: true });
   expect(sent[0]).toMatchObject({
@@ -51,7 +51,7 @@ test("apply says who applies, whether with force, and may be repeated", async ()
   });
 });
 
-test("a deletion is of one UID; what is gone is no error", async () => {
+test("delete sends a UID precondition, and a missing object is not an error", async () => {
   const { client, sent } = setup("{}", notFound);
   const scope = { namespace: "ns", name: "a" };
   expect(await client.delete(maps, scope, { uid: "u", resourceVersion: "5" })).toBe(true);
@@ -62,7 +62,7 @@ test("a deletion is of one UID; what is gone is no error", async () => {
   expect(await client.delete(maps, scope, { uid: "u" })).toBe(false);
 });
 
-test("an eviction that budgets refuse is not asked for again; a pod that is gone is no error", async () => {
+test("an eviction that a PodDisruptionBudget refuses is not retried, and a missing pod is not an error", async () => {
   const refused = new ApiError("", { status: 429, reason: "TooManyRequests" });
   const { client, sent } = setup(refused, notFound, "{}", "{}");
   const pods = { ...maps, plural: "pods", kind: "Pod" };
@@ -76,7 +76,7 @@ test("an eviction that budgets refuse is not asked for again; a pod that is gone
   expect(optionsOf(3)).toEqual({ preconditions: { uid: "u" }, dryRun: ["All"] });
 });
 
-test("creations and updates are not repeated blindly", async () => {
+test("create and update are not retryable, but a merge patch is", async () => {
   const { client, sent } = setup();
   await client.create(maps, object);
   await client.update(maps, object);
@@ -88,7 +88,7 @@ test("creations and updates are not repeated blindly", async () => {
   ]);
 });
 
-test("pages are asked for by limit and token, with selector, as metadata where that is enough", async () => {
+test("a list request carries the limit, continue token and selector, and can ask for metadata only", async () => {
   const { client, sent } = setup('{"metadata":{"resourceVersion":"7","continue":"t"},"items":[]}', '{"items":null}');
   const selection = { resource: maps, namespace: "ns", labelSelector: "a=b", isMetadataOnly: true };
   const source = new ApiObjectSource(selection, client);

@@ -26,7 +26,7 @@ function write(user: object, more: object = {}): string {
   return file;
 }
 
-test("a token and an authority; the file is read again after a refusal", async () => {
+test("a kubeconfig's token and CA are loaded, and reloaded after a refusal", async () => {
   const credentials = new KubeconfigCredentials({ file: write({ token: "one" }), context: "" });
   expect(await credentials.current()).toMatchObject({
     url: "https://example.test:6443",
@@ -39,21 +39,21 @@ test("a token and an authority; the file is read again after a refusal", async (
   expect((await credentials.current()).headers.authorization).toBe("Bearer two");
 });
 
-test("a client certificate and its key", async () => {
+test("a kubeconfig's client certificate and key are loaded", async () => {
   const base64 = (text: string) => Buffer.from(text).toString("base64");
   const user = { "client-certificate-data": base64("certificate"), "client-key-data": base64("key") };
   const credentials = new KubeconfigCredentials({ file: write(user), context: "first" });
   expect(await credentials.current()).toMatchObject({ certificate: "certificate", key: "key" });
 });
 
-test("a context that is not there is refused, the known ones are named", () => {
+test("an unknown kubeconfig context is refused, and the error lists the known ones", () => {
   const file = write({ token: "one" });
   expect(() => new KubeconfigCredentials({ file, context: "other" })).toThrow(
     /no context "other".*its contexts are first/,
   );
 });
 
-test("the proxy that the file names, else that of the environment; one that cannot be used is refused", async () => {
+test("the kubeconfig's proxy takes precedence over the environment's, and an unsupported proxy is refused", async () => {
   const user = { token: "one" };
   const proxies = { HTTPS_PROXY: "http://environment.test" };
   const proxyOf = async (more: object) => {

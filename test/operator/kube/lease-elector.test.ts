@@ -69,7 +69,7 @@ beforeEach(() => {
 });
 afterEach(() => Promise.all(members.map(({ elector }) => elector.stop())));
 
-test("the first one leads and goes on leading, with one write each round and no reads", async () => {
+test("the first elector becomes leader and renews with one write per round and no further reads", async () => {
   const a = join("a");
   await a.elector.start();
   await pass(60_000);
@@ -78,7 +78,7 @@ test("the first one leads and goes on leading, with one write each round and no 
   expect(api.requests.length).toBeLessThan(45);
 });
 
-test("a renewal whose answer is lost does not end its lead", async () => {
+test("a lost response to a Lease renewal does not end the leadership", async () => {
   const a = join("a", 0.99);
   await a.elector.start();
   await pass(1000);
@@ -87,14 +87,14 @@ test("a renewal whose answer is lost does not end its lead", async () => {
   expect(a.changes).toEqual([true]);
 });
 
-test("of two that start together one leads", async () => {
+test("exactly one of two electors that start together becomes leader", async () => {
   const [a, b] = [join("a"), join("b")];
   await Promise.all([a.elector.start(), b.elector.start()]);
   await pass(30_000);
   expect(fresh()).toBe(1);
 });
 
-describe("the second one takes over", () => {
+describe("the standby elector", () => {
   let a: Member;
   let b: Member;
   beforeEach(async () => {
@@ -107,7 +107,7 @@ describe("the second one takes over", () => {
     expect(a.elector.isFresh).toBe(true);
   });
 
-  test.each([0, 750])("within half a second of a release, %i ms later too", async (laterMs) => {
+  test.each([0, 750])("takes over within half a second of a release that is delayed by %i ms", async (laterMs) => {
     await pass(laterMs);
     await a.elector.stop();
     expect(holder()).toBe("");
@@ -115,7 +115,7 @@ describe("the second one takes over", () => {
     expect(b.elector.isFresh).toBe(true);
   });
 
-  test("at once after a release that cut off a renewal which the server had written", async () => {
+  test("takes over at once if the leader's release aborted a renewal that the server had applied", async () => {
     const gate = Promise.withResolvers<void>();
     const { length } = api.requests;
     api.gate = gate.promise;
@@ -129,14 +129,14 @@ describe("the second one takes over", () => {
     expect(b.elector.isFresh).toBe(true);
   });
 
-  test("and keeps what it took while the first one stopped", async () => {
+  test("keeps a Lease that it took while the old leader was stopping", async () => {
     const lease = api.objects.get(PATH) as Lease;
     api.put(PATH, { ...lease, spec: { ...lease.spec, holderIdentity: "b" } });
     await a.elector.stop();
     expect(holder()).toBe("b");
   });
 
-  test("when the first is cut off: that one stops by its deadline, before the other begins", async () => {
+  test("takes over from a partitioned leader only after that leader has stepped down", async () => {
     a.isCutOff = true;
     await pass(10_000);
     expect(a.changes).toEqual([true, false]);
@@ -148,7 +148,7 @@ describe("the second one takes over", () => {
     expect([a.elector.isFresh, b.elector.isFresh]).toEqual([false, true]);
   });
 
-  test("not while the first is cut off for less than its deadline", async () => {
+  test("does not take over if the leader is partitioned for less than its renewal deadline", async () => {
     a.isCutOff = true;
     await pass(7_000);
     a.isCutOff = false;
@@ -156,7 +156,7 @@ describe("the second one takes over", () => {
     expect(a.changes).toEqual([true]);
   });
 
-  test("when somebody writes a stranger into it: the first stops as soon as it sees that, one leads later", async () => {
+  test("competes again after an unknown holder in the Lease has made the leader step down", async () => {
     const lease = api.objects.get(PATH) as Lease;
     api.put(PATH, { ...lease, spec: { ...lease.spec, holderIdentity: "stranger" } });
     await pass(2_500);
@@ -175,19 +175,19 @@ describe("a Lease that was deleted", () => {
     api.objects.delete(PATH);
   });
 
-  test("is made again by who leads, and it goes on leading", async () => {
+  test("is recreated by the leader, which keeps leading", async () => {
     await pass(30_000);
     expect(members.map(({ changes }) => changes)).toEqual([[true], []]);
   });
 
-  test("while who leads is cut off, is taken when that one has stopped", async () => {
+  test("is taken by the standby only after a partitioned leader has stepped down", async () => {
     if (members[0]) members[0].isCutOff = true;
     await pass(20_000);
     expect(members.map(({ changes }) => changes)).toEqual([[true, false], [true]]);
   });
 });
 
-test("a jump of the wall clock changes nothing", async () => {
+test("a jump of the wall clock does not change the leader", async () => {
   const [a, b] = [join("a"), join("b")];
   await a.elector.start();
   await b.elector.start();
@@ -199,7 +199,7 @@ test("a jump of the wall clock changes nothing", async () => {
   expect([a.changes, b.changes]).toEqual([[true], []]);
 });
 
-test("a renewal that is answered late counts from its sending", async () => {
+test("a Lease renewal with a late response counts from the time it was sent", async () => {
   const a = join("a");
   await a.elector.start();
   await pass(1000);

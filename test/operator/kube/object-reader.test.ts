@@ -25,7 +25,7 @@ const read = async () => {
   return (object as { data?: { k: string } } | undefined)?.data?.k;
 };
 
-test("what the cache has is not asked for, what it lacks is, each time", async () => {
+test("a cached object causes no request, and an uncached one is fetched on every read", async () => {
   expect(await read()).toBeUndefined();
   put("1");
   expect([await read(), await read()]).toEqual(["1", "1"]);
@@ -36,7 +36,7 @@ test("what the cache has is not asked for, what it lacks is, each time", async (
   expect(api.requests).toHaveLength(3);
 });
 
-test("where the cache may not be believed, the server is asked, no more often than needed", async () => {
+test("without watch permission, an object is fetched at most once every REREAD_MS", async () => {
   store.put(put("1"));
   put("2");
   store.forbid("no rights");
@@ -50,7 +50,7 @@ test("where the cache may not be believed, the server is asked, no more often th
   expect(await read()).toBe("3");
 });
 
-test("that there is none is asked again each time, and what is gone leaves the cache", async () => {
+test("a missing object is fetched again on every read, and is removed from the cache", async () => {
   store.put(put("1"));
   store.forbid("no rights");
   api.objects.clear();
@@ -60,7 +60,7 @@ test("that there is none is asked again each time, and what is gone leaves the c
   expect(await read()).toBe("2");
 });
 
-test("what is gone is not brought back by the late answer of a write", async () => {
+test("the late response to a write does not bring a deleted object back into the cache", async () => {
   store.put(put("1"));
   store.forbid("no rights");
   const late = put("2");

@@ -15,8 +15,8 @@ function storeOf(...objects: KubeObject[]): ObjectStore {
 
 const versionIn = (store: ObjectStore, name: string) => store.get("ns", name)?.metadata.resourceVersion;
 
-describe("an object", () => {
-  test("is replaced by newer versions only, and told once", () => {
+describe("a cached object", () => {
+  test("is replaced only by a newer version, and listeners are notified once", () => {
     const store = storeOf(object("a", 10));
     const changes: StoreChange<KubeObject>[] = [];
     store.onChange((change) => changes.push(change));
@@ -27,7 +27,7 @@ describe("an object", () => {
     expect(changes[0]?.before?.metadata.resourceVersion).toBe("10");
   });
 
-  test("is kept and told as far as it is wanted", () => {
+  test("is trimmed before it is stored or passed to listeners", () => {
     const store = new ObjectStore({ trim: ({ metadata }) => ({ metadata }) });
     const told: unknown[] = [];
     store.onChange(({ object: one, before }) => told.push(one, before));
@@ -38,7 +38,7 @@ describe("an object", () => {
     expect(told).toEqual([object("a", 10), undefined, object("a", 11), object("a", 10)]);
   });
 
-  test("that was deleted does not come back by late events", () => {
+  test("is not brought back by late events after its deletion", () => {
     const store = storeOf(object("a", 10));
     expect(store.remove(object("a", 12))).toBe(true);
     expect(store.put(object("a", 11))).toBe(false);
@@ -46,7 +46,7 @@ describe("an object", () => {
     expect(store.get("ns", "a")).toBeUndefined();
   });
 
-  test("that left what is selected comes back in a newer version, which the late news of its leaving does not touch", () => {
+  test("can re-enter the selector with a newer version, which a late delete event does not remove", () => {
     const store = storeOf(object("a", 10));
     expect(store.remove(object("a", 12))).toBe(true);
     expect(store.put(object("a", 13))).toBe(true);
@@ -54,7 +54,7 @@ describe("an object", () => {
     expect(versionIn(store, "a")).toBe("13");
   });
 
-  test("whose end has no version never comes back", () => {
+  test("never returns under the same UID after a deletion without a resourceVersion", () => {
     const store = storeOf(object("a", 10));
     const { resourceVersion: _, ...metadata } = object("a", 10).metadata;
     expect(store.remove({ metadata })).toBe(true);
@@ -62,7 +62,7 @@ describe("an object", () => {
     expect(store.put(object("a", 14, { uid: "uid-second" }))).toBe(true);
   });
 
-  test("of the same name with another UID does; the late end of the first one does not touch it", () => {
+  test("is replaced by an object with another UID, which the old object's late delete event does not remove", () => {
     const store = storeOf(object("a", 10));
     const second = object("a", 15, { uid: "uid-second" });
     store.put(second);
@@ -70,21 +70,21 @@ describe("an object", () => {
     expect(store.get("ns", "a")).toEqual(second);
   });
 
-  test("does not come back when the end of an earlier one of its name is heard after its own", () => {
+  test("stays deleted if the delete event of an earlier object of its name arrives after its own", () => {
     const store = storeOf();
     store.remove(object("a", 20, { uid: "uid-second" }));
     store.remove(object("a", 12));
     expect(store.put(object("a", 15, { uid: "uid-second" }))).toBe(false);
   });
 
-  test("whose deletion is heard before its creation is never seen", () => {
+  test("is never stored if its delete event arrives before its add event", () => {
     const store = storeOf();
     store.remove(object("a", 12));
     expect(store.put(object("a", 11))).toBe(false);
   });
 });
 
-test("as many deletions as the limit are remembered", () => {
+test("the store remembers at most MAX_TOMBSTONES deletions", () => {
   const store = storeOf();
   for (let i = 0; i <= MAX_TOMBSTONES; i++) store.remove(object(`a${i}`, 10 + i));
   expect(store.put(object("a0", 9))).toBe(true);
@@ -104,7 +104,7 @@ describe("indexes", () => {
 });
 
 describe("a list", () => {
-  test("adds, updates and removes what is missing; then the store has synced", async () => {
+  test("adds, updates and removes objects, and then marks the store as synced", async () => {
     const store = storeOf(object("a", 10), object("b", 11));
     const changes: string[] = [];
     store.onChange(({ kind, key }) => changes.push(`${kind} ${key}`));
@@ -118,13 +118,13 @@ describe("a list", () => {
     await store.synced;
   });
 
-  test("does not remove what we wrote after it was made", () => {
+  test("does not remove an object that is newer than the list", () => {
     const store = storeOf(object("ours", 25));
     store.beginList({ isRollback: false }).finish("20");
     expect(versionIn(store, "ours")).toBe("25");
   });
 
-  test("of a server that went back in time is believed in all", () => {
+  test("replaces even newer objects if the server was rolled back", () => {
     const store = storeOf(object("a", 30), object("b", 31), object("c", 5));
     store.remove(object("c", 32));
     const listing = store.beginList({ isRollback: true });
@@ -143,7 +143,7 @@ test("managed fields are not kept", () => {
   expect(store.get("ns", "a")?.metadata.managedFields).toBeUndefined();
 });
 
-test("events late, twice and in any order end in the state of the last ones", () => {
+test("the store converges although events arrive late, twice or out of order", () => {
   // One that is hidden lost the label that is selected: told as a deletion, and the next put is of the same UID.
   const kind = fc.constantFrom("put", "delete", "hide");
   const step = fc.record({ name: fc.constantFrom("a", "b", "c"), kind });

@@ -61,7 +61,7 @@ describe("at the start", () => {
     expect(server.calls).toEqual(["stream", "list", "page", "page", "watch 105"]);
   });
 
-  test("where the server refuses in the stream, as over an old etcd, pages are read", async () => {
+  test("the reflector falls back to pages if the stream returns an error, as it does with an old etcd", async () => {
     server.isMute = true;
     server.put("a");
     await reflector.start();
@@ -84,7 +84,7 @@ describe("at the start", () => {
     expect(server.watches[0]?.isClosed).toBe(true);
   });
 
-  test("it waits for a server that refuses, and says what is in the way", async () => {
+  test("the reflector retries a refused list, and exposes the last error", async () => {
     for (let i = 0; i < 3; i++) server.failures.push(new ApiError("no rights", { status: 403, reason: "Forbidden" }));
     await reflector.start();
     await advance(0);
@@ -95,7 +95,7 @@ describe("at the start", () => {
   });
 });
 
-test("an optional kind without a definition settles the cache, and is listed once it is defined", async () => {
+test("the cache of an optional kind settles without its CRD, and syncs once the CRD is installed", async () => {
   const deps = { source: server, store, clock, random: () => 0.5, logger: silentLogger };
   reflector = new Reflector(
     { name: "things", isOptional: true },
@@ -123,7 +123,7 @@ test("an optional kind without a definition settles the cache, and is listed onc
   expect(names()).toEqual(["a"]);
 });
 
-test("what is not defined yet is asked for twice a minute, and found when it is; it says what may be missing", async () => {
+test("a kind without a CRD is polled twice a minute until it appears, and the error mentions the CRD", async () => {
   const unknown = new ApiError("404", { status: 404, reason: "NotFound" });
   for (let i = 0; i < 1000; i++) server.failures.push(unknown);
   await reflector.start();
@@ -138,7 +138,7 @@ test("what is not defined yet is asked for twice a minute, and found when it is;
   expect(store.hasSynced).toBe(true);
 });
 
-describe("without rights", () => {
+describe("a reflector without permission", () => {
   const refuse = (count: number) => {
     for (let i = 0; i < count; i++) {
       server.failures.push(new ApiError("no rights", { status: 403, reason: "Forbidden" }));
@@ -147,7 +147,7 @@ describe("without rights", () => {
   const isForbidden = async () =>
     (await metrics.text()).includes('pika_operator_cache_is_forbidden{resource="things",watched_namespace=""} 1');
 
-  test("it is known after some refusals that this may not be read, and right again when it may", async () => {
+  test("marks the cache as forbidden after several refusals, and recovers once it is permitted", async () => {
     server.put("a");
     refuse(10);
     await reflector.start();
@@ -162,7 +162,7 @@ describe("without rights", () => {
     expect(await isForbidden()).toBe(false);
   });
 
-  test("it asks twice a minute, in steady state", async () => {
+  test("retries about twice a minute in steady state", async () => {
     refuse(1000);
     await reflector.start();
     await advance(10 * 60_000);
@@ -172,7 +172,7 @@ describe("without rights", () => {
     expect(server.calls.length - before).toBeLessThan(45);
   });
 
-  test("that are taken away while it watches, what it had stays and is no longer believed", async () => {
+  test("keeps its objects but marks the cache as forbidden if the permission is revoked during a watch", async () => {
     server.put("a");
     await startSynced();
     refuse(5);
@@ -186,7 +186,7 @@ describe("without rights", () => {
     expect(server.calls.filter((call) => call === "stream" || call === "list")).toEqual(["stream"]);
   });
 
-  test("for a moment, as while the server starts, nobody is told", async () => {
+  test("does not report brief refusals, such as those of a starting API server", async () => {
     await startSynced();
     refuse(2);
     server.openWatch?.close();
@@ -221,7 +221,7 @@ describe("a watch", () => {
     expect(server.calls).toEqual(["stream", "watch 100"]);
   });
 
-  test("goes on from a bookmark, so that a compaction of quiet times costs no list", async () => {
+  test("resumes from a bookmark, so that a compaction during an idle period causes no relist", async () => {
     await startSynced();
     server.version = 500;
     server.openWatch?.give(server.bookmark());
@@ -232,7 +232,7 @@ describe("a watch", () => {
     expect(server.calls).toEqual(["stream", "watch 500"]);
   });
 
-  test("whose version is gone, by status: all is listed, what was deleted meanwhile is told", async () => {
+  test("relists after an HTTP 410, and reports the objects that were deleted in the meantime", async () => {
     server.put("a");
     await startSynced();
     const deleted: string[] = [];
@@ -249,7 +249,7 @@ describe("a watch", () => {
     expect(server.calls).toEqual(["stream", "watch 101", "stream"]);
   });
 
-  test("whose version is gone, as an event in the stream", async () => {
+  test("relists after a 410 event in the stream", async () => {
     await startSynced();
     const watch = server.openWatch;
     watch?.give(new ApiError("too old", { status: 410, reason: "Expired" }));
@@ -258,7 +258,7 @@ describe("a watch", () => {
     expect(server.calls).toEqual(["stream", "stream"]);
   });
 
-  test("that is silent is taken for dead", async () => {
+  test("is reopened after SILENCE_MS without any event", async () => {
     await startSynced();
     server.isMute = true;
     server.put("a");
@@ -275,7 +275,7 @@ describe("a watch", () => {
     expect(server.calls.at(-1)).toBe("stream");
   });
 
-  test("that has bookmarks lives on", async () => {
+  test("stays open while bookmarks arrive", async () => {
     await startSynced();
     for (let i = 0; i < 10; i++) {
       server.openWatch?.give(server.bookmark());
@@ -285,7 +285,7 @@ describe("a watch", () => {
   });
 });
 
-test("a server that loses every version at once is not listed in a storm", async () => {
+test("a server that always answers 410 Gone does not cause a relist storm", async () => {
   await startSynced();
   for (let i = 0; i < 200; i++) server.failures.push(new ApiError("too old", { status: 410, reason: "Expired" }));
   server.openWatch?.close();
@@ -295,7 +295,7 @@ test("a server that loses every version at once is not listed in a storm", async
   expect(lists).toBeLessThan(25);
 });
 
-test("a server that is away for hours is found again; asked about twice a minute", async () => {
+test("the reflector retries about twice a minute through an outage of hours, and then recovers", async () => {
   await startSynced();
   for (let i = 0; i < 10_000; i++) server.failures.push(new Error("refused"));
   server.openWatch?.close();
@@ -307,7 +307,7 @@ test("a server that is away for hours is found again; asked about twice a minute
   expect(names()).toEqual(["a"]);
 });
 
-test("a list of a server that lags is refused, and nothing is taken for deleted", async () => {
+test("a stale list from a lagging server is refused, and removes no object", async () => {
   server.canStream = false;
   server.put("a");
   await startSynced();
@@ -325,7 +325,7 @@ test("a list of a server that lags is refused, and nothing is taken for deleted"
   expect(reflector.lastError).toBeUndefined();
 });
 
-test("a server that was restored from a backup is believed in the end", async () => {
+test("the older state of an API server that was restored from a backup is eventually accepted", async () => {
   server.put("a");
   await startSynced();
   server.objects.clear();
@@ -340,7 +340,7 @@ test("a server that was restored from a backup is believed in the end", async ()
   expect(names()).toEqual(["new", "old"]);
 });
 
-test("it counts what it asks, hears and holds", async () => {
+test("the reflector's metrics count its lists, watches and cached objects", async () => {
   server.put("a");
   await startSynced();
   server.put("b");
@@ -351,7 +351,7 @@ test("it counts what it asks, hears and holds", async () => {
   expect(text).toContain('pika_operator_cache_objects{resource="things",watched_namespace=""} 2');
 });
 
-test("caches of one resource in two namespaces are told apart", async () => {
+test("caches of one resource in two namespaces have separate metrics", async () => {
   metrics = new Metrics();
   const counts = new ReflectorMetrics(metrics);
   counts.holds({ resource: "things", namespace: "a" }, 3);
@@ -361,7 +361,7 @@ test("caches of one resource in two namespaces are told apart", async () => {
   expect(text).toContain('pika_operator_cache_objects{resource="things",watched_namespace="b"} 4');
 });
 
-test("it stops at once while it waits or hears nothing, and can start again", async () => {
+test("the reflector stops at once during a backoff or an idle watch, and can be restarted", async () => {
   await startSynced();
   await reflector.stop();
   expect(server.watches[0]?.isClosed).toBe(true);

@@ -36,7 +36,7 @@ test("a Secret is read when it is asked for, and again only when it changed", as
   expect(api.requests).toEqual([`get ${pathOf("a")}`, `get ${pathOf("a")}`]);
 });
 
-test("one that is newer than its metadata here is not read again when that comes", async () => {
+test("a Secret that was fetched ahead of its metadata event is not fetched again when the event arrives", async () => {
   put("a", "1");
   const newer = api.put(pathOf("a"), { metadata: { namespace: "ns", name: "a" }, data: { k: "2" } });
   expect(await readValue("a")).toBe("2");
@@ -45,7 +45,7 @@ test("one that is newer than its metadata here is not read again when that comes
   expect(api.requests).toHaveLength(1);
 });
 
-test("one that is gone, or was made again, is not what was read", async () => {
+test("the cached value of a Secret is dropped when the Secret is deleted or recreated", async () => {
   expect(await readValue("a")).toBeUndefined();
   put("a", "1");
   await readValue("a");
@@ -61,7 +61,7 @@ test("one that is gone, or was made again, is not what was read", async () => {
   expect(await readValue("b")).toBeUndefined();
 });
 
-test("without the right to watch, one is asked for by name, now and then, and what was read is no longer believed", async () => {
+test("without watch permission, a Secret is fetched by name and cached only for REREAD_MS", async () => {
   put("a", "1");
   expect(await readValue("a")).toBe("1");
   store.forbid("no rights");
@@ -77,7 +77,7 @@ test("without the right to watch, one is asked for by name, now and then, and wh
   expect(api.requests).toHaveLength(4);
 });
 
-test("a limited number is kept", async () => {
+test("at most MAX_SECRETS Secrets are cached", async () => {
   for (let i = 0; i <= MAX_SECRETS; i++) {
     put(`s${i}`, "x");
     await readValue(`s${i}`);

@@ -29,7 +29,7 @@ beforeEach(() => {
   store.put(api.put(PATH, { metadata: { namespace: "ns", name: "a" } }));
 });
 
-test("a status is written once, and read at once", async () => {
+test("an unchanged status is written only once, and is in the cache right away", async () => {
   expect(await write(ready("True"))).toEqual({ kind: "Written" });
   expect(live().status?.conditions?.[0]?.lastTransitionTime).toBe("2026-01-01T00:00:00Z");
   clock.advance(3_600_000);
@@ -38,7 +38,7 @@ test("a status is written once, and read at once", async () => {
   expect(api.bodies[0]).not.toHaveProperty("spec");
 });
 
-test("at most once a second for one object", async () => {
+test("an object's status is written at most once a second", async () => {
   await write(ready("True"));
   clock.advance(400);
   expect(await write(ready("False"))).toEqual({ kind: "TooSoon", retryAfterMs: MIN_INTERVAL_MS - 400 });
@@ -46,13 +46,13 @@ test("at most once a second for one object", async () => {
   expect(await write(ready("False"))).toEqual({ kind: "Written" });
 });
 
-test("other objects do not wait for it", async () => {
+test("one object's status rate limit does not delay other objects", async () => {
   await write(ready("True"));
   const other = api.put(PATH.replace(/a$/, "b"), { metadata: { namespace: "ns", name: "b" } });
   expect(await writer.write(other, ready("True"), { resource, store })).toEqual({ kind: "Written" });
 });
 
-test("a message alone changes no transition time", async () => {
+test("a change of only the message keeps lastTransitionTime", async () => {
   await write(ready("True"));
   clock.advance(60_000);
   await write(ready("True", "more to say"));
@@ -62,7 +62,7 @@ test("a message alone changes no transition time", async () => {
   });
 });
 
-test("not without a fresh Lease, and not to another object of that name", async () => {
+test("a status is not written without a fresh Lease, or to a recreated object of the same name", async () => {
   fence.isFresh = false;
   await expect(write(ready("True"))).rejects.toMatchObject({ code: "NotLeading" });
   fence.isFresh = true;
@@ -71,7 +71,7 @@ test("not without a fresh Lease, and not to another object of that name", async 
   await expect(write(ready("True"))).rejects.toMatchObject({ status: 422 });
 });
 
-test("not over what another one wrote that was not seen yet", async () => {
+test("a status write does not overwrite another operator's newer status", async () => {
   const seen = live();
   const other = { ...seen, status: ready("True", "of another operator") };
   api.put(PATH, other);

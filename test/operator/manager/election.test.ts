@@ -56,7 +56,7 @@ describe.runIf(hasEtcd())("three managers on one etcd", () => {
     return member;
   };
 
-  test("one leads, the others pass calls on to it", async () => {
+  test("one manager leads, and the others forward calls to it", async () => {
     const members = await startThree();
     const leader = await waitForLeader(managersOf(members));
     expect(managersOf(members).filter(({ isLeading }) => isLeading)).toEqual([leader]);
@@ -74,7 +74,7 @@ describe.runIf(hasEtcd())("three managers on one etcd", () => {
     });
   });
 
-  test("one whose etcd does not answer stops all the same", async () => {
+  test("a manager can stop even while its etcd does not answer", async () => {
     const members = await startThree(SHORT_LEASE);
     const member = memberOf(members, await waitForLeader(managersOf(members)));
     member.pausable.pause();
@@ -84,7 +84,7 @@ describe.runIf(hasEtcd())("three managers on one etcd", () => {
     expect(member.manager.isLeading).toBe(false);
   });
 
-  test("another takes over from a leader that ends, nodes follow, and the epoch goes on", async () => {
+  test("another manager takes over from a stopped leader, nodes follow it, and the epoch continues", async () => {
     const members = await startThree();
     const client = play.client(managersOf(members));
     const leader = await waitForLeader(managersOf(members));
@@ -137,7 +137,7 @@ describe.runIf(hasEtcd())("three managers on one etcd", () => {
     expect(next.isLeading).toBe(true);
   });
 
-  test("nodes go on by what they know when all managers end, also after a restart", async () => {
+  test("nodes keep their last topology when all managers stop, even across their own restart", async () => {
     const members = await startThree();
     const client = play.client(managersOf(members));
     await waitForLeader(managersOf(members));
@@ -157,7 +157,7 @@ describe.runIf(hasEtcd())("three managers on one etcd", () => {
     expect(again.agent.managers).toEqual(expect.arrayContaining(urlsOf(members)));
   });
 
-  test("the largest tables fit, through etcd and to the nodes", async () => {
+  test("tables of the maximum size can be stored in etcd and sent to the nodes", async () => {
     const members = await startThree({ heartbeatMs: 500, grantMs: 2000 });
     const client = play.client(managersOf(members));
     await waitForLeader(managersOf(members));
@@ -173,7 +173,7 @@ describe.runIf(hasEtcd())("three managers on one etcd", () => {
     expect(status.slots).toEqual({ total: 2 * 16384, withLeader: 2 * 16384, underReplicated: 0, lost: 0 });
   });
 
-  test("an etcd that stands still is survived: the same cluster goes on", async () => {
+  test("the cluster continues with the same metadata after etcd was frozen", async () => {
     const members = await startThree(SHORT_LEASE);
     const client = play.client(managersOf(members));
     await waitForLeader(managersOf(members));
@@ -214,7 +214,7 @@ test("a manager whose store is not there waits, and says that it is not ready", 
   }
 });
 
-describe("a change of leader while no time passes", () => {
+describe("a change of the leading manager with a frozen clock", () => {
   const play = new Playground();
   afterEach(() => play.stop());
 
@@ -239,7 +239,7 @@ describe("a change of leader while no time passes", () => {
     return { first, second, stores, reply, release: held.resolve };
   }
 
-  test("a leader that stops passes its open call on to its successor", async () => {
+  test("a stopping leader forwards its in-flight call to its successor", async () => {
     const { first, second, reply, release } = await holdCall("first");
     const stopped = first.stop();
     await waitFor(() => !first.isLeading);
@@ -248,7 +248,7 @@ describe("a change of leader while no time passes", () => {
     expect(await play.client([second]).tables()).toMatchObject([{ name: "t" }]);
   });
 
-  test("a call that was passed on to a leader that hangs is answered by the next one", async () => {
+  test("a call that was forwarded to a hung leader is answered by the next leader", async () => {
     const { second, stores, reply } = await holdCall("second");
     stores[0].pause();
     const key = new MetadataKeys("/pika/test/demo").leader;
@@ -284,7 +284,7 @@ describe("one election in virtual time", () => {
     return { clock, data, store, election, tokens };
   }
 
-  test("who resigned and leads again holds the leader's key, also where the old lease could not be revoked", async () => {
+  test("a manager that resigns and is re-elected holds the leader key, even if its old lease was not revoked", async () => {
     const { clock, store, election, tokens } = setUp();
     const grantLease = store.grantLease.bind(store);
     store.grantLease = async (ttlMs) => Object.assign(await grantLease(ttlMs), { revoke: unavailable });
@@ -304,7 +304,7 @@ describe("one election in virtual time", () => {
     await election.stop();
   });
 
-  test("a store that answers late once costs no leadership", async () => {
+  test("one slow response from the store does not end the leadership", async () => {
     const { clock, store, election, tokens } = setUp();
     await election.start();
     await clock.advanceAsync(TTL_MS);
@@ -319,7 +319,7 @@ describe("one election in virtual time", () => {
     await election.stop();
   });
 
-  test("who was away, and has the leader's key still, leads again without a write: a full store takes none", async () => {
+  test("a manager that still holds the leader key after an outage leads again without a write, as in a full store", async () => {
     const { clock, store, election, tokens } = setUp(new VirtualClock());
     const grantLease = store.grantLease.bind(store);
     let isAway = false;
@@ -339,7 +339,7 @@ describe("one election in virtual time", () => {
     await election.stop();
   });
 
-  test("one that keeps losing its lease takes a longer one, and a short one again later", async () => {
+  test("a manager that keeps losing its lease uses a longer TTL, and later returns to the short one", async () => {
     const storeClock = new VirtualClock();
     const { clock, store, election } = setUp(storeClock);
     const grant = vi.spyOn(store, "grantLease");
@@ -353,7 +353,7 @@ describe("one election in virtual time", () => {
     await election.stop();
   });
 
-  test("a registration that failed is made up for, and leaves no lease", async () => {
+  test("a failed registration is retried and leaks no lease", async () => {
     const { clock, data, store, election } = setUp();
     const commit = store.commit.bind(store);
     store.commit = () => {

@@ -54,7 +54,7 @@ const giveGeneration = (generation: number) => (state: ClusterState) => {
 };
 
 describe("the executor", () => {
-  test("makes the cluster once, and finds it again", async () => {
+  test("creates the cluster once, and a later executor loads the same state", async () => {
     const { store, executor } = await setUp();
     expect(executor.state).toMatchObject({ clusterId: CLUSTER, epoch: 0 });
     await executor.mutate(addTable("t"));
@@ -78,7 +78,7 @@ describe("the executor", () => {
     await expect(executor.mutateUrgently(addTable("w"))).rejects.toMatchObject({ code: "NotLeader" });
   });
 
-  test("runs mutations one after the other, each on what the one before left", async () => {
+  test("runs mutations in sequence, each on the result of the previous one", async () => {
     const { executor, seen } = await setUp();
     await Promise.all(["a", "b", "c"].map((name) => executor.mutate(addTable(name))));
     expect([...(executor.state?.tables.keys() ?? [])]).toEqual([1, 2, 3]);
@@ -92,7 +92,7 @@ describe("the executor", () => {
     expect((await store.list("/")).revision).toBe(before.revision);
   });
 
-  test.each([true, false])("after a lost answer it reads what is there (committed: %s)", async (isCommitted) => {
+  test.each([true, false])("reloads the state after a lost commit response (committed: %s)", async (isCommitted) => {
     const { store, executor, faults } = await setUp();
     faults.commit = async (transaction) => {
       if (isCommitted) await store.commit(transaction);
@@ -106,7 +106,7 @@ describe("the executor", () => {
     expect(executor.state?.epoch).toBe(2);
   });
 
-  test("writes nothing once another leads, and says so", async () => {
+  test("fails with NotLeader and writes nothing once another manager leads", async () => {
     const { store, executor } = await setUp();
     await store.commit({ compares: [], writes: [{ kind: "delete", key: keys.leader }] });
     await elect(store);
@@ -126,7 +126,7 @@ describe("the executor", () => {
     expect(executor.state?.epoch).toBe(42);
   });
 
-  test("does not write over what an earlier session of the same leader changed, though nodes do not see it", async () => {
+  test("does not overwrite a change from the same leader's earlier session, even if the epoch is unchanged", async () => {
     const { store, executor } = await setUp();
     await executor.mutate(addTable("t"));
     const token = (await store.get(keys.leader))?.createdRevision ?? 0;

@@ -23,8 +23,8 @@ const beat = (start: string, isFull: boolean, positions: ReplicaPosition[]): Hea
   peers: [],
 });
 
-describe("what nodes said", () => {
-  test("a heartbeat that comes late or twice is not taken, and a new start counts anew", () => {
+describe("HeartbeatBook", () => {
+  test("ignores late and duplicate heartbeats, and resets the sequence when the node restarts", () => {
     const book = new HeartbeatBook();
     book.heartbeat({ ...beat("a", true, [[R1, 1, 6, 0]]), sequence: 2 }, 10);
     for (const sequence of [1, 2]) book.heartbeat({ ...beat("a", false, [[R1, 1, 5, 0]]), sequence }, 20);
@@ -33,14 +33,14 @@ describe("what nodes said", () => {
     expect(book.positionOf(R1)?.index).toBe(4);
   });
 
-  test("a registration that comes after heartbeats of its start takes nothing back", () => {
+  test("does not let a late registration overwrite newer heartbeats of the same process", () => {
     const book = new HeartbeatBook();
     book.heartbeat({ ...beat("a", true, [[R1, 2, 6, 0]]), sequence: 1 }, 10);
     book.register(NODE, { startId: "a".repeat(32), positions: [[R1, 1, 5, 1]], knownEpoch: 1, nowMs: 20 });
     expect(book.positionOf(R1)).toEqual({ term: 2, index: 6, state: 0 });
   });
 
-  test("positions are merged within a start, and complete only after a full report", () => {
+  test("merges the positions from one process, and treats them as complete only after a full report", () => {
     const book = new HeartbeatBook();
     expect(book.heartbeat(beat("a", false, [[R1, 1, 5, 0]]), 10)).toBe(false);
     expect(
@@ -58,7 +58,7 @@ describe("what nodes said", () => {
     expect(book.of(NODE)).toMatchObject({ lastHeardMs: 30, knownEpoch: 3, isReady: true });
   });
 
-  test("a full report and another start forget what came before", () => {
+  test("discards earlier positions on a full report or a node restart", () => {
     const book = new HeartbeatBook();
     book.heartbeat(
       beat("a", true, [
@@ -76,7 +76,7 @@ describe("what nodes said", () => {
     expect(book.positionOf(R2)).toEqual({ term: 2, index: 1, state: 2 });
   });
 
-  test("a replica counts as caught up once in each life of its node, and only where it was seen to catch up", () => {
+  test("records a replica's catch-up once per node start, and only if it was first seen behind", () => {
     const book = new HeartbeatBook();
     const lastAfter = (nowMs: number, ...[start, isFull, state]: [string, boolean, ReplicaPosition[3]]) => {
       book.heartbeat(beat(start, isFull, [[R1, 1, 5, state]]), nowMs);
@@ -93,7 +93,7 @@ describe("what nodes said", () => {
     expect(lastAfter(8, "c", true, inSync)).toBe(5);
   });
 
-  test("the granter waits longer than the receiver may count", () => {
+  test("considers a lease vote valid slightly longer than its receiver does", () => {
     const book = new HeartbeatBook();
     expect(book.grantedUntilMs(NODE)).toBe(Number.NEGATIVE_INFINITY);
     book.grant(NODE, 2000, 500);

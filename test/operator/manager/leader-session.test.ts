@@ -102,7 +102,7 @@ function positionsOf(session: LeaderSession, node: NodeId): ReplicaPosition[] {
   );
 }
 
-test("a manager that was just elected says that it does not know yet, until all members are heard in full", async () => {
+test("a newly elected manager reports isSettling until every node has sent a full heartbeat", async () => {
   const { elect, ask, statusOf, beat, whole } = setUp();
   await whole();
   const session = await elect();
@@ -124,7 +124,7 @@ test("a manager that was just elected says that it does not know yet, until all 
   session.close();
 });
 
-test("a member that is dead is waited for a while, from when the metadata are read", async () => {
+test("a new manager waits a limited time for a dead node, counted from when it loaded the metadata", async () => {
   const { clock, elect, ask, statusOf, beat, whole } = setUp();
   await whole();
   const session = await elect({ loadMs: 60_000 });
@@ -139,7 +139,7 @@ test("a member that is dead is waited for a while, from when the metadata are re
   session.close();
 });
 
-test("whether a node may be restarted is not told before it is known, and a node that holds nothing may", async () => {
+test("a settling manager does not judge a restart as safe, except for a node without replicas", async () => {
   const { elect, ask, beat, whole } = setUp();
   await whole();
   const session = await elect();
@@ -152,7 +152,7 @@ test("whether a node may be restarted is not told before it is known, and a node
   session.close();
 });
 
-test("the next restart waits until a node that is back is reached by its peers, for a minute at most", async () => {
+test("the next restart waits up to a minute for peers to reach the node that has just returned", async () => {
   const { clock, elect, ask, beat, whole } = setUp();
   await whole();
   const session = await elect();
@@ -170,7 +170,7 @@ test("the next restart waits until a node that is back is reached by its peers, 
   session.close();
 });
 
-test("metrics tell no slots without leader and no missing nodes before that is known", async () => {
+test("the metrics of a settling manager report no leaderless slots and no missing nodes", async () => {
   const { elect, beat, whole } = setUp();
   await whole();
   const session = await elect();
@@ -182,7 +182,7 @@ test("metrics tell no slots without leader and no missing nodes before that is k
   session.close();
 });
 
-test("a new cluster is settled at once, with nodes that come, too", async () => {
+test("the manager of a new cluster is never settling, even while nodes register", async () => {
   const { elect, statusOf } = setUp();
   const session = await elect();
   expect(statusOf(session).isSettling).toBeUndefined();
@@ -192,7 +192,7 @@ test("a new cluster is settled at once, with nodes that come, too", async () => 
   session.close();
 });
 
-test("a namesake of a node that may only look for the new manager is refused; when that had time enough it is out", async () => {
+test("a new node cannot take an existing node's name until that node has had time to find the new manager", async () => {
   const { clock, elect, whole, beat } = setUp();
   await whole();
   const session = await elect();
@@ -205,7 +205,7 @@ test("a namesake of a node that may only look for the new manager is refused; wh
   session.close();
 });
 
-test("a registration that is asked for again before it is answered gives new terms once", async () => {
+test("concurrent retries of a registration raise the terms only once", async () => {
   const { whole, elect } = setUp();
   await whole();
   const session = await elect();
@@ -218,7 +218,7 @@ test("a registration that is asked for again before it is answered gives new ter
   session.close();
 });
 
-test("a node that comes back with less than it had is told of, where nobody else has those slots", async () => {
+test("a node that restarts with missing data is reported if no other node has those slots", async () => {
   const { clock, elect, statusOf, beat } = setUp();
   const session = await elect();
   for (const [name, replicas] of [
@@ -243,7 +243,7 @@ test("a node that comes back with less than it had is told of, where nobody else
   expect(await restart("8", older)).toEqual([]);
 });
 
-test("the first step of a session is done at the epoch that its caller saw", async () => {
+test("a new manager's first change accepts the epoch that its caller last saw", async () => {
   const { clock, elect, ask, beat, whole } = setUp();
   // Numbers go by the time from then on: the first change of a session lifts them.
   clock.jumpWall(NUMBERS_BEGIN_MS - clock.wallMs() + 1e6);
@@ -257,7 +257,7 @@ test("the first step of a session is done at the epoch that its caller saw", asy
   expect((await answerDrain(ask(session), nodeIdOf(1), drain)).body).toMatchObject({ error: { code: "EpochChanged" } });
 });
 
-test("after a power cut that damaged several nodes none of them goes for the sake of another damaged one", async () => {
+test("after a power cut, a damaged node is not retired if its only other copies are damaged too", async () => {
   const { clock, elect, ask, beat, whole } = setUp();
   await whole();
   const session = await elect();
@@ -278,7 +278,7 @@ test("after a power cut that damaged several nodes none of them goes for the sak
   expect((await answerRetire(ask(session), nodeIdOf(1), forced)).status).toBe(200);
 });
 
-test("the feature level rises once all know a higher one and were healthy for ten minutes, and older programs are out then", async () => {
+test("the feature level rises after all support it and are healthy for ten minutes, then older nodes are refused", async () => {
   const { clock, store, elect, beat, whole } = setUp();
   await whole();
   const session = await elect({ managerLevels: [2, 3] });
@@ -321,7 +321,7 @@ test("the feature level rises once all know a higher one and were healthy for te
   );
 });
 
-test("the nodes of a large cluster that register together share their plans", async () => {
+test("concurrent registrations in a large cluster share their planning runs", async () => {
   const { clock, elect } = setUp();
   const session = await elect();
   const numbers = Array.from({ length: 40 }, (_, number) => number);

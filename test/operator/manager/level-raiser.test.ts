@@ -14,19 +14,19 @@ function lateCluster(maxFeatureLevel: number) {
 
 const raiser = () => new LevelRaiser({ managerLevels: () => [2], archiverLevel: () => 2, isHealthy: () => false });
 
-test("a new cluster waits for all its nodes, unless a table needs the level", () => {
+test("a new cluster raises its feature level once all nodes have joined, or earlier if a table needs it", () => {
   expect(raiser().raise(lateCluster(2), 0).settings.featureLevel).toBe(1);
   const raised = raiser().raise(withTable(lateCluster(2), "default", { leaders: "Together" }), 0);
   expect(raised.settings.featureLevel).toBe(2);
   expect(planState(raised, planContext({ nowMs: 60_000 })).assignments.size).toBe(2);
 });
 
-test("no table raises it above what the nodes know", () => {
+test("a table cannot raise the feature level above what the nodes support", () => {
   const state = withTable(lateCluster(1), "default", { leaders: "Together" });
   expect(raiser().raise(state, 0).settings.featureLevel).toBe(1);
 });
 
-test("the level waits for an older archiver", () => {
+test("the feature level does not rise until an older archiver is upgraded", () => {
   let archiverLevel = 1;
   const waiting = new LevelRaiser({
     managerLevels: () => [2],

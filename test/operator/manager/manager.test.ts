@@ -68,7 +68,7 @@ describe("one manager on the embedded store", () => {
     expect(metrics).toContain("pika_manager_nodes_desired_count 3\n");
   });
 
-  test("goes on leading where the store does not answer for a moment after its election", async () => {
+  test("keeps leading if the store is briefly unavailable after its election", async () => {
     const store = await play.embedded();
     const get = store.get.bind(store);
     let isAway = true;
@@ -86,7 +86,7 @@ describe("one manager on the embedded store", () => {
     expect([isAway, changes]).toEqual([false, ["put"]]);
   });
 
-  test("gives a restarted node new terms for what it leads, once per start", async () => {
+  test("gives a restarted node new terms for the slots that it leads, once per start", async () => {
     const { manager } = await play.manager(await play.embedded());
     const client = play.client([manager]);
     await waitForLeader([manager]);
@@ -105,7 +105,7 @@ describe("one manager on the embedded store", () => {
     expect(slotsOf(again)?.map(({ term }) => term)).toEqual([2, 2, 8, 2]);
   });
 
-  test("measures how long what a node led was not served around its restart", async () => {
+  test("measures how long a restarting node's slots were not served", async () => {
     const { manager } = await play.manager(await play.embedded());
     const client = play.client([manager]);
     await waitForLeader([manager]);
@@ -151,7 +151,7 @@ describe("one manager on the embedded store", () => {
     expect(lastSyncMs).toBeGreaterThan(sinceMs - 1000);
   });
 
-  test("takes a known name with an empty disk as a new node, and reports what is lost", async () => {
+  test("treats a known node name with an empty disk as a new node, and reports the lost slots", async () => {
     const { manager } = await play.manager(await play.embedded());
     const client = play.client([manager]);
     await waitForLeader([manager]);
@@ -204,7 +204,7 @@ describe("one manager on the embedded store", () => {
     await expect(client.table("t")).rejects.toMatchObject({ code: "NotFound" });
   });
 
-  test("goes on with the same cluster after a restart, and refuses another's metadata", async () => {
+  test("resumes the same cluster after a restart, and refuses another cluster's metadata", async () => {
     const directory = await play.path("metadata");
     const first = await play.manager(await play.embedded(directory));
     await waitForLeader([first.manager]);
@@ -226,7 +226,7 @@ describe("one manager on the embedded store", () => {
     });
   });
 
-  test("answers a client that has outlived a rotation, once that has read the secret again", async () => {
+  test("accepts a client with an outdated secret once the client has reloaded it", async () => {
     const { manager } = await play.manager(await play.embedded());
     await waitForLeader([manager]);
     const options = { managers: [manager.url], secret: "old", caller: "cli", rereadSecret: async () => SECRET };
@@ -235,7 +235,7 @@ describe("one manager on the embedded store", () => {
     expect(await Promise.all([client.nodes(), client.tables()])).toEqual([[], []]);
   });
 
-  test("is too old for a client's question only if its version lacks the route", async () => {
+  test("is reported as ManagerTooOld only if its version lacks the route", async () => {
     const { manager } = await play.manager(await play.embedded());
     await waitForLeader([manager]);
     const client = play.client([manager]);
@@ -262,7 +262,7 @@ describe("one manager on the embedded store", () => {
     expect(liar.agent.current()).toBeUndefined();
   });
 
-  test("answers several first questions of a client at once, and a URL with a slash at its end", async () => {
+  test("answers a new client's concurrent requests, and accepts a URL with a trailing slash", async () => {
     const { manager } = await play.manager(await play.embedded());
     await waitForLeader([manager]);
     const client = play.client([{ url: `${manager.url}/` }]);
@@ -304,31 +304,34 @@ async function readiness(url: string): Promise<{ status: number; text: string }>
   return { status: reply.status, text: await reply.text() };
 }
 
-describe("a manager that is told its cluster's id", () => {
-  test.each(["clusterId", "newClusterId"] as const)("starts without its store and says so, %s", async (option) => {
-    const directory = await play.path("metadata");
-    const first = await play.manager(await play.embedded(directory), { newClusterId: OURS });
-    await waitForLeader([first.manager]);
-    await first.manager.stop();
-    const { store, weather } = unreliable(first.store);
-    const { manager, fatal } = await play.manager(store, { [option]: OURS });
-    expect((await fetch(`${manager.url}/healthz`)).status).toBe(200);
-    const away = await readiness(manager.url);
-    expect(away.status).toBe(503);
-    expect(away.text).toContain("etcd at http://there:2379 does not answer");
-    const nobody = { url: "http://127.0.0.1:1" };
-    await expect(play.client([manager, nobody]).status()).rejects.toMatchObject({
-      code: "StoreUnavailable",
-      message: expect.stringContaining("etcd at http://there:2379 does not answer"),
-    });
-    weather.isAway = false;
-    await waitForLeader([manager]);
-    expect(await readiness(manager.url)).toEqual({ status: 200, text: "ok\n" });
-    expect(manager.clusterId).toBe(OURS);
-    expect(fatal).toEqual([]);
-  });
+describe("a manager that is configured with a cluster id", () => {
+  test.each(["clusterId", "newClusterId"] as const)(
+    "starts while its store is down, and reports that (%s)",
+    async (option) => {
+      const directory = await play.path("metadata");
+      const first = await play.manager(await play.embedded(directory), { newClusterId: OURS });
+      await waitForLeader([first.manager]);
+      await first.manager.stop();
+      const { store, weather } = unreliable(first.store);
+      const { manager, fatal } = await play.manager(store, { [option]: OURS });
+      expect((await fetch(`${manager.url}/healthz`)).status).toBe(200);
+      const away = await readiness(manager.url);
+      expect(away.status).toBe(503);
+      expect(away.text).toContain("etcd at http://there:2379 does not answer");
+      const nobody = { url: "http://127.0.0.1:1" };
+      await expect(play.client([manager, nobody]).status()).rejects.toMatchObject({
+        code: "StoreUnavailable",
+        message: expect.stringContaining("etcd at http://there:2379 does not answer"),
+      });
+      weather.isAway = false;
+      await waitForLeader([manager]);
+      expect(await readiness(manager.url)).toEqual({ status: 200, text: "ok\n" });
+      expect(manager.clusterId).toBe(OURS);
+      expect(fatal).toEqual([]);
+    },
+  );
 
-  test("ends when the store that answers at last is another cluster's, and never leads there", async () => {
+  test("exits without ever leading if the store turns out to belong to another cluster", async () => {
     const inner = await play.embedded();
     const owner = await play.manager(inner, { newClusterId: THEIRS });
     await waitForLeader([owner.manager]);
@@ -350,7 +353,7 @@ describe("a manager that is told its cluster's id", () => {
     await expect(fetch(`${manager.url}/healthz`)).rejects.toThrow();
   });
 
-  test("makes a new cluster by that id where there is none, and refuses any other", async () => {
+  test("creates a cluster with that id in an empty store, and refuses a store with another id", async () => {
     const store = await play.embedded();
     const { manager } = await play.manager(store, { newClusterId: OURS });
     await waitForLeader([manager]);
@@ -361,7 +364,7 @@ describe("a manager that is told its cluster's id", () => {
     expect((await play.client([manager]).cluster()).clusterId).toBe(OURS);
   });
 
-  test("refuses an id that is none", async () => {
+  test("refuses a malformed id", async () => {
     const store = await play.embedded();
     await expect(play.manager(store, { newClusterId: "x" })).rejects.toMatchObject({
       message: expect.stringContaining("newClusterId is x"),

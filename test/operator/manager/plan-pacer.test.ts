@@ -14,7 +14,7 @@ test.each([
   { nodes: 24, plans: 29 },
   { nodes: 100, plans: 5 },
   { nodes: 256, plans: 5 },
-])("among $nodes nodes, 100 requests in a second make $plans plans", async ({ nodes, plans }) => {
+])("with $nodes nodes, 100 plan requests in a second are coalesced into $plans plans", async ({ nodes, plans }) => {
   const { clock, plansMs, pacer } = setUp(nodes);
   let servedCount = 0;
   for (let count = 0; count < 100; count++) {

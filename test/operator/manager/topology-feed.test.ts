@@ -12,7 +12,7 @@ const at = (epoch: number): Topology => ({ ...base, epoch, managers: [`http://m$
 const never = new AbortController().signal;
 
 describe("the topology feed", () => {
-  test("gives the difference to a known epoch, the whole after a gap or to who has none", () => {
+  test("sends a delta from a recent epoch, and the whole topology if the epoch is too old or zero", () => {
     const feed = new TopologyFeed(new SystemClock());
     expect(feed.since(0)).toBeUndefined();
     for (let epoch = 1; epoch <= 70; epoch++) feed.publish(at(epoch));
@@ -25,7 +25,7 @@ describe("the topology feed", () => {
     expect(feed.since(70)).toEqual({ kind: "same", epoch: 70 });
   });
 
-  test("makes a reply once for all nodes that ask for it, until the topology changes", () => {
+  test("caches each reply for all nodes until the topology changes", () => {
     const feed = new TopologyFeed(new SystemClock());
     for (const epoch of [1, 2]) feed.publish(at(epoch));
     for (const epoch of [0, 1]) expect(feed.since(epoch)).toBe(feed.since(epoch));
@@ -34,7 +34,7 @@ describe("the topology feed", () => {
     expect(feed.since(1)).toMatchObject({ kind: "delta", delta: { managers: [] } });
   });
 
-  test("gives the whole where another topology may have had the same epoch", () => {
+  test("sends the whole topology if the caller's epoch may belong to another history", () => {
     const feed = new TopologyFeed(new SystemClock());
     const history = { epochs: [], tables: [], nextTable: 9 };
     feed.publish({ ...at(1), history });
@@ -43,7 +43,7 @@ describe("the topology feed", () => {
     expect(feed.since(5000)?.kind).toBe("delta");
   });
 
-  test("a wait ends with the next epoch, by time, by the caller's leaving, and when the feed closes", async () => {
+  test("ends a wait on a new epoch, a timeout, an abort, or when it closes", async () => {
     const feed = new TopologyFeed(new SystemClock());
     feed.publish(at(1));
     await feed.waitAbove(0, 60_000, never);

@@ -57,14 +57,14 @@ test.each([
   [["backup", "create", "now", ...AS], `\`kubectl get pikabackup now ${PRINTED} -n shop\``],
   [[...AS, "status"], "no manager of demo can be reached"],
   [[COMPLETE, "cli", ...AS, ""], ":4"],
-])("%j impersonates in every kubectl", async (words, expected) => {
+])("the command %j passes the impersonation flags to every kubectl call", async (words, expected) => {
   const { printed, calls } = await run(...words);
   expect(calls.length).toBeGreaterThan(2);
   expect(calls.filter((call) => !call.includes(PASSED))).toEqual([]);
   expect(printed).toContain(expected);
 });
 
-test("below feature level 4, backup create does not wait for a moment that nobody records", async () => {
+test("below feature level 4, backup create warns instead of waiting for a recorded backup time", async () => {
   const script = join(directory, "kubectl");
   const older = readFileSync(script, "utf8").replace('"featureLevel":"4"', '"featureLevel":"3"');
   writeFileSync(script, older.replace("recordedTime", "size"));
@@ -72,7 +72,7 @@ test("below feature level 4, backup create does not wait for a moment that nobod
   expect(printed).toMatch(/warning: below feature level 4, later writes.*shows when it is ready/s);
 });
 
-test("a remedy repeats the flags", async () => {
+test("a suggested command repeats the user's namespace and impersonation flags", async () => {
   writeFileSync(join(directory, "calls"), "");
   const { printed } = await run("-n", "shop", ...AS, "cancel", "--help");
   expect(printed.replaceAll(/\s+/g, " ")).toContain(`\`kubectl pika rebalance ${PRINTED} -n shop\``);
@@ -88,11 +88,8 @@ test.each([
   expect(printed).toBe('{"type":"gap"}\nexit 3');
 });
 
-test.each(["--follow", "--cursor-file=c"])(
-  "changes %s says what it needs, and starts nothing in a pod",
-  async (flag) => {
-    writeFileSync(join(directory, "calls"), "");
-    const { printed, calls } = await run("changes", "--table", "t", flag, "-n", "shop");
-    expect([printed, calls]).toEqual([expect.stringContaining("pass --url"), [""]]);
-  },
-);
+test.each(["--follow", "--cursor-file=c"])("`changes %s` asks for --url, and runs nothing in a pod", async (flag) => {
+  writeFileSync(join(directory, "calls"), "");
+  const { printed, calls } = await run("changes", "--table", "t", flag, "-n", "shop");
+  expect([printed, calls]).toEqual([expect.stringContaining("pass --url"), [""]]);
+});

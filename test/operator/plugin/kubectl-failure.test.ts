@@ -19,6 +19,6 @@ test.each([
     "kubectl get: The connection was refused",
   ],
   ["", "KubectlFailed", "kubectl get: it failed without a message"],
-])("%s", (stderr, code, text) => {
+])("readFailure classifies the kubectl error: %s", (stderr, code, text) => {
   expect(readFailure("get", stderr)).toMatchObject({ code, message: expect.stringContaining(text) });
 });

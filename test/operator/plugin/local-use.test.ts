@@ -35,7 +35,7 @@ test.each([
   ["restart", "no"],
   ["status --help", "no"],
   ["--help", "no"],
-])("kubectl pika %s: local use is %s", (line, use) => {
+])("findLocalUse of `kubectl pika %s` is %s", (line, use) => {
   expect(findLocalUse(line.split(" "), trees)).toBe(use);
 });
 
@@ -52,7 +52,7 @@ test.each([
   expect(explainMixedUse(line.split(" "), trees) ?? "").toMatch(text);
 });
 
-test("with -n, every verb of pika is either a verb of the plugin or explained", () => {
+test("with -n, every pika subcommand either exists in the plugin or gets an explanatory error", () => {
   const listPaths = (command: Command): string[][] =>
     command.commands.flatMap((verb) => [[], ...listPaths(verb)].map((rest) => [verb.name(), ...rest]));
   const own = listPaths(trees.plugin).map(String);

@@ -8,7 +8,7 @@ function pod(status: Partial<ContainerStatus>): Pod {
   return { metadata, spec: { containers: [] }, status: { containerStatuses } };
 }
 
-test("a pod's log goes on through broken streams, crashes and a new pod, with each line once", async () => {
+test("following a pod's log yields each line once across broken streams, crashes and a replaced pod", async () => {
   const kubelet = { current: ["1.5Z a", "2.25Z b"], previous: [] as string[] };
   const logs = new PodLogs({
     async *stream(args) {

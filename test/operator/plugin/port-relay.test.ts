@@ -44,7 +44,7 @@ async function open(pods: readonly string[]) {
   return { running, port, ask };
 }
 
-test("its port outlives a forward, and a pod that is down is passed over", async () => {
+test("the relay's port survives a dead port-forward, and a pod that is down is skipped", async () => {
   const { running, ask } = await open(["down", "up"]);
   expect(await Promise.all([ask(), ask()])).toEqual(["up", "up"]);
   running.get("up")?.kill();
@@ -53,7 +53,7 @@ test("its port outlives a forward, and a pod that is down is passed over", async
   expect([...running.keys()]).toEqual([]);
 });
 
-test("a forward that a client gave up on is replaced by one to another pod", async () => {
+test("a port-forward that a client gave up on is replaced by one to another pod", async () => {
   const { running, port, ask } = await open(["silent", "up"]);
   await relay.open();
   const socket = connect(port, LOOPBACK).end("?");
@@ -62,7 +62,7 @@ test("a forward that a client gave up on is replaced by one to another pod", asy
   expect(await ask()).toBe("up");
 });
 
-test("open says why there is no forward", async () => {
+test("opening the relay fails with kubectl's error if no port-forward works", async () => {
   await open(["down"]);
   await expect(relay.open()).rejects.toThrow("kubectl port-forward down: pod is not running");
 });

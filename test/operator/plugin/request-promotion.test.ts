@@ -8,7 +8,7 @@ function linkWith(spec: object, calls: (readonly string[])[]) {
   return { name: "main", namespace: "west", listMembers, kubectl };
 }
 
-test("it replaces the whole promotion in the table's PikaTable, with an absolute time", async () => {
+test("requestPromotion replaces the PikaTable's whole replicaOf.promote, with an absolute time", async () => {
   const calls: (readonly string[])[] = [];
   await requestPromotion(linkWith({ replicaOf: {} }, calls), "orders", {
     timeMs: 1500,
@@ -26,6 +26,6 @@ test("it replaces the whole promotion in the table's PikaTable, with an absolute
   ]);
 });
 
-test("it changes no PikaTable without replicaOf", async () => {
+test("requestPromotion refuses a PikaTable without replicaOf", async () => {
   await expect(requestPromotion(linkWith({}, []), "orders", {})).rejects.toMatchObject({ code: "NotFound" });
 });

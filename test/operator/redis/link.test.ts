@@ -28,7 +28,7 @@ test("a missing table counts as a failed login", () => {
   expect(errorOf(noTableText("orders")).code).toBe("NotLoggedIn");
 });
 
-test("a feature level that is too low means that the target has no field expiries", () => {
+test("a feature level error for HPEXPIREAT is explained as missing support for field expiries", () => {
   const refusal = errorOf(levelTooLowText("hpexpireat", 3));
   expect(messageOf(explainRefusal(["HPEXPIREAT"], refusal))).toMatch(/^its fields have expiries/);
 });

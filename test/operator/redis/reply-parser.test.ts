@@ -29,7 +29,7 @@ const { reply } = fc.letrec<{ reply: Reply }>((tie) => ({
   ),
 }));
 
-test("replies are read as they were written, however they are cut", () => {
+test("replies round-trip through the parser at any chunk size", () => {
   fc.assert(
     fc.property(fc.array(reply), fc.integer({ min: 1, max: 40 }), (replies, chunkBytes) => {
       expect(parse(replies.map(encode).join(""), chunkBytes)).toEqual(replies);
@@ -42,7 +42,7 @@ test("a reply beyond its limit is dropped, and the next one is read", () => {
   expect(parse(replies.map(encode).join(""), 7, 1000)).toEqual([undefined, 1, undefined, undefined, [3]]);
 });
 
-test("what is no RESP is refused by name", () => {
+test("input that is not RESP is refused with NotRedis", () => {
   for (const text of ["HTTP/1.1", "$x\r\n", "*1\r\n".repeat(100), "+".repeat(70_000)]) {
     expect(() => parse(text, 1000)).toThrow("not in the Redis protocol");
   }

@@ -22,29 +22,32 @@ test.each([
   ["spread", { isSpread: true }],
   ["consistent", { isConsistent: true }],
   ["Range", { firstKeys: ["", "h5", "k5"] }],
-])("expiries and evictions in a %s table are no writes, and a write in any database is one", async (_, options) => {
-  const nodes = await openNodes(options);
-  const { call, read } = await connect(nodes.node(2));
-  const lines = Array.from({ length: 10 }, (_, i) => [
-    `HSET h${i} a 1 b ${"v".repeat(1000)}`,
-    `HPEXPIRE h${i} 200 FIELDS 1 a`,
-    `SET k${i} v PX 200`,
-  ]);
-  await Promise.all(lines.flat().map(call));
-  const before = await read();
-  const countFieldExpiries = async () => (await read())?.slots.reduce((sum, row) => sum + row[4], 0) ?? 0;
-  await waitFor(async () => (await call("DBSIZE")) === 10 && (await countFieldExpiries()) >= 10);
-  expect(compareLogs(before, await read())).toEqual({ ...IDLE, fieldExpiryCount: expect.any(Number) });
+])(
+  "expiries and evictions in a %s table do not count as writes, but a write to any database does",
+  async (_, options) => {
+    const nodes = await openNodes(options);
+    const { call, read } = await connect(nodes.node(2));
+    const lines = Array.from({ length: 10 }, (_, i) => [
+      `HSET h${i} a 1 b ${"v".repeat(1000)}`,
+      `HPEXPIRE h${i} 200 FIELDS 1 a`,
+      `SET k${i} v PX 200`,
+    ]);
+    await Promise.all(lines.flat().map(call));
+    const before = await read();
+    const countFieldExpiries = async () => (await read())?.slots.reduce((sum, row) => sum + row[4], 0) ?? 0;
+    await waitFor(async () => (await call("DBSIZE")) === 10 && (await countFieldExpiries()) >= 10);
+    expect(compareLogs(before, await read())).toEqual({ ...IDLE, fieldExpiryCount: expect.any(Number) });
 
-  nodes.limit({ maxBytes: 5000, evictionPolicy: "allkeys-random" });
-  await waitFor(async () => compareLogs(before, await read())?.evictionCount);
-  expect(compareLogs(before, await read())).toMatchObject({ writeCount: 0, isComplete: true });
-  nodes.limit(undefined);
-  await Promise.all(["SELECT 15", "SET k v"].map(call));
-  expect(compareLogs(before, await read())?.writeCount).toBeGreaterThan(0);
-});
+    nodes.limit({ maxBytes: 5000, evictionPolicy: "allkeys-random" });
+    await waitFor(async () => compareLogs(before, await read())?.evictionCount);
+    expect(compareLogs(before, await read())).toMatchObject({ writeCount: 0, isComplete: true });
+    nodes.limit(undefined);
+    await Promise.all(["SELECT 15", "SET k v"].map(call));
+    expect(compareLogs(before, await read())?.writeCount).toBeGreaterThan(0);
+  },
+);
 
-test("a cluster below feature level 6 gives no reading", async () => {
+test("reading a table's log positions returns nothing below feature level 6", async () => {
   const nodes = await openNodes();
   nodes.featureLevel = 5;
   nodes.publish({});
@@ -59,7 +62,7 @@ test("PIKA LOGS gives the same rows in a transaction, and with keyspace events",
   expect((await Promise.all(["MULTI", "PIKA LOGS", "EXEC"].map(call)))[2]).toEqual([rows]);
 });
 
-test("a no-op that could not be logged is not counted", async () => {
+test("a no-op whose log write failed is not counted as a housekeeping entry", async () => {
   const node = await openNode({ slots: 1 });
   const { executors } = node.plane;
   const [shard] = executors.all();
@@ -81,7 +84,7 @@ test.each([
   ["a missing slot", "t", "0 1 5 0 0 0", { ...IDLE, isComplete: false }],
   ["a new term beside a write", "t", "0 2 6 0 0 0, 1 1 10 0 0 0", { ...IDLE, writeCount: 1, isComplete: false }],
   ["a shorter log beside a write", "t", "0 1 4 0 0 0, 1 1 10 0 0 0", { ...IDLE, writeCount: 1, isComplete: false }],
-])("readings are compared slot by slot: %s", (_, tableId, rows, change) => {
+])("compareLogs compares log positions slot by slot: %s", (_, tableId, rows, change) => {
   const parse = (text: string) => text.split(", ").map((row) => row.split(" ").map(Number)) as LogReading["slots"];
   const before = { tableId: "t", slots: parse("0 1 5 0 0 0, 1 1 9 0 0 0") };
   expect(compareLogs(before, { tableId, slots: parse(rows) })).toEqual(change);

@@ -13,13 +13,13 @@ const required = (...nodeSelectorTerms: readonly unknown[]) => ({
   requiredDuringSchedulingIgnoredDuringExecution: { nodeSelectorTerms },
 });
 
-describe("affinity", () => {
-  test("without zones is the user's as it is", () => {
+describe("the user's affinity", () => {
+  test("is used unchanged if there are no zones", () => {
     const affinity = { nodeAffinity: required({ matchExpressions: [onSsd] }) };
     expect(affinityOf("demo", { role: "etcd", affinity })).toEqual(affinity);
   });
 
-  test("of the user takes the place of the fellows' distance, and stays in the zone", () => {
+  test("replaces the default pod anti-affinity, and keeps the zone requirement", () => {
     const podAffinity = { requiredDuringSchedulingIgnoredDuringExecution: [] };
     expect(affinityOf("demo", { role: "node", zone: "a", affinity: { podAffinity } })).toEqual({
       podAffinity,
@@ -27,7 +27,7 @@ describe("affinity", () => {
     });
   });
 
-  test("to Kubernetes nodes holds within the zone: in each of the terms, of which one is enough", () => {
+  test("gets the zone requirement added to each of its nodeSelectorTerms", () => {
     const byName = { matchFields: [{ key: "metadata.name", operator: "In", values: ["n1"] }] };
     const preferred = [{ weight: 1, preference: { matchExpressions: [onArm] } }];
     expect(
@@ -51,7 +51,7 @@ describe("affinity", () => {
     ["no terms", { requiredDuringSchedulingIgnoredDuringExecution: {} }],
     ["a term that is text", required("all")],
     ["expressions that are no list", required({ matchExpressions: "all" })],
-  ])("in a wrong shape is left to the API server to refuse: %s", (_, nodeAffinity) => {
+  ])("is passed on for the API server to refuse if it is malformed: %s", (_, nodeAffinity) => {
     expect(nodeAffinityOf(nodeAffinity)).toEqual(nodeAffinity);
   });
 });

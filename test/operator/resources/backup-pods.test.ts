@@ -42,7 +42,7 @@ function jobOf(spec: object, restore: RestoreSpec, more: Partial<RestoreBlueprin
   return restoreJob(place, { ...table, restore, location, credentialsHash: "hash", ...more });
 }
 
-test("a restore in place names its own cluster from 0.5.0 on, unless the manifest has chosen one", () => {
+test("an in-place restore gets --own-cluster-id from 0.5.0 on, unless the manifest chooses a source", () => {
   const id = "c".repeat(32);
   const namesOwn = (restore: RestoreSpec, version = "0.5.0") => {
     const table = { objectName: "copy", tableName: "orders", password: undefined, tls: undefined, clusterId: id };
@@ -74,7 +74,7 @@ test("a restore gets its token from 0.5.0 on", () => {
   expect(["0.4.0", "0.5.0"].map(hasToken)).toEqual([false, true]);
 });
 
-test("a restore gets its time in the form that every version reads, and --expiries only if they change", () => {
+test("a restore gets --time in a format that every version reads, and --expiries only if it is not Keep", () => {
   const argsWith = (restore: RestoreSpec) => argsOf(jobOf({ backup: S3 }, restore));
   expect(argsWith({ time: "2026-12-27 10:30 +0100", expiries: "Shift" })).toContain(
     "--time 2026-12-27T09:30:00.000Z --expiries shift",
@@ -86,7 +86,7 @@ test("a restore gets its time in the form that every version reads, and --expiri
   ]);
 });
 
-test("a replicator gets only flags that it has, reads its volume, and is not restarted for a delay or a promotion", () => {
+test("a replicator gets only known flags, reads its volume, and is not restarted for a delay or a promotion", () => {
   const build = (more: object) => {
     const replicaOf = {
       url: "file:///pika",
@@ -115,7 +115,7 @@ test("NetworkPolicies admit replicators to the peer port and the managers only w
   expect([admitted(true), admitted(false)]).toEqual([["9230", "9222"], []]);
 });
 
-test("only an archiver that knows the periodic check gets its period", () => {
+test("the archiver gets --verify-period-hours only from version 0.4.0", () => {
   const argsAt = (version: string) => {
     const place = { ...placeOf({}), version };
     return argsOf(archiverChildren(place, { ...S3, verifyPeriodHours: 24 }, "hash").at(-1)?.object as ChildIntent);
@@ -124,7 +124,7 @@ test("only an archiver that knows the periodic check gets its period", () => {
   expect(argsAt("0.3.0")).not.toContain("--verify-period-hours");
 });
 
-test("the archiver gets only flags that it has, and each field of the spec", () => {
+test("each field of spec.backup becomes a flag that the archiver knows", () => {
   const more = { endpoint: "https://s3.example", region: "r", caSecretRef: { name: "ca", key: "k" } };
   const args = argsOf(deploymentOf({ backup: { ...S3, ...more, schedule: "0 3 * * *", retentionDays: 14 } }));
   const known = Object.keys(archiverOptions).map((option) => `--${flagName(option)}`);
@@ -134,7 +134,7 @@ test("the archiver gets only flags that it has, and each field of the spec", () 
   );
 });
 
-test("a file URL is a directory of the claim, and a user's text is not expanded", () => {
+test("a file URL maps to a directory on the claim, and $(VAR) in it is escaped", () => {
   const deployment = deploymentOf({ backup: { url: "file:///$(POD_NAME)", volumeClaimName: "nfs" } });
   expect(argsOf(deployment)).toContain("--url file:///archive/$$(POD_NAME)");
   expect(podOf(deployment).volumes).toContainEqual({ name: "archive", persistentVolumeClaim: { claimName: "nfs" } });
@@ -170,7 +170,7 @@ test("a restore is a client of its table, and mounts no Secret of the cluster bu
   expect(argsOf(jobOf({ backup: S3 }, {}))).toMatch(/^restore redis:\/\/orders:any@.* --table orders /);
 });
 
-test("a restore runs like the archiver, without its sidecars and resources, and beside it if they share a volume", () => {
+test("a restore pod inherits the archiver's template except sidecars and resources, and colocates for a shared volume", () => {
   const podTemplate = { sidecars: [{ name: "s" }], resources: { limits: { memory: "64Mi" } }, priorityClassName: "p" };
   const backup = { url: "file:///", volumeClaimName: "rwo", podTemplate };
   const pod = podOf(jobOf({ backup }, { scratch: { size: "5Gi" } }));
@@ -184,7 +184,7 @@ test("a restore runs like the archiver, without its sidecars and resources, and 
   expect(podOf(jobOf({}, { url: "s3://other" }))).toMatchObject({ serviceAccountName: "demo-nodes" });
 });
 
-test("a Job is replaced for new credentials or another moment, but not for inherited metadata", () => {
+test("a restore Job is replaced for new credentials or another backup, but not for inherited metadata", () => {
   const hashOf = (job: ChildIntent) => job.metadata.annotations?.[INPUT_HASH];
   const first = hashOf(jobOf({ backup: S3 }, {}));
   expect(hashOf(jobOf({ backup: { ...S3, retentionDays: 1 }, inheritedMetadata: { labels: { a: "b" } } }, {}))).toBe(
@@ -194,7 +194,7 @@ test("a Job is replaced for new credentials or another moment, but not for inher
   expect(hashOf(jobOf({ backup: S3 }, { backup: "b" }))).not.toBe(first);
 });
 
-test("NetworkPolicies name the archiver and restores only while there are some", () => {
+test("NetworkPolicies admit the archiver and restore pods only while those exist", () => {
   const textOf = (spec: object, hasRestores: boolean) =>
     JSON.stringify(
       networkPolicies({ ...placeOf(spec), hasRestores } as ClusterBlueprint).map(({ object }) => object.spec),
@@ -220,7 +220,7 @@ test("a restore presents its client certificate", () => {
 test.each([
   ["ClusterIP", "demo.team.svc"],
   ["LoadBalancer", "demo-nodes.team.svc"],
-])("a restore uses a Service that tells internal addresses, if the cluster's own is a %s", (type, host) => {
+])("a restore uses a Service that announces internal addresses if the cluster's Service is a %s", (type, host) => {
   const job = jobOf({ backup: S3, service: { type, announce: { type: "NodePort" } } }, {});
   expect(argsOf(job)).toContain(`@${host}.cluster.local:6379 `);
 });

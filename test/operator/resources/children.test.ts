@@ -58,11 +58,11 @@ function hashesOf(blueprint: ClusterBlueprint) {
 }
 
 describe("the objects of a cluster", () => {
-  test("the quickstart", async () => {
+  test("match the golden file for the quickstart", async () => {
     await expect(render(childrenOf(blueprintOf({})))).toMatchFileSnapshot(golden("quickstart"));
   });
 
-  test("zones, an external etcd with a certificate and a password, pods with a template, policies", async () => {
+  test("match the golden file with zones, a secured external etcd, a pod template and NetworkPolicies", async () => {
     const spec = {
       nodes: {
         zones: [{ name: "a" }, { name: "b" }],
@@ -83,14 +83,14 @@ describe("the objects of a cluster", () => {
     await expect(render(children)).toMatchFileSnapshot(golden("three-zones"));
   });
 
-  test("members of etcd are given no proxy: they would ask each other through it", () => {
+  test("etcd members get no proxy variables, because their peer traffic would use the proxy", () => {
     const env = ["HTTPS_PROXY", "http_proxy", "no_proxy", "GOGC"].map((name) => ({ name, value: "1" }));
     const text = render(childrenOf(blueprintOf({ etcd: { managed: { podTemplate: { env } } } })));
     expect(text).toContain("GOGC");
     expect(text).not.toMatch(/https?_proxy/i);
   });
 
-  test("a node that ends goes on until no Service sends it clients, where it has the time", () => {
+  test("a node has a preStop sleep for Services to drop it, if the grace period is long enough", () => {
     const lifecycle = (podTemplate: object) => {
       const text = render(childrenOf(blueprintOf({ nodes: { podTemplate } })));
       return [...text.matchAll(/sleep:\s+seconds: (\d+)/g)].map(([, seconds]) => seconds);
@@ -107,7 +107,7 @@ describe("the objects of a cluster", () => {
     expect(hostsOf({ nodes: { podTemplate: { env: [{ name: "PIKA_HOST", value: "::" }] } } })).toHaveLength(1);
   });
 
-  test("user and groups can be left to the platform, without a restart", () => {
+  test("user and group ids can be left to the platform, without restarting pods", () => {
     const idsOf = (over: Partial<ClusterBlueprint>) =>
       render(childrenOf(blueprintOf({}, over))).match(/(runAsUser|runAsGroup|fsGroup): \d+/g) ?? [];
     expect(idsOf({})).toHaveLength(9);
@@ -128,7 +128,7 @@ describe("the objects of a cluster", () => {
     ]);
   });
 
-  test("pods are renewed for their inputs alone", () => {
+  test("a role's input hash changes only with the settings that its pods use", () => {
     const hashes = hashesOf(blueprintOf({}));
     expect(hashesOf(blueprintOf({ suspend: true, nodes: { replicas: 7 } }, { clusterDomain: "other" }))).toEqual(
       hashes,
@@ -143,7 +143,7 @@ describe("the objects of a cluster", () => {
     expect(node).not.toBe(hashes[2]);
   });
 
-  test("managers are renewed for what they read of an external etcd's Secrets at their start alone", () => {
+  test("managers restart only for values in an external etcd's Secrets that they read at startup", () => {
     const hashOf = (external: object, over: Partial<ClusterBlueprint> = {}) =>
       hashesOf(blueprintOf({ etcd: { external: { endpoints: ["https://etcd.example:2379"], ...external } } }, over))[0];
     const tls = { tlsSecretRef: { name: "etcd-tls" } };

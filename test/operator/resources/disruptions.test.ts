@@ -29,7 +29,7 @@ test("the archiver outlasts the nodes' preStop hook, and is replaced without wai
   });
 });
 
-test("a restore is replaced without waiting for a dead machine, unless the user tolerates that", () => {
+test("a restore pod leaves a dead machine quickly, unless the user's tolerations say otherwise", () => {
   expect(jobOf({})).toMatchObject({
     podReplacementPolicy: "TerminatingOrFailed",
     template: { spec: { tolerations: QUICK } },
@@ -39,7 +39,7 @@ test("a restore is replaced without waiting for a dead machine, unless the user 
   expect(tolerant).toMatchObject({ template: { spec: { tolerations: [own, UNREACHABLE] } } });
 });
 
-test("a restore requests its scratch space, and is told the limit of it", () => {
+test("a restore requests ephemeral storage, and gets its limit as --scratch-size", () => {
   const requests = { memory: "512Mi", "ephemeral-storage": "1Gi" };
   expect(jobOf({})).toMatchObject({ template: { spec: { containers: [{ resources: { requests } }] } } });
   const resources = { limits: { "ephemeral-storage": "500Mi" } };
@@ -51,7 +51,7 @@ test("a restore requests its scratch space, and is told the limit of it", () => 
   expect(JSON.stringify(jobOf({ scratch: { size: "5Gi" } }))).not.toMatch(/ephemeral-storage|scratch-size/);
 });
 
-test("the pods of 0.3.0 stay as they were", () => {
+test("the archiver and restore pods of 0.3.0 get none of the newer disruption settings", () => {
   const podTemplate = { resources: { limits: { "ephemeral-storage": "500Mi" } } };
   const text = JSON.stringify([deploymentOf("0.3.0"), jobOf({}, "0.3.0"), jobOf({ podTemplate }, "0.3.0")]);
   expect(text).not.toMatch(/preStop|tolerations|RollingUpdate|sizeLimit|scratch-size|1Gi/);

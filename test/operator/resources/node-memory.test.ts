@@ -5,7 +5,7 @@ import { nodeMemoryBytes, withMemory } from "../../../operator/resources/node-me
 
 const MIB = 2 ** 20;
 
-test("a node's memory follows from its cache, of the default size too", () => {
+test("a node's memory is derived from its cache size, including the default size", () => {
   for (const [config, cacheMiB] of [
     [{}, 256],
     [{ cacheBytes: "1Gi" }, 1024],
@@ -23,11 +23,11 @@ test.each([
   ["processors", { requests: { cpu: "1" } }, { requests: { cpu: "1", memory: "768Mi" }, limits: { memory: "768Mi" } }],
   ["a limit", { limits: { memory: "2Gi" } }, { limits: { memory: "2Gi" } }],
   ["a request", { requests: { memory: "1Gi" } }, { requests: { memory: "1Gi" } }],
-])("where the user says %s of resources", (_, user, resources) => {
+])("the derived memory is added only if the user's resources have none: the user sets %s", (_, user, resources) => {
   expect(withMemory(user, 768 * MIB)).toEqual(resources);
 });
 
-test("I/O threads add to a node's memory only if the field names a number", () => {
+test("I/O threads add to a node's memory only if ioThreads is positive", () => {
   const sizes = [{}, { ioThreads: -1 }, { ioThreads: 0 }, { ioThreads: 2 }, { ioThreads: "4" }].map(
     (config) => nodeMemoryBytes(config, nodeOptions) / MIB,
   );

@@ -4,7 +4,7 @@ import { growSpread, placesToRemove, shareOut, totalOf } from "../../../operator
 
 const zoneNames = fc.uniqueArray(fc.constantFrom("a", "b", "c", "d"), { maxLength: 4 });
 
-test("nodes that exist stay, new ones even the zones out, the order of zones means nothing", () => {
+test("growSpread keeps existing nodes, balances zones with new ones, and ignores the order of zones", () => {
   fc.assert(
     fc.property(zoneNames, fc.nat(12), fc.nat(12), (zones, first, more) => {
       const before = growSpread(new Map(), zones, first);
@@ -18,7 +18,7 @@ test("nodes that exist stay, new ones even the zones out, the order of zones mea
   );
 });
 
-test("the one that goes is the highest of the zone with the most, first of zones that are no more wanted", () => {
+test("a scale-in first empties removed zones, then takes the highest ordinal of the largest zone", () => {
   const spread = new Map([
     ["a", 2],
     ["b", 3],
@@ -29,7 +29,7 @@ test("the one that goes is the highest of the zone with the most, first of zones
   expect(placesToRemove(spread, ["a", "b", "old"], 6)).toEqual([]);
 });
 
-test("added zones end at most one node below any other, and none of their new nodes is among those that go", () => {
+test("an added zone ends at most one node smaller than any other, and none of its new nodes is removed", () => {
   const counts = fc.array(fc.integer({ min: 1, max: 9 }), { minLength: 1, maxLength: 3 });
   const addedNames = fc.uniqueArray(fc.constantFrom("a", "n", "z"), { minLength: 1 });
   fc.assert(

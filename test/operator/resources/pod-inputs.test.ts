@@ -144,7 +144,7 @@ const CLUSTERS: readonly Yesterday[] = [
   },
 ];
 
-test.each(CLUSTERS)("$what: no pod is renewed", ({ spec, over = {}, hashes }) => {
+test.each(CLUSTERS)("$what: the input hashes are unchanged, so no pod restarts", ({ spec, over = {}, hashes }) => {
   const blueprint: ClusterBlueprint = {
     namespace: "team",
     name: "demo",

@@ -48,7 +48,7 @@ beforeEach(() => {
 });
 afterEach(() => controller.stop());
 
-test("it works on all keys at its start, on none before", async () => {
+test("the controller reconciles every key when it starts, and none before", async () => {
   keys = ["ns/a", "ns/b", "ns/c"];
   controller.add("ns/a", "edit");
   await advance(1000);
@@ -58,7 +58,7 @@ test("it works on all keys at its start, on none before", async () => {
   expect([...started].sort()).toEqual(keys);
 });
 
-test("an edit comes before all that is looked at for the start, however long ago that changed", async () => {
+test("an edit is reconciled before the keys that were queued at startup, however long those have waited", async () => {
   keys = ["ns/a", "ns/b", "ns/c"];
   for (const key of keys) controller.add(key, "change");
   await advance(60_000);
@@ -71,7 +71,7 @@ test("an edit comes before all that is looked at for the start, however long ago
   expect(started).toEqual(["ns/a", "ns/b", "ns/new", "ns/c"]);
 });
 
-test("of what came and went while it was not active nothing is left", async () => {
+test("keys that were added and deleted while the controller was stopped are not reconciled", async () => {
   for (let i = 0; i < 1000; i++) {
     keys = [`ns/${i}`];
     controller.add(`ns/${i}`, "edit");
@@ -83,7 +83,7 @@ test("of what came and went while it was not active nothing is left", async () =
   expect(started).toEqual([]);
 });
 
-test("not more at once than it may", async () => {
+test("the controller runs no more reconciles at once than its concurrency allows", async () => {
   const gate = Promise.withResolvers<ReconcileResult>();
   behave = () => gate.promise;
   await controller.start();
@@ -97,7 +97,7 @@ test("not more at once than it may", async () => {
   expect(started).toEqual(["a", "b", "c"]);
 });
 
-test("it comes again when a reconcile says so, and not otherwise", async () => {
+test("a successful reconcile is repeated only if it returns requeueAfterMs", async () => {
   behave = async () => (started.length < 3 ? { requeueAfterMs: 1000 } : {});
   await controller.start();
   controller.add("a", "edit");
@@ -107,7 +107,7 @@ test("it comes again when a reconcile says so, and not otherwise", async () => {
   expect(started).toHaveLength(3);
 });
 
-test("a failure comes again with growing waits; an edit does not wait for that", async () => {
+test("a failed reconcile is retried with backoff, and an edit skips the backoff", async () => {
   let isBroken = true;
   behave = async () => {
     if (isBroken) throw new Error("broken");
@@ -128,7 +128,7 @@ test("a failure comes again with growing waits; an edit does not wait for that",
   expect(text).toContain('controller_runtime_reconcile_total{controller="things",result="success"} 1');
 });
 
-test("a server that asks to be left alone is, for as long as it says", async () => {
+test("a reconcile that fails with a 429 is retried only after the Retry-After delay", async () => {
   behave = async () => {
     throw new ApiError("too much", { status: 429, reason: "TooManyRequests", retryAfterMs: 30_000 });
   };
@@ -140,7 +140,7 @@ test("a server that asks to be left alone is, for as long as it says", async () 
   expect(started).toHaveLength(2);
 });
 
-test("everything is looked at again now and then, spread over time, and nothing else happens at rest", async () => {
+test("an idle controller only resyncs all keys periodically, spread over time", async () => {
   keys = Array.from({ length: 10 }, (_, i) => `ns/${i}`);
   await controller.start();
   await advance(599_000);
@@ -150,7 +150,7 @@ test("everything is looked at again now and then, spread over time, and nothing 
 });
 
 describe("a reconcile", () => {
-  test("that hangs is told to end at its deadline, and comes again", async () => {
+  test("is aborted at its deadline if it hangs, and is retried", async () => {
     behave = (_, signal) =>
       started.length > 1
         ? Promise.resolve({})
@@ -165,7 +165,7 @@ describe("a reconcile", () => {
     expect(started).toEqual(["a", "a"]);
   });
 
-  test("is told to end, and waited for, at the stop; then nothing starts", async () => {
+  test("is aborted and awaited when the controller stops, and no other starts afterwards", async () => {
     let isEnded = false;
     behave = (_, signal) =>
       new Promise((resolve) => {
@@ -184,7 +184,7 @@ describe("a reconcile", () => {
   });
 });
 
-test("it can start again, on everything", async () => {
+test("a restarted controller reconciles every key again", async () => {
   keys = ["a"];
   await controller.start();
   await controller.stop();

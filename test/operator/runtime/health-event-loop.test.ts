@@ -13,7 +13,7 @@ const cell = new Int32Array(new SharedArrayBuffer(4));
 const worker = new Worker(join(import.meta.dirname, "blockable-operator.ts"), { workerData: cell });
 afterEach(() => worker.terminate());
 
-test("while the event loop stands still the liveness probe has no answer, and has one again afterwards", async () => {
+test("the liveness probe times out while the event loop is blocked, and succeeds afterwards", async () => {
   const [port] = (await once(worker, "message")) as [number];
   const probe = async () => {
     const signal = AbortSignal.timeout(PROBE_TIMEOUT_MS);

@@ -10,18 +10,18 @@ const cache = {
   lastError: "no answer",
 };
 
-test("a cache hangs when nothing at all happened for long, not when its server refuses", () => {
+test("a cache counts as hung only after HANG_MS without any activity, not because of a server error", () => {
   expect(findHanging([cache], 1000 + HANG_MS)).toEqual([]);
   expect(findHanging([cache], 1001 + HANG_MS)).toEqual(["pods: the watch has made no progress for 600 s"]);
 });
 
-test("a cache that is not listed yet is waited for, one that may not be listed is not", () => {
+test("readiness waits for a cache that has not synced, but not for a forbidden cache", () => {
   const forbidden = { ...cache, isSettled: true, isForbidden: true, lastError: "no rights" };
   expect(findUnready([cache, { ...cache, isSettled: true }])).toEqual(["pods: not listed yet (no answer)"]);
   expect(findUnready([forbidden])).toEqual([]);
 });
 
-test("without any of what all begins with it is not ready, with some of it it is", () => {
+test("the operator is unready if all essential caches are forbidden, but ready if one is readable", () => {
   const one = { ...cache, name: "pikaclusters", isEssential: true, isSettled: true };
   const forbidden = { ...one, isForbidden: true, lastError: "no rights" };
   expect(findUnready([forbidden, forbidden])).toEqual(Array(2).fill("pikaclusters: permission denied (no rights)"));

@@ -51,7 +51,7 @@ async function ask(path: string): Promise<[number, string]> {
   return [answer.status, await answer.text()];
 }
 
-test("without rights it is alive, says what is missing, and does nothing", async () => {
+test("an operator without permissions is live but not ready, reports why, and reconciles nothing", async () => {
   await waitFor(async () => (await ask("/readyz"))[1].includes("no rights"));
   expect((await ask("/readyz"))[0]).toBe(503);
   expect(await ask("/healthz")).toEqual([200, "ok\n"]);
@@ -62,7 +62,7 @@ test("without rights it is alive, says what is missing, and does nothing", async
   expect(metrics).toMatch(/pika_operator_api_requests_total\{verb="get",resource="leases",code="403"\} \d/);
 });
 
-test("it stops while the API server says nothing, with events that cannot be told", async () => {
+test("the runtime stops even while the API server is unresponsive and events are unsent", async () => {
   isMute = true;
   const news = { type: "Normal", reason: "R", action: "A", message: "m" } as const;
   for (let i = 0; i < 10; i++) runtime.events.record({ ...news, resource, object, message: `m${i}` });

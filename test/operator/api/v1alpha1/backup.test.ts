@@ -35,7 +35,7 @@ test.each([
   ['{url: "s3://b", serverSideEncryption: {algorithm: AES256, kmsKeyID: k}}', /kmsKeyID: .*only with the algorithm/],
   ['{url: "file:///a", serverSideEncryption: {algorithm: AES256}}', /^spec.backup.serverSideEncryption: .*s3:/],
   ['{url: "s3://b", retention: 7}', /^spec.backup.retention: is not a field .* retentionDays/],
-])("spec.backup: %s", (backup, problem) => {
+])("spec.backup is validated: %s", (backup, problem) => {
   expect(problemsOf("PikaCluster", `{nodes: {}, backup: ${backup}}`)).toEqual(
     problem ? [expect.stringMatching(problem)] : [],
   );
@@ -52,12 +52,12 @@ test.each([
   ["{time: 2026-12-27T09:30:00Z, backup: b}", /^spec.restore.backup: .*at most one of time and backup/],
   ["{credentialsSecretRef: {name: s3}}", /^spec.restore.credentialsSecretRef: .*only if url/],
   ["{podTemplate: {env: []}}", /^spec.restore.podTemplate.env: is not a field/],
-])("spec.restore: %s", (restore, problem) => {
+])("spec.restore is validated: %s", (restore, problem) => {
   const problems = problemsOf("PikaTable", `{clusterRef: {name: c}, restore: ${restore}}`);
   expect(problems).toEqual(problem ? [expect.stringMatching(problem)] : []);
 });
 
-test("a PikaBackup has the name of a backup, which may have dots", () => {
+test("a PikaBackup's name must be a valid backup name, which may contain dots", () => {
   expect(problemsOf("PikaBackup", "{clusterRef: {name: c}}", "2026.12-before")).toEqual([]);
   expect(problemsOf("PikaBackup", "{clusterRef: {name: c}}", "a/b")).toEqual([expect.stringMatching(/^metadata.name/)]);
 });
@@ -74,11 +74,11 @@ test.each([
   [{ schedule: "0 0/6 * * *" }, 'schedule "0 0/6 * * *"'],
   [{ addressingStyle: "Path" }, "addressingStyle"],
   [{ serverSideEncryption: { algorithm: "AES256" } }, "serverSideEncryption"],
-] as const)("of %j, version 0.3.0 would refuse %s", (backup, setting) => {
+] as const)("in the backup settings %j, version 0.3.0 would refuse %s", (backup, setting) => {
   expect(findNewStoreSetting(backup)).toBe(setting);
 });
 
-test("only a cluster without spec.backup takes the proxy of its nodes, and no other variable", () => {
+test("proxy variables, and no others, are taken from the nodes' env only if there is no spec.backup", () => {
   const proxy = { name: "https_proxy", value: "p" };
   const nodes = { podTemplate: { env: [proxy, { name: "NODE_OPTIONS", value: "x" }] } };
   expect(findProxyVariables({ nodes })).toEqual([proxy]);

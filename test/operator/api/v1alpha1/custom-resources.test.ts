@@ -18,7 +18,7 @@ function* nodesOf(node: Node, path = ""): Generator<[path: string, node: Node]> 
   }
 }
 
-describe.each(customResourceDefinitions().map((definition) => [definition] as const))("definition %#", (definition) => {
+describe.each(customResourceDefinitions().map((definition) => [definition] as const))("CRD %#", (definition) => {
   const [version] = (definition.spec as { versions: [Node] }).versions;
   const schema = (version.schema as { openAPIV3Schema: Node }).openAPIV3Schema;
   const { spec, status } = schema.properties as { spec: Node; status: Node };
@@ -35,13 +35,13 @@ describe.each(customResourceDefinitions().map((definition) => [definition] as co
     expect(silent.filter((path) => !/\[\]\.name$|issuerRef$/.test(path))).toEqual([]);
   });
 
-  test("has defaults of scalars alone, and none in the status", () => {
+  test("has only scalar defaults, and none in the status", () => {
     const objects = [...nodesOf(spec)].filter(([, node]) => typeof node.default === "object");
     expect(objects.map(([path]) => path)).toEqual([]);
     expect([...nodesOf(status)].filter(([, node]) => "default" in node).map(([path]) => path)).toEqual([]);
   });
 
-  test("shows the fields that its columns and its scale name", () => {
+  test("has every field that its printer columns and scale subresource refer to", () => {
     const scale = (version.subresources as { scale?: Record<string, string> }).scale ?? {};
     const columns = version.additionalPrinterColumns as { jsonPath: string }[];
     const fields = new Set([...nodesOf(schema)].map(([path]) => path));
@@ -50,14 +50,14 @@ describe.each(customResourceDefinitions().map((definition) => [definition] as co
     expect(unknown).toEqual([]);
   });
 
-  test("tells with -o wide why it is not ready, in a word and in words", () => {
+  test("has printer columns for the reason and message of the Ready condition", () => {
     const columns = version.additionalPrinterColumns as { name: string; jsonPath: string }[];
     const told = columns.filter(({ jsonPath }) => /"Ready"\)\]\.(reason|message)$/.test(jsonPath));
     expect(told.map(({ name }) => name)).toEqual(["Status", "Message"]);
   });
 });
 
-test("`pika crds` gives each definition as YAML, by the name of its file, with the version", () => {
+test("`pika crds` renders each CRD as a named YAML file with a version label", () => {
   const read = [...crdDocuments("1.2.3")].map(([name, text]) => [name, parse(text)]);
   const named = customResourceDefinitions().map((definition) => {
     const metadata = definition.metadata as { name: string; labels: object };

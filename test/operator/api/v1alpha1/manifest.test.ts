@@ -48,7 +48,7 @@ describe("readManifest", () => {
     expect(password && secretValue(password.object, "password")).toBe("quick-start-only");
   });
 
-  test("reads data of a Secret as base64, stringData first", () => {
+  test("decodes a Secret's data as base64, and prefers stringData", () => {
     const text =
       "apiVersion: v1\nkind: Secret\nmetadata:\n  name: s\ndata:\n  a: aGk=\n  b: aGk=\nstringData:\n  b: plain\n";
     const [found] = read(text).secrets;
@@ -85,24 +85,24 @@ describe("readManifest", () => {
     ["a: 1\na: 2\n", "f.yaml:2:1: Map keys must be unique"],
     ["kind: Secret\n---\na: *nowhere\n", "f.yaml:3:1: Unresolved alias"],
     [manyAliases(), "f.yaml:1:1: Excessive alias count"],
-  ])("tells where and what is allowed: %#", (text, message) => {
+  ])("reports the position of an error and the allowed values (case %#)", (text, message) => {
     const problems = problemsOf(text);
     expect(problems.some((problem) => problem.startsWith(message))).toBe(true);
   });
 
-  test("a Secret's values are not shown, and who wrote a plain one is told where it belongs", () => {
+  test("never prints a Secret's values, and points to stringData for a plain-text value", () => {
     const text = "apiVersion: v1\nkind: Secret\nmetadata: {name: s}\ndata:\n  password: hunter!2\n";
     expect(problemsOf(text)).toEqual(["f.yaml:5:13: data.password: is not base64; a plain value goes into stringData"]);
     const number = "apiVersion: v1\nkind: Secret\nmetadata: {name: s}\nstringData: {password: 4711}\n";
     expect(problemsOf(number)).toEqual(["f.yaml:4:24: stringData.password: is no text: put the value into quotes"]);
   });
 
-  test("tells all problems of all documents", () => {
+  test("reports all problems of all documents", () => {
     const text = `${cluster("  nodes: {replicas: 0}")}\n---\n${table("  slots: 3")}`;
     expect(problemsOf(text)).toHaveLength(3);
   });
 
-  test("the same table twice in one cluster is a problem, in two clusters none", () => {
+  test("refuses a duplicate table name within one cluster, but not across clusters", () => {
     const one = table("  clusterRef: {name: demo}");
     const same = table("  clusterRef: {name: demo}\n  tableName: orders", "other");
     const elsewhere = table("  clusterRef: {name: demo2}");
@@ -112,7 +112,7 @@ describe("readManifest", () => {
     expect(problemsOf(`${one}\n---\n${elsewhere}`)).toEqual([]);
   });
 
-  test("empty files and documents are nothing", () => {
+  test("ignores empty files and documents", () => {
     expect(read("")).toMatchObject({ clusters: [], tables: [], problems: [] });
     expect(read("---\n# only a comment\n---\n").problems).toEqual([]);
   });

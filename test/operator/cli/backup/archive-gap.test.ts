@@ -27,7 +27,7 @@ function findGap(ends: LogEndsReply["ends"][], archived: ArchivedEnd[]): Promise
   return findArchiveGap(sources, 3000, { clock, output, signal: new AbortController().signal });
 }
 
-test("the wait ends at each slot's first known position, although clients keep writing", async () => {
+test("the wait for the archive ends at each slot's first reported log end, although clients keep writing", async () => {
   const ends = [
     [at(5), null],
     [at(90), at(7)],
@@ -46,11 +46,11 @@ test.each<[string, LogEndsReply["ends"], ArchivedEnd[], string]>([
   ["a slot without a base copy", [at(4)], [stored(undefined)], "lacks 4 log entries"],
   ["an empty archive", [at(4)], [], "has no restorable moment"],
   ["a silent leader", [at(1), null], [stored(at(1), at(1))], "no leader of slot 1"],
-])("a gap is reported for %s", async (_, ends, archived, text) => {
+])("a gap in the archive is reported for %s", async (_, ends, archived, text) => {
   expect(await findGap([ends], archived)).toContain(text);
 });
 
-test("in a cluster that reports no positions, the window must grow past the start", async () => {
+test("if the cluster reports no log positions, the archive's window must extend past the start of the wait", async () => {
   expect(await findGap([], [until(NOW_MS - 9), until(NOW_MS + 1)])).toBeUndefined();
   expect(await findGap([], [until(NOW_MS - 9), until(NOW_MS - 1)])).toContain("too old");
   expect(await findGap([], [until(2 * NOW_MS)])).toContain("too old");

@@ -24,7 +24,7 @@ test("a Secret's credentials replace all of the environment's, also for a restor
   expect(tables[0]?.restore).toMatchObject({ store: backup?.store, table: "t" });
 });
 
-test("a restore with a URL gets nothing of the cluster's archive", () => {
+test("a restore with its own URL inherits no settings from the cluster's archive", () => {
   const { tables } = planOf(
     BUCKET,
     secretText("s3", KEYS),
@@ -44,7 +44,7 @@ test("a PikaBackup keeps its id as long as its name and tables stay", () => {
   expect(new Set([idOf("a"), idOf("b"), idOf("a", "tables: [x]")]).size).toBe(3);
 });
 
-test("fields for Kubernetes are named, and not dropped silently", () => {
+test("Kubernetes-only backup fields produce a notice instead of being dropped silently", () => {
   const { notices } = planOf(
     clusterText("backup: {url: file:///a, volumeClaimName: v}"),
     tableText("t", "restore: {scratch: {size: 1Gi}}"),

@@ -42,7 +42,7 @@ const PROGRESS = {
   bytesPerSecond: 2e6,
 };
 
-test("shows each window, base copies in progress and the newest named backups", () => {
+test("the backup status shows each window, base copies in progress and the newest named backups", () => {
   const rows: string[][] = [];
   const output = new Output({ isTty: false, columns: 80, write: (text) => rows.push(text.trim().split(/ {2,}/)) });
   printArchive(
@@ -61,7 +61,7 @@ test("shows each window, base copies in progress and the newest named backups", 
   ]);
 });
 
-test("lists what backups wait for and how far restores are, and leaves failed backups to the findings", () => {
+test("the progress list shows pending backups and restores, and omits failed backups", () => {
   const problem = { reason: "X", message: "why" };
   const named: NamedBackup[] = [
     NAMED,

@@ -58,7 +58,7 @@ test("without --url the archive and its credentials are those of the stopped loc
   });
 });
 
-test("the addressing style and the proxy are those of the local cluster too", async () => {
+test("backup commands use the local cluster's S3 addressing style and proxy", async () => {
   const env = "[{name: https_proxy, valueFrom: {secretKeyRef: {name: s, key: url}}}, {name: OTHER, value: x}]";
   const cluster = clusterText(`backup: {url: s3://b/p, addressingStyle: VirtualHost, podTemplate: {env: ${env}}}`);
   keep("demo", cluster + secretText("s", { url: "http://127.0.0.1:1" }));
@@ -72,7 +72,7 @@ test("the addressing style and the proxy are those of the local cluster too", as
   expect((await run("backup list")).said).toMatch(/podTemplate.env.*https_proxy needs a value/);
 });
 
-test("says how to name an archive where it finds none, or several", async () => {
+test("backup list suggests --url or --cluster if it finds no archive or several", async () => {
   expect((await run("backup list")).said).toMatch(/there is no local cluster in .*--url/);
   keep("demo", clusterText(""));
   expect((await run("backup list")).said).toMatch(/demo has no spec.backup: .*--url/);
@@ -106,7 +106,7 @@ test.each([
   [`restore --table t --cluster-id demo ${TARGET}`, "expected 32 lower-case hex digits"],
   [`restore --table t --patience ${TARGET}`, "expected a whole number"],
   ["backup create Before/Upgrade", "pika backup create --help"],
-])("`pika %s` is wrong usage, and repeats no password", async (line, message) => {
+])("`pika %s` is a usage error, and does not print the password", async (line, message) => {
   const { said, request } = await run(line);
   expect(said).toContain(message);
   expect(said).not.toContain("sesame");

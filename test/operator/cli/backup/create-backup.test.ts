@@ -45,7 +45,7 @@ async function create(
   return lines.join("");
 }
 
-test("waits for a long first base copy, and through a change of manager", async () => {
+test("backup create waits through a long first base copy and a change of the leading manager", async () => {
   const text = await create({ ...HEALTHY, health: "starting" }, (ms) => {
     if (ms > 1000 && ms < 5000) throw new OperatingError("NoLeader", "no manager leads");
     return ms < 90_000 ? {} : READY;
@@ -55,54 +55,54 @@ test("waits for a long first base copy, and through a change of manager", async 
   );
 });
 
-test("gives up on an archiver that keeps failing, and says why", async () => {
+test("backup create gives up on an archiver that keeps failing, and says why", async () => {
   expect(await create(FAILING, () => ({}))).toContain(
     "failed: backup b is not ready, and stays requested: wrong credentials",
   );
 });
 
-test("fails with the cause of a failed backup", async () => {
+test("backup create fails with the cause of a failed backup", async () => {
   const failed = { state: "failed", problem: { reason: "X", message: "the name is taken" } } as const;
   expect(await create(HEALTHY, (ms) => (ms > 0 ? failed : {}))).toContain(
     "failed: backup b has failed: the name is taken",
   );
 });
 
-test("without --wait it warns of a failing archiver", async () => {
+test("backup create without --wait warns of a failing archiver", async () => {
   expect(await create(FAILING, () => ({}), { waits: false })).toMatch(
     /is requested.*later writes get into it until it is ready.*warning: the backup is failing: wrong credentials/s,
   );
 });
 
-test("names spec.backup where there is none", async () => {
+test("backup create points to spec.backup if the cluster has no backup", async () => {
   expect(await create(undefined, () => READY)).toContain("failed: this cluster has no backup: set spec.backup");
 });
 
-test("without --wait it returns once the moment is recorded, also while the store is down", async () => {
+test("backup create without --wait returns once the backup's time is recorded, even while the store is down", async () => {
   const text = await create(FAILING, (ms) => (ms < 5000 ? {} : RECORDED), { waits: false, featureLevel: 4 });
   expect(text).toMatch(
     /its moment is 1970-01-01T00:00:01.500Z, and no later write gets into it\nwarning: the backup is/,
   );
 });
 
-test("without --wait it still learns that the archive has the name", async () => {
+test("backup create without --wait still fails if the name is taken in the archive", async () => {
   const failed = { state: "failed", problem: { reason: "NameTaken", message: "the name is taken" } } as const;
   const text = await create(HEALTHY, (ms) => (ms < 2000 ? RECORDED : failed), { waits: false, featureLevel: 4 });
   expect(text).toContain("failed: backup b has failed: the name is taken");
 });
 
-test("withdraws a request whose moment cannot be recorded", async () => {
+test("backup create withdraws its request if the backup's time cannot be recorded", async () => {
   const waiting = { problem: { reason: "LeaderUnreachable", message: "no leader" } };
   expect(await create(FAILING, () => waiting, { waits: false, featureLevel: 4 })).toMatch(
     /deleted b\nfailed: the moment of backup b cannot be recorded: no leader; the request is withdrawn/,
   );
 });
 
-test("does not send a request again that was deleted meanwhile", async () => {
+test("backup create does not resend a request that was deleted in the meantime", async () => {
   expect(await create(HEALTHY, (ms) => (ms > 0 ? undefined : RECORDED))).toContain("backup b was deleted");
 });
 
-test("says if the moment is late, or a table is left out", async () => {
+test("backup create reports a backup time long after the request, and omitted tables", async () => {
   const late = { ...READY, recordedMs: 40_000, omittedTables: ["clone"] };
   expect(await create(HEALTHY, () => late, { featureLevel: 4 })).toMatch(/40.0 s after its request\n.*restored: clone/);
   expect(await create(HEALTHY, () => ({ ...READY, ...RECORDED }), { featureLevel: 4 })).not.toContain("note");

@@ -5,7 +5,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { HeldBackups } from "../../../../operator/cli/backup/held-backups.ts";
 import { StateDirectory } from "../../../../operator/cli/local/state-directory.ts";
 
-test("a PikaBackup keeps its id and moment across restarts, and is a new request once it was removed", () => {
+test("a local PikaBackup keeps its id and time across restarts, but gets a new id if it is removed and added again", () => {
   const directory = mkdtempSync(join(tmpdir(), "held-backups-"));
   onTestFinished(() => rmSync(directory, { recursive: true }));
   const state = new StateDirectory(directory, "demo");

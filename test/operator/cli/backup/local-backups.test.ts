@@ -69,7 +69,7 @@ function setUp() {
   return { backups, supervisor, state, clock, launched, stopped, known };
 }
 
-test("the archiver is restarted only when its settings, credentials or CA change, and ends with spec.backup", async () => {
+test("the archiver restarts only when its settings, credentials or CA change, and stops without spec.backup", async () => {
   const { backups, supervisor, launched } = setUp();
   const bucket = (key: string, ca: string, more = "") =>
     planOf(
@@ -103,7 +103,7 @@ test("the archiver is stopped after the nodes", async () => {
   expect(stopped).toEqual(["node-0", "archiver"]);
 });
 
-test("a restore is retried after a passing failure, and after a permanent one only by the next apply", async () => {
+test("a restore is retried after a transient failure, but after a permanent failure only by the next apply", async () => {
   const { backups, state, clock, launched, known } = setUp();
   const plan = planOf(FILES, CLONE);
   expect(await backups.runRestores(plan)).toEqual(["clone"]);
@@ -129,7 +129,7 @@ test("a restore is retried after a passing failure, and after a permanent one on
   expect([await backups.runRestores(plan), launched.length]).toEqual([[], 3]);
 });
 
-test("with required TLS a restore verifies the certificate by its own name", async () => {
+test("with required TLS, a restore uses the name in the cluster's certificate as the TLS server name", async () => {
   const { backups, launched } = setUp();
   const validity = { notBeforeMs: 0, notAfterMs: 2 ** 42 };
   const authority = await issueAuthority("demo", validity, "trial");
@@ -147,7 +147,7 @@ test("with required TLS a restore verifies the certificate by its own name", asy
   );
 });
 
-test("held backups are declared when they change, and to a new manager", async () => {
+test("the list of held backups is sent when it changes, and again to a new manager", async () => {
   const { backups, known } = setUp();
   const plan = planOf(FILES, namedBackupText("a"));
   await Promise.all([backups.hold(plan), backups.hold(plan)]);
@@ -158,7 +158,7 @@ test("held backups are declared when they change, and to a new manager", async (
   expect(await backups.hold(planOf(FILES))).toEqual([]);
 });
 
-test("`apply --wait` is told of restores, then of held backups, and a failed one blocks it", async () => {
+test("`apply --wait` waits for restores and then for held backups, and a failed backup blocks it", async () => {
   const { backups, clock, known } = setUp();
   const told: unknown[] = [];
   const settled = backups.settle(

@@ -69,7 +69,7 @@ test.each<[string, Changes, VictimArchive]>([
   expect(plan(changes, archive).problems).toEqual([expect.stringContaining("500 entries")]);
 });
 
-test("not even --overwrite deletes a table whose successor could not open", () => {
+test("even --overwrite does not delete a table whose replacement could not be opened", () => {
   const withQuota = (maxBytes: number) => plan({ wanted: { ...tableSpec(), quota: { maxBytes } } }, LEFT);
   expect(() => refuseMistake(withQuota(6_900_000), "orders")).toThrow(/quota.maxBytes.*at least 8Mi/);
   expect(() => refuseMistake(withQuota(8_000_000), "orders")).not.toThrow();
@@ -81,8 +81,11 @@ test.each([
   [7_000_000, [expect.stringMatching(/stays closed.*at least 8Mi/)]],
   [7_999_999, [expect.stringContaining("quota.maxBytes")]],
   [8_000_000, []],
-])("an estimate of 8 MB is not refused with a quota of %i bytes, which the data may fit", (maxBytes, problems) => {
-  const step = plan({ wanted: { ...tableSpec(), quota: { maxBytes } } });
-  expect(judgePlan(step)).toBeUndefined();
-  expect(step.problems).toEqual(problems);
-});
+])(
+  "a restore estimated at 8 MB is allowed with a quota of %i bytes, because the data may still fit",
+  (maxBytes, problems) => {
+    const step = plan({ wanted: { ...tableSpec(), quota: { maxBytes } } });
+    expect(judgePlan(step)).toBeUndefined();
+    expect(step.problems).toEqual(problems);
+  },
+);

@@ -61,7 +61,7 @@ function prepare(record: Pick<ClusterRecord, "supervisor" | "children">) {
   };
 }
 
-test("where the supervisor was killed, the processes that still run are named, with the way to end them", async () => {
+test("if the supervisor was killed, apply lists the surviving processes and how to stop them", async () => {
   const child = spawn(process.execPath, ["-e", "setInterval(() => {}, 1e9)", "bin/pika.ts"], { stdio: "ignore" });
   children.push(child);
   const pid = child.pid as number;
@@ -78,7 +78,7 @@ test("where the supervisor was killed, the processes that still run are named, w
 test.each([
   [true, "applied"],
   [false, "NotReady"],
-])("with waits %s, a supervisor that copies replicas for twelve minutes ends it as %s", async (waits, end) => {
+])("with waits=%s, an apply that copies replicas for twelve minutes ends as %s", async (waits, end) => {
   const script = "process.on('SIGHUP', () => {}); console.log(); setInterval(() => {}, 1e9)";
   const child = spawn(process.execPath, ["-e", script, "bin/pika.ts"], { stdio: ["ignore", "pipe", "ignore"] });
   children.push(child);

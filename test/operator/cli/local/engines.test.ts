@@ -103,7 +103,7 @@ class ScriptedCluster {
   }
 }
 
-test("converts one node at a time, for longer than any deadline, and says what it waits for", async () => {
+test("apply converts the engine one node at a time, without a timeout, and reports its progress", async () => {
   const cluster = new ScriptedCluster();
   await cluster.apply();
   await cluster.apply("RocksDB");
@@ -118,14 +118,14 @@ test("converts one node at a time, for longer than any deadline, and says what i
   }
 });
 
-test("RocksDB waits for level 3", async () => {
+test("a switch to RocksDB is deferred until feature level 3", async () => {
   const cluster = new ScriptedCluster();
   cluster.featureLevel = 2;
   expect((await cluster.apply("RocksDB")).deferred).toMatchObject([{ field: "nodes.storage.engine", level: 3 }]);
   expect(cluster.starts).toEqual(["node-0 auto", "node-1 auto"]);
 });
 
-test("a node that crashes before its turn does not convert, and a conversion that is no longer wanted ends", async () => {
+test("a node that crashes before its turn keeps its engine, and a superseded conversion is cancelled", async () => {
   const cluster = new ScriptedCluster();
   await cluster.apply();
   const first = new AbortController();
@@ -141,7 +141,7 @@ test("a node that crashes before its turn does not convert, and a conversion tha
   expect(cluster.nodes.map(({ engine }) => engine)).toEqual(["LevelDB", "LevelDB"]);
 });
 
-test("waits for nodes that convert while the cluster starts", async () => {
+test("apply waits for nodes that convert their engine while the cluster starts", async () => {
   const cluster = new ScriptedCluster();
   for (const node of cluster.nodes) node.engine = "RocksDB";
   await cluster.apply("LevelDB");

@@ -29,7 +29,7 @@ const record: ClusterRecord = {
   message: "",
 };
 
-test("tells how processes ended and what nodes set aside, and nothing of a healthy cluster", () => {
+test("local findings report process exits, lost writes and quarantined data, and are empty for a healthy cluster", () => {
   const state = new StateDirectory(folder, "demo");
   state.prepare();
   state.writeRecord(record);

@@ -95,13 +95,13 @@ async function run<T>(clock: VirtualClock, promise: Promise<T>, stepMs = 100): P
 }
 
 describe("LocalCluster", () => {
-  test("counts generations on from what an earlier life of the supervising process told the manager", async () => {
+  test("continues from the generation that an earlier supervisor sent to the manager", async () => {
     const { applied, calls, clock } = setUp({ cluster: async () => ({ generation: 20 }) });
     await run(clock, applied);
     expect(calls[0]).toMatch(/^cluster 27 /);
   });
 
-  test("starts processes, then tells the desired state, then waits until ready", async () => {
+  test("starts the processes, sends the desired state, and waits until the cluster is ready", async () => {
     let asked = 0;
     const { applied, calls, launched, progress, clock } = setUp({ status: async () => statusOf(++asked > 3) });
     expect((await run(clock, applied)).isReady).toBe(true);
@@ -114,7 +114,7 @@ describe("LocalCluster", () => {
     [4, 21],
     [16_000, 6],
     [1_000_000, 3],
-  ])("asks for the status of %i slots %i times in two seconds", async (total, count) => {
+  ])("with %i slots, polls the status %i times in two seconds", async (total, count) => {
     const clock = new VirtualClock();
     let asked = 0;
     const status = async () => {
@@ -126,7 +126,7 @@ describe("LocalCluster", () => {
     expect(asked).toBe(count);
   });
 
-  test("asks again while the manager is starting", async () => {
+  test("retries while the manager is starting", async () => {
     let tries = 0;
     const { applied, clock } = setUp({
       putCluster: async () => {
@@ -148,7 +148,7 @@ describe("LocalCluster", () => {
     expect(progress).toContain("etcd at x does not answer");
   });
 
-  test("waits for an etcd that comes back after minutes, then has its usual time", async () => {
+  test("waits through an etcd outage of minutes, and then restarts its usual timeout", async () => {
     const away = new OperatingError("StoreUnavailable", "etcd at x does not answer");
     const clock = new VirtualClock();
     const startMs = clock.monotonicMs();
@@ -170,7 +170,7 @@ describe("LocalCluster", () => {
     expect(progress).toContain("etcd at x does not answer");
   });
 
-  test.each(["putCluster", "status"])("gives up an etcd that stays away ten minutes, at %s", async (call) => {
+  test.each(["putCluster", "status"])("gives up after etcd has been down for ten minutes during %s", async (call) => {
     const away = async () => {
       throw new OperatingError("StoreUnavailable", "etcd at x does not answer");
     };
@@ -178,7 +178,7 @@ describe("LocalCluster", () => {
     await expect(run(clock, applied, 1000)).rejects.toThrow("not ready after 601 s: etcd at x does not answer");
   });
 
-  test("a manager that does not answer is given up after its time, and not before", async () => {
+  test("gives up on an unresponsive manager after 60 s, and not before", async () => {
     const { applied, clock } = setUp({
       putCluster: async () => {
         throw new OperatingError("ManagerUnavailable", "no manager answered");
@@ -201,7 +201,7 @@ describe("LocalCluster", () => {
     expect(progress.includes("no manager answered")).toBe(isReported);
   });
 
-  test("a refusal by the manager ends it at once", async () => {
+  test("fails at once if the manager refuses a table", async () => {
     const { applied, clock } = setUp({
       putTable: async () => {
         throw new OperatingError("Immutable", "slots cannot change");
@@ -233,7 +233,7 @@ describe("LocalCluster", () => {
   test.each([
     [40, [undefined, 20], []],
     [41, [undefined, undefined], ["orders"]],
-  ])("judges a new quota again once a starting cluster reports %i bytes", async (bytes, limits, waiting) => {
+  ])("rechecks a new quota once a starting cluster reports %i bytes", async (bytes, limits, waiting) => {
     const features = { quota: { maxBytes: 20, evictionPolicy: "allkeys-lru" } } as const;
     const spec = { consistency: "Asynchronous", clientRouting: "Forward", slots: 4, replicas: 1 } as const;
     const table = { ...SIZE, name: "orders", owner: "", generation: 1, spec: { ...spec, passwordHashes: [] } };
@@ -253,7 +253,7 @@ describe("LocalCluster", () => {
   test.each([
     ["lacks the table", 20, undefined],
     ["has a lower limit", 2000, { maxBytes: 20, evictionPolicy: "volatile-lru" } as const],
-  ])("does not judge a quota by restored metadata that %s", async (_, maxBytes, restored) => {
+  ])("does not check a quota against restored metadata that %s", async (_, maxBytes, restored) => {
     const inForce = { maxBytes: 2000, evictionPolicy: "allkeys-lru" } as const;
     const spec = { consistency: "Asynchronous", clientRouting: "Forward", slots: 4, replicas: 1 } as const;
     const tableWith = (quota: TableQuota) => ({
@@ -289,7 +289,7 @@ describe("LocalCluster", () => {
     expect(sent[0]).toEqual(inForce);
   });
 
-  test("tells the manager only of tables that it has otherwise", async () => {
+  test("sends only the tables that differ from the manager's", async () => {
     const ways = { consistency: "Asynchronous", clientRouting: "Forward" } as const;
     const spec = { ...ways, slots: 4, replicas: 1, passwordHashes: ["hash of pw"] };
     const has = { ...SIZE, name: "orders", owner: "local/demo", generation: 1, spec };
@@ -309,7 +309,7 @@ describe("LocalCluster", () => {
   test.each([
     [3, 1],
     [100, 16],
-  ])("of %d new tables %d are put at once", async (count, atOnce) => {
+  ])("with %d new tables, sends %d concurrently", async (count, atOnce) => {
     const tables = Array.from({ length: count }, (_, i) => ({ ...(plan.tables[0] as LocalTable), name: `t${i}` }));
     const put: string[] = [];
     let [waiting, most] = [0, 0];
@@ -325,7 +325,7 @@ describe("LocalCluster", () => {
     expect([put, most]).toEqual([tables.map(({ name }) => name), atOnce]);
   });
 
-  test("goes on while there is progress, however long that is, and tells it", async () => {
+  test("does not time out while there is progress, and reports the progress", async () => {
     const clock = new VirtualClock();
     const startMs = clock.monotonicMs();
     const status = async () => {
@@ -355,7 +355,7 @@ describe("LocalCluster", () => {
     expect((await outcome).split(":")[0]).toBe(end);
   });
 
-  test("ends with the signal's reason", async () => {
+  test("rejects with the abort signal's reason", async () => {
     const { applied, clock, controller } = setUp({ status: async () => statusOf(false) });
     await settle();
     controller.abort(new OperatingError("Superseded", "a newer manifest came"));

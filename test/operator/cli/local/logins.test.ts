@@ -15,7 +15,7 @@ const EXAMPLE = readFileSync(join(import.meta.dirname, "../../../../examples/app
 const plan = (text: string) =>
   planManifest(readManifest([{ name: "m.yaml", text }]), { portBase: 9200, hasEtcd: true, nodeOptions });
 
-test("every password may have a previous one", () => {
+test("the admin, table and user passwords may each have a previous password", () => {
   const admin = EXAMPLE.replace("  nodes:", "  auth: {adminSecretRef: {name: shop-passwords, key: cache}}\n  nodes:");
   const rotating = plan(`${admin}  app-previous: a\n  reader-previous: "r "\n  cache-previous: c\n`);
   expect(rotating).toMatchObject({ adminPassword: "trial-cache", previousAdminPassword: "c" });
@@ -41,11 +41,11 @@ test.each([
     "  featureLevel: '3'\n  nodes:",
     /^\S+ spec\.priority: not supported: .*level 4.*\n\S+ spec\.quota\.maxConnections: not supported: .*level 4.*$/,
   ],
-])("%s as %j is refused with its field", (right, wrong, message) => {
+])("a manifest with %s replaced by %j is refused, and the error names the field", (right, wrong, message) => {
   expect(() => plan(EXAMPLE.replace(right, wrong))).toThrow(message);
 });
 
-test("a user gets a connection Secret and a login to copy, unless it waits for the feature level", () => {
+test("a user gets a connection Secret and a printed login command, unless it waits for the feature level", () => {
   const dataDir = mkdtempSync(join(tmpdir(), "local-logins-"));
   onTestFinished(() => rmSync(dataDir, { recursive: true }));
   const state = new StateDirectory(dataDir, "shop");

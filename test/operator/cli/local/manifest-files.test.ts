@@ -34,11 +34,11 @@ test.each([
   ["UTF-8 with a mark in the middle", `\uFEFF# nothing yet\r\n---\r\n\uFEFF${secret("a", "grün")}`],
   ["UTF-16 of Windows", Buffer.from(`\uFEFF${secret("a", "grün").replaceAll("\n", "\r\n")}`, "utf16le")],
   ["UTF-16, high byte first", big],
-])("%s is read", (_what, content) => {
+])("manifest files are decoded: %s", (_what, content) => {
   expect(passwordsOf([write("a.yaml", content)])).toEqual(["grün"]);
 });
 
-test("what is kept of several files reads as they do, however each begins", () => {
+test("the stored copy of several manifest files parses like the originals, whatever their BOM or header", () => {
   const files = [
     write("a.yaml", secret("a", "one")),
     write("b.yaml", `\uFEFF%YAML 1.2\n---\n${secret("b", "two")}---\n${secret("c", "three")}`),
@@ -52,6 +52,6 @@ test("what is kept of several files reads as they do, however each begins", () =
   expect(passwordsOf(files)).toEqual(["one", "two", "three", "four", "five"]);
 });
 
-test("a file that is not there is named", () => {
+test("the error for a missing manifest file names the file", () => {
   expect(() => readFiles([join(folder, "nothing.yaml")])).toThrow(/cannot read .*nothing.yaml: ENOENT/);
 });

@@ -33,7 +33,7 @@ function keep(index: number, epoch: number, names: readonly string[]): void {
   writeFileSync(join(path, `node-${index}`, "topology.json"), JSON.stringify(encodeTopology(topology)));
 }
 
-test("the members of the newest topology count, up to the highest number, and not those that were retired", () => {
+test("countLocalMembers counts up to the highest ordinal in the newest topology, ignoring retired nodes", () => {
   expect(countLocalMembers(join(path, "none"))).toBe(0);
   expect(countLocalMembers(path)).toBe(0);
   keep(0, 5, ["demo-nodes-0", "demo-nodes-1"]);

@@ -22,7 +22,7 @@ function problemsOf(text: string): string[] {
 }
 
 describe("planLocalCluster", () => {
-  test("gives ports as documented, one manager without etcd and all with it", () => {
+  test("assigns the documented ports, and plans a single manager unless there is an etcd", () => {
     const text = cluster("{nodes: {replicas: 3}}");
     expect(plan(text).nodes.map(({ clientPort, peerPort, httpPort }) => [clientPort, peerPort, httpPort])).toEqual([
       [9221, 9222, 9223],
@@ -67,7 +67,7 @@ describe("planLocalCluster", () => {
     expect(tableWith(", replicas: 1")).toMatchObject({ consistency: "Consistent", replicas: 1 });
   });
 
-  test("parts what nodes are started with from what they take over while they run", () => {
+  test("splits the node config into start flags and live options", () => {
     const { startFlags, liveConfig } = plan(
       cluster("{nodes: {config: {cacheBytes: 64Mi, maxClients: 5, fsync: always}}}"),
     );
@@ -119,7 +119,7 @@ describe("planLocalCluster", () => {
       cluster("{nodes: {}}") + table("{clusterRef: {name: demo}, passwordSecretRef: {name: s, key: empty}}") + secret,
       "there is no Secret s with a value for empty",
     ],
-  ])("refuses with the field and the reason: %#", (text, message) => {
+  ])("refuses an invalid manifest with the field and the reason (case %#)", (text, message) => {
     expect(problemsOf(text).join("\n")).toContain(message);
   });
 
@@ -132,7 +132,7 @@ describe("planLocalCluster", () => {
     expect(notices).toEqual([expect.stringMatching(/^spec.tls.certManager has no effect outside Kubernetes/)]);
   });
 
-  test("names what has no meaning on one machine", () => {
+  test("gives a notice for each field that has no effect on one machine", () => {
     const text = cluster(
       "{nodes: {replicas: 1, podTemplate: {labels: {a: b}}}, manager: {replicas: 1}, service: {type: NodePort, announce: {type: NodePort}}}",
     );
@@ -143,7 +143,7 @@ describe("planLocalCluster", () => {
     ]);
   });
 
-  test("takes a password with characters that nobody sees as it is, and names its Secret", () => {
+  test("keeps invisible characters in a password, and warns with the Secret's name", () => {
     const odd =
       '---\napiVersion: v1\nkind: Secret\nmetadata: {name: o}\nstringData: {mark: "\\uFEFFpw", blank: "pw "}\n';
     const text =
@@ -158,7 +158,7 @@ describe("planLocalCluster", () => {
   });
 });
 
-test("failover and minInSyncReplicas are planned, or refused where they cannot be had", () => {
+test("failover and minInSyncReplicas are planned, or refused if the replicas or the feature level are too low", () => {
   const careful = table("{clusterRef: {name: demo}, minInSyncReplicas: 1}");
   expect(plan(cluster("{nodes: {}, failover: {mode: Manual}}") + careful)).toMatchObject({
     failover: { failover: { mode: "Manual", detectionSeconds: 2 } },
@@ -185,7 +185,7 @@ test("placement and leaders are planned, and refused at feature level 1", () => 
 test.each([
   ["", 2, 2],
   ["1", 4, 0],
-])("of four members at feature level %j, with two wanted, %i stay and %i leave", (level, stay, leave) => {
+])("in a scale-in from four nodes to two at feature level %j, %i stay and %i leave", (level, stay, leave) => {
   const manifest = readManifest([{ name: "f", text: cluster(`{nodes: {replicas: 2}, featureLevel: '${level}'}`) }]);
   const result = planLocalCluster(manifest, { ...options, countMembers: () => 4 });
   expect(result.ok && [result.plan.nodes.length, result.plan.leaving.length]).toEqual([stay, leave]);

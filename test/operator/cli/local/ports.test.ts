@@ -5,7 +5,7 @@ import type { LocalPlan } from "../../../../operator/cli/local/plan.ts";
 import { refuseBusyPorts } from "../../../../operator/cli/local/ports.ts";
 import { findPortBase } from "../../../support/processes/local-cluster.ts";
 
-test("a port in use is named, with a base from which all are free", async () => {
+test("a busy port is reported, with a --port-base whose ports are free", async () => {
   const base = await findPortBase(1);
   const node = { clientPort: base + 21, peerPort: base + 22, httpPort: base + 23 };
   const plan = { host: "127.0.0.1", managerPorts: [base], nodes: [], leaving: [node] } as unknown as LocalPlan;

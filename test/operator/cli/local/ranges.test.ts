@@ -14,7 +14,7 @@ const RANGE = "  distribution: Range\n";
 const plan = (text: string) =>
   planManifest(readManifest([{ name: "m.yaml", text }]), { portBase: 9200, hasEtcd: true, nodeOptions });
 
-test("a Range table has a slot for each range whatever slots says, and ordered keys", () => {
+test("a Range table has ordered keys and one slot per range, regardless of spec.slots", () => {
   expect(plan(EXAMPLE.replace(RANGE, `${RANGE}  slots: 16\n`)).tables).toMatchObject([
     { name: "default", slots: 64, orderedKeys: true },
     { name: "accounts", slots: 3, orderedKeys: true, splitKeys: ["user:4", "user:8"] },
@@ -46,6 +46,6 @@ test.each([
   [RANGE, `${RANGE}  clientRouting: Redirect\n`, /spec\.clientRouting: .*use Forward or Standalone/],
   ["  nodes:", "  featureLevel: '2'\n  nodes:", /orderedKeys: not supported.*distribution: not supported.*level 3/s],
   ["  nodes:", "  nodes:\n    config: {orderedKeys: 'true'}", /config\.orderedKeys: is set by what starts the nodes/],
-])("fault %# is refused with its field and the reason", (right, wrong, message) => {
+])("an invalid Range table is refused with the field and the reason (case %#)", (right, wrong, message) => {
   expect(() => plan(EXAMPLE.replace(right, wrong))).toThrow(message);
 });

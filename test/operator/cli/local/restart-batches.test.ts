@@ -13,13 +13,13 @@ test.each([
   ["the first node goes alone, and the others as the manager chooses", 2, takeLast, ["a", "be", "cd"]],
   ["the manager is not asked for single nodes", 1, () => expect.unreachable(), [..."abcde"]],
   ["nodes go alone while the manager refuses", 2, refuse, [..."abcde"]],
-])("%s", async (_, maxUnavailable, restartBatch, wanted) => {
+])("listBatches groups the nodes to restart: %s", async (_, maxUnavailable, restartBatch, wanted) => {
   const deps = { manager: { restartBatch }, report: () => {} };
   const batches = await Array.fromAsync(listBatches(due, maxUnavailable, deps));
   expect(batches.map((batch) => batch.map(({ name }) => name).join(""))).toEqual(wanted);
 });
 
-test("the user learns each batch that was asked for, and why other nodes wait", async () => {
+test("each restart batch is reported, with the reason why other nodes wait", async () => {
   const replies = [{ nodes: [], limit: "a majority must stay (3)" }, undefined, { nodes: ["e"] }];
   const restartBatch = async () => (replies.shift() as RestartBatchReply | undefined) ?? refuse();
   const lines: string[] = [];

@@ -43,11 +43,11 @@ test.each([
     [ACTIVE, { ...ACTIVE, name: "x-nodes-1" }],
     ["stop node-1"],
   ],
-])("%s", async (_what, members, steps) => {
+])("a local scale-in takes the expected steps: %s", async (_what, members, steps) => {
   expect(await stepsOf(members)).toEqual(steps);
 });
 
-test("deletes data only by policy, and only of a node that it has retired", async () => {
+test("a scale-in deletes a node's data only with onScaleIn Delete, and only right after retiring the node", async () => {
   const onScaleIn = "Delete";
   expect(await stepsOf([ACTIVE, EMPTY], { onScaleIn })).toEqual(["stop node-1", "retire 1", "delete node-1"]);
   expect(await stepsOf([ACTIVE, EMPTY], { onScaleIn, isAlive: true })).toEqual(["stop node-1"]);

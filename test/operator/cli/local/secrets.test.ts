@@ -29,7 +29,7 @@ function plan(tls: object, ...others: readonly object[]) {
   return planManifest(readManifest([{ name: "m.yaml", text }]), { portBase: 9200, hasEtcd: true, nodeOptions });
 }
 
-test("the certificate for trying stays until it is old, and a Secret's takes its place", async () => {
+test("the generated test certificate is reused until it is old, and a certificate from a Secret replaces it", async () => {
   const state = new StateDirectory(dataDir, "a");
   const shown = async (wanted: ReturnType<typeof plan>, days = 0) => {
     await writeCertificate(wanted, state, Date.now() + days * 86_400_000);
@@ -52,7 +52,7 @@ test("the certificate for trying stays until it is old, and a Secret's takes its
   expect(await shown(trial, 340)).not.toBe(first);
 });
 
-test("connection Secrets are directories that follow the manifests", async () => {
+test("local connection Secrets are written as directories and kept in sync with the manifests", async () => {
   const state = new StateDirectory(dataDir, "b");
   const secure = plan({ mode: "Preferred" }, table("t", "one"), table("u", "two"));
   await writeCertificate(secure, state, Date.now());
@@ -64,7 +64,7 @@ test("connection Secrets are directories that follow the manifests", async () =>
   expect(readFileSync(join(state.bindingsDirectory, "one/uri"), "utf8")).toBe("redis://t:any@127.0.0.1:9221");
 });
 
-test("a bad certificate, a name that is a path and one name for two tables are refused", () => {
+test("an invalid certificate, a path as connectionSecret, and a shared connectionSecret are refused", () => {
   const tls = { mode: "Required", secretRef: { name: "cert" } };
   expect(() => plan(tls, secret({ "tls.crt": "x" }))).toThrow(
     /spec\.tls\.secretRef: in the Secret cert tls\.crt is not PEM/,

@@ -27,13 +27,13 @@ const record: ClusterRecord = {
 };
 
 describe("StateDirectory", () => {
-  test("tells the command that finds it again", () => {
+  test("builds commands with the --data-dir that selects this directory", () => {
     expect(new StateDirectory(".pika", "demo").commandFor("down")).toBe("`pika down`");
     expect(new StateDirectory("/tmp/x", "demo").commandFor("down")).toBe("`pika down --data-dir /tmp/x`");
     expect(new StateDirectory("it's", "demo").commandFor("apply")).toBe("`pika apply --data-dir 'it'\\''s' -f FILE`");
   });
 
-  test("makes a secret once, for the owner only", () => {
+  test("creates the secret once, readable only by its owner", () => {
     const state = new StateDirectory(dataDir, "demo");
     state.prepare();
     const { mtimeMs, mode, size } = statSync(state.secretFile);
@@ -44,7 +44,7 @@ describe("StateDirectory", () => {
     expect(statSync(state.secretFile).mtimeMs).toBe(mtimeMs);
   });
 
-  test("gives back what was written, and nothing where nothing was", () => {
+  test("reads back the record that was written, or undefined if there is none", () => {
     const state = new StateDirectory(dataDir, "demo");
     expect(state.readRecord()).toBeUndefined();
     state.prepare();

@@ -75,7 +75,7 @@ describe("Supervisor", () => {
     expect(supervisor.running()).toEqual([]);
   });
 
-  test("starts again what died, later each time, soon again after it ran well", async () => {
+  test("restarts a dead process with a growing backoff, which resets after a stable run", async () => {
     const { supervisor, clock, newest, countOf } = setUp();
     supervisor.ensure([node]);
     const waits: number[] = [];
@@ -96,14 +96,14 @@ describe("Supervisor", () => {
     expect(countOf("node-0")).toBe(6);
   });
 
-  test("ensure adds what is new and leaves what runs", () => {
+  test("ensure starts new processes and leaves running ones alone", () => {
     const { supervisor, countOf } = setUp();
     supervisor.ensure([node]);
     supervisor.ensure([node, { ...node, name: "node-1" }]);
     expect([countOf("node-0"), countOf("node-1")]).toEqual([1, 1]);
   });
 
-  test("kills what does not end, and starts nothing after stop", async () => {
+  test("kills a process that ignores SIGTERM, and starts none after stop", async () => {
     const { supervisor, clock, newest, countOf } = setUp();
     supervisor.ensure([node]);
     newest("node-0").ignoresTerm = true;
@@ -118,7 +118,7 @@ describe("Supervisor", () => {
     expect(clock.pendingCount).toBe(0);
   });
 
-  test("a restart that waits is forgotten at stop", async () => {
+  test("cancels a pending restart when it stops", async () => {
     const { supervisor, clock, newest, countOf } = setUp();
     supervisor.ensure([node]);
     newest("node-0").die(1);

@@ -90,7 +90,7 @@ async function start(manifest = MANIFEST, answers: Partial<ManagerPort> = {}) {
   return { launched, lines, stopping, ended, state, reload: () => reload() };
 }
 
-test("without its state directory a cluster is kept running, and can be stopped", async () => {
+test("a cluster keeps running after its state directory is deleted, and can still be stopped", async () => {
   const { launched, lines, stopping, ended, state } = await start();
   expect(launched.map(({ name }) => name)).toEqual(["manager-0", "node-0"]);
   rmSync(state.path, { recursive: true });
@@ -102,7 +102,7 @@ test("without its state directory a cluster is kept running, and can be stopped"
   expect(existsSync(state.path)).toBe(false);
 });
 
-test("manifests that it refuses are a generation too: `pika apply` hears of it", async () => {
+test("a refused manifest is recorded as a failed generation, so that `pika apply` sees the refusal", async () => {
   const { stopping, ended, state, reload } = await start();
   const before = state.readRecord()?.generation ?? 0;
   state.writeManifest([{ text: MANIFEST.replace("spec: {", "spec: {etcd: {external: {endpoints: [http://e:1]}}, ") }]);
@@ -112,7 +112,7 @@ test("manifests that it refuses are a generation too: `pika apply` hears of it",
   await ended;
 });
 
-test("how a process ended is kept for `pika status`", async () => {
+test("the cause of a process's exit is recorded for `pika status`", async () => {
   const { launched, stopping, ended, state } = await start();
   launched[1]?.end("SIGBUS");
   await waitFor(() => state.readRecord()?.exits?.length === 1);
@@ -122,7 +122,7 @@ test("how a process ended is kept for `pika status`", async () => {
   await ended;
 });
 
-test("over data of feature level 1 it serves, says what waits, and applies that when the level has risen", async () => {
+test("on data of feature level 1, `pika up` serves, reports deferred fields, and applies them once the level rises", async () => {
   let stored = planState(withTable(clusterWith([""]), "old", { slots: 4, replicas: 1 }), planContext());
   const table = (name: string) =>
     `\n---\n{apiVersion: pika.io/v1alpha1, kind: PikaTable, metadata: {name: ${name}}, ` +
@@ -176,7 +176,7 @@ test("over data of feature level 1 it serves, says what waits, and applies that 
   await ended;
 });
 
-test("a quota that would empty a table waits with notes, and is applied once the table is small", async () => {
+test("a quota that would empty a table is deferred with a notice, and applied once the table is small", async () => {
   const manifest =
     `${MANIFEST}\n---\n{apiVersion: pika.io/v1alpha1, kind: PikaTable, ` +
     "metadata: {name: t, annotations: {pika.io/confirm-eviction: 20Mi}}, " +

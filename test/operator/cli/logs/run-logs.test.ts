@@ -48,7 +48,7 @@ const SOURCES = [
   source("etcd-10", [JSON.stringify({ level: "fatal", ts: at(3), msg: "no space" })]),
 ];
 
-test("lines are merged by time, and what a terminal would obey is escaped", async () => {
+test("log lines are merged by time, and terminal control characters are escaped", async () => {
   expect((await print(SOURCES)).out).toBe(
     [
       `${at(1)} node-0  INFO  started  port=6379`,
@@ -63,7 +63,7 @@ test.each<[Partial<LogOptions>, string[]]>([
   [{ level: "error" }, ["no space", "Segmentation fault\x07"]],
   [{ roles: ["etcd"] }, ["no space"]],
   [{ names: ["node-0"], since: { timeMs: Date.parse(at(2)) } }, ["odd", "Segmentation fault\x07"]],
-])("%j chooses lines", async (options, messages) => {
+])("the options %j filter the log lines", async (options, messages) => {
   const { out = "" } = await print(SOURCES, { ...options, isJson: true });
   expect(
     out
@@ -73,7 +73,7 @@ test.each<[Partial<LogOptions>, string[]]>([
   ).toEqual(messages);
 });
 
-test("a log that breaks off does not hide the others, but a missing right ends the command", async () => {
+test("a broken log stream does not hide the other logs, but a missing permission fails the command", async () => {
   const result = await print([...SOURCES, source("node-1", [new Error("gone")])]);
   expect(result).toEqual({
     isComplete: false,
@@ -86,7 +86,7 @@ test("a log that breaks off does not hide the others, but a missing right ends t
   await expect(print(SOURCES, { names: ["node-7"] })).rejects.toThrow("no log of node-7: there are node-0, etcd-10");
 });
 
-test("the lines that are held, the logs that are followed and the length of a line are bounded", async () => {
+test("buffered lines, followed logs and line length are all bounded", async () => {
   const empty = Array.from({ length: MAX_HELD_LINES / 100 - 1 }, (_, index) => source(`node-${index}`, []));
   const { out, err } = await print([
     ...empty,

@@ -38,7 +38,7 @@ test("replies are the same in whatever pieces they arrive, and no control charac
   fc.assert(property, { numRuns: budget(150) });
 });
 
-test("other bytes are refused by name, and so is a reply that is too large or too deep", () => {
+test("the reply reader refuses non-RESP bytes and oversized or too deeply nested replies with an error code", () => {
   const faultOf = (text: string) => {
     try {
       return void read(text);

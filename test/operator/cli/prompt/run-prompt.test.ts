@@ -72,7 +72,7 @@ test("a script stops at a line whose quotes are not closed", async () => {
   expect(seen[0]).toHaveLength(2);
 });
 
-test("the prompt connects again in the same table and database, repeats no command, and Ctrl-C ends a wait", async () => {
+test("the prompt reconnects to the same table and database without repeating a command, and Ctrl-C ends a wait", async () => {
   const { seen, stdin, ended, text } = await open(true);
   await waitFor(() => text().includes("demo/orders> "));
   stdin.write("select 3\rcrash\rblpop\r");

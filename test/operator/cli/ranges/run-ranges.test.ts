@@ -36,7 +36,7 @@ async function print(proposals: ProposalReply[], format: RangesOptions["format"]
   return await printed;
 }
 
-test("shows what is known without a leader, and names the nodes that are missing", async () => {
+test("`pika ranges` shows partial figures for a slot without a leader, and names the missing nodes", async () => {
   const text = await print([SILENT], "text");
   expect(text).toMatch(/^0 +- +- +2 KiB +0 +\(start\) +"a\\"b"$/m);
   expect(text).toContain("proposal: none\n\nwarning: slot 0 is hot\nnote: no node gave a sample\nnote: n0 is down");
@@ -44,7 +44,7 @@ test("shows what is known without a leader, and names the nodes that are missing
   await expect(print([SILENT], "yaml")).rejects.toThrow(/no split keys for table t1.*n1 did not answer/s);
 });
 
-test("asks again for a sample that was late", async () => {
+test("`pika ranges` asks again if a node's key sample was late", async () => {
   const late = { ...SILENT, splitKeys: ["m"], notes: [], missing: [] };
   expect(await print([SILENT, late], "yaml")).toBe(
     '# note: n0 is down, so its figures are missing\nspec:\n  distribution: Range\n  splitKeys:\n    - "m"\n',

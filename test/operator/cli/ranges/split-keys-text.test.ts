@@ -22,7 +22,7 @@ const TRICKY = [
   "\u{e0041}",
 ];
 
-test("any split keys read back from the YAML and the JSON, in which nothing is invisible", () => {
+test("any split keys round-trip through YAML and JSON, with invisible characters escaped", () => {
   const character = fc
     .oneof(fc.nat(0xd7ff), fc.integer({ min: 0xe000, max: 0x10ffff }))
     .map((code) => String.fromCodePoint(code));

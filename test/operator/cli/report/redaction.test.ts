@@ -22,7 +22,7 @@ test.each<[string, unknown]>([
   ["the spec of an orphaned table", { message: 'distribution: Range, splitKeys: ["PLANTED","PLANTED"]\nkept' }],
   ["a key in a condition", { message: 'the key "PLANTED" of database 0 is kept' }],
   ["a log line in a condition", { message: 'kept: {"level":"warn","text":"PLA\\"PLANTED' }],
-])("%s is removed from data", (_, data) => {
+])("redactData removes %s", (_, data) => {
   const text = JSON.stringify(redactData(data));
   expect(text).not.toContain("PLANTED");
   expect(text).toContain("kept");
@@ -48,7 +48,7 @@ test("the error of a failed command is redacted whatever the line's message says
   expect(lines.map(redactLogLine)).toEqual([expect.not.stringContaining("PLANTED")]);
 });
 
-test("a long log keeps its newest lines, and says how many it lost", async () => {
+test("a report truncates a long log to its newest lines, and says how many were dropped", async () => {
   const filler = "x".repeat(MAX_LOG_CHARS / 4 - 10);
   const part = logPart("etcd-0/member", async function* () {
     for (let index = 0; index < 11; index++) yield { text: `${index}${filler}` };

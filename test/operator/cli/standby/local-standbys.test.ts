@@ -90,7 +90,7 @@ test.each([
   ],
   ["deleted", { tables: [] }, /^$/],
   ["left out", { plan: planOf(clusterText("")) }, /has no replicator while the manifests lack it/],
-])("the replicator of a table that is %s ends", async (_, change, text) => {
+])("the replicator is stopped when its table is %s", async (_, change, text) => {
   const { standbys, supervisor, world, said } = setUp();
   await standbys.reconcile();
   Object.assign(world, change);
@@ -99,7 +99,7 @@ test.each([
   expect(said()).toMatch(text);
 });
 
-test("`apply --wait` is told of the fill, and only a problem that stays blocks it", async () => {
+test("`apply --wait` reports a standby's initial copy, and only a persistent problem blocks it", async () => {
   const { standbys, clock, world } = setUp();
   const told: unknown[] = [];
   const settled = standbys.settle((wait) => told.push(wait), new AbortController().signal);
@@ -116,7 +116,7 @@ test("`apply --wait` is told of the fill, and only a problem that stays blocks i
   await settled;
 });
 
-test("no manifest undoes a promotion, and one may change it until it has finished", () => {
+test("a manifest cannot undo a promotion, but can change one that has not finished", () => {
   const declare = (fields: string, known: Parameters<typeof declareLocalStandby>[2]) =>
     declareLocalStandby(tableSpec(), present(planWith(fields).tables[0], "a table"), known).replicaOf;
   const [promoting, promoted] = [{ state: "Promoting" }, { state: "Promoted" }] as const;

@@ -51,7 +51,7 @@ function setUp({ promote, owner = "local/demo" }: { promote?: Promotion; owner?:
   return { table, answers, node, clock, run, said: () => lines.join("") };
 }
 
-test("it warns, shows problems, and ends only when the nodes have opened the table", async () => {
+test("promote warns about the old primary, shows problems, and returns only once the nodes have opened the table", async () => {
   const { table, node, clock, run, said } = setUp();
   const running = run({ backup: "switch" });
   await clock.advanceAsync(500);
@@ -69,7 +69,7 @@ test("it warns, shows problems, and ends only when the nodes have opened the tab
   expect(said()).toMatch(/takes writes.*1970-01-01T00:00:05.000Z\n.*promote to \{backup: "switch"\}/);
 });
 
-test("a shortfall is no success, also when the command is repeated", async () => {
+test("a promotion that may lack data is reported as incomplete, even when the command is repeated", async () => {
   const { table, run, said } = setUp({ promote: {} });
   table.standby = { ...PROMOTED, shortfall: { reason: "StoreUnreachable", message: "the store did not answer" } };
   expect(await run({})).toEqual({ isComplete: false });
@@ -77,7 +77,7 @@ test("a shortfall is no success, also when the command is repeated", async () =>
   expect(await run({ backup: "other" })).toMatch(/promoted by another request/);
 });
 
-test("a problem that stays ends the wait, and a repetition keeps the moment unless it gives one", async () => {
+test("promote stops waiting on a persistent problem, and a rerun keeps the target time unless it gives another", async () => {
   const { table, clock, run } = setUp({ promote: { timeMs: 900 } });
   table.standby = { state: "Promoting", problem: { reason: "PromotionPassed", message: "it has later writes" } };
   for (const [hasMoment, promote] of [
@@ -91,7 +91,7 @@ test("a problem that stays ends the wait, and a repetition keeps the moment unle
   }
 });
 
-test("nothing is requested without the right name, for a future time, or for the operator's table", async () => {
+test("promote sends no request without confirmation, for a future time, or for a table that the operator owns", async () => {
   const { table, clock, run } = setUp();
   expect(await run({}, { typed: "yes\n" })).toMatch(/not confirmed/);
   expect(await run({ timeMs: clock.wallMs() + 3_600_000 })).toMatch(/is in the future/);
@@ -106,7 +106,7 @@ test.each([
   ["PromotionPassed", 0],
   ["TimeOutsideWindow", 0],
   ["BackupNotFound", 46_000],
-])("a moment with the problem %s is not requested", async (reason, waitMs) => {
+])("promote sends no request if the check of its target reports %s", async (reason, waitMs) => {
   const { table, answers, clock, run } = setUp();
   answers.check = { isAnswered: true, problem: { reason, message: "it cannot be reached" } };
   const running = run({ backup: "swtich" });
@@ -115,7 +115,7 @@ test.each([
   expect(table.spec.replicaOf.promote).toBeUndefined();
 });
 
-test("a backup that arrives is requested, and so is one that no replicator checks", async () => {
+test("promote sends its request once the named backup appears, or if no replicator answers the check", async () => {
   for (const problem of [{ reason: "BackupNotFound", message: "no such backup yet" }, undefined]) {
     const { table, answers, clock, run, said } = setUp();
     answers.check = { isAnswered: problem !== undefined, problem };
@@ -129,7 +129,7 @@ test("a backup that arrives is requested, and so is one that no replicator check
   }
 });
 
-test("expiries need level 5, stay unless others are given, and what has expired is reported", async () => {
+test("promote --expiries needs feature level 5 and persists across reruns, and expired keys are reported", async () => {
   const { table, answers, clock, run, said } = setUp({ promote: { timeMs: 900, expiries: "drop" } });
   answers.featureLevel = 4;
   expect(await run({}, { expiries: "shift" })).toMatch(/^--expiries needs feature level 5/);

@@ -34,20 +34,20 @@ async function print(...parts: Parameters<typeof sourceOf>): Promise<string[][]>
   return (await printText(sourceOf(...parts))).split("\n").map((line) => line.split(/\s{2,}/));
 }
 
-test("tells how the cluster is", async () => {
+test("status shows the state of the cluster, its nodes and its tables", async () => {
   const lines = await print({ isReady: true }, { isReady: true }, { isReady: true });
   expect(lines[0]).toContain("ready");
   expect(lines.find(([name]) => name === "n")).toContain("ready");
   expect(lines.find(([name]) => name === "t")).toEqual(expect.arrayContaining(["yes", "NONE"]));
 });
 
-test("says when a disk is full, if there is a forecast", async () => {
+test("status shows when a disk will be full, if there is a forecast", async () => {
   const diskForecast = { bytesPerDay: 1e9, fullInSeconds: 12 * 86_400, basisSeconds: 86_400 };
   expect(await print({}, { diskForecast }, {})).toContainEqual(["disks", "at the present rate, n is full in 12 days"]);
   expect(await printText(sourceOf({}, {}, {}))).not.toContain("disks");
 });
 
-test("puts problems first with their remedies and remarks last, as text and in JSON", async () => {
+test("status puts problems and their remedies first and notes last, in text and JSON", async () => {
   const slots = { total: 8, withLeader: 0, underReplicated: 8, lost: 8 };
   const quota = { isFull: true, isThrottled: false, opsPerSecond: 0, evictedKeys: 0 };
   const source = sourceOf({}, { isAlive: false }, { slots, quota });
@@ -68,14 +68,14 @@ test("puts problems first with their remedies and remarks last, as text and in J
   ]);
 });
 
-test("shows a blocked node as busy, with its table and command", async () => {
+test("status shows a blocked node as busy, with the table and command", async () => {
   const busy = { durationMs: 4000, table: "t", command: "LTRIM", within: "EVAL" };
   const text = await printText(sourceOf({}, { isAlive: false, busy }, {}));
   expect(text).toMatch(/^warning: n is busy.* LTRIM \(in EVAL\) on table t.*^n .* busy /ms);
   expect(text).not.toContain("n is down");
 });
 
-test("shows the commands that a node executes, or those of its clients if it is older", async () => {
+test("status shows a node's rate of executed commands, or of client commands for an older node", async () => {
   const load = { opsPerSecond: 7, connectedClients: 0, memoryBytes: 0, diskBytes: 0, tables: [] };
   const rateOf = async (node: Partial<NodeReply>) => (await print({}, node, {})).find(([name]) => name === "n")?.[6];
   expect(await rateOf({ load: { ...load, executedPerSecond: 900 } })).toBe("900");
@@ -83,7 +83,7 @@ test("shows the commands that a node executes, or those of its clients if it is 
   expect(await rateOf({ load, isAlive: false })).toBe("-");
 });
 
-test("does not tell what a manager that was just elected does not know", async () => {
+test("status shows states as unknown while the manager is newly elected", async () => {
   const settling = { isReady: false, isSettling: true };
   const notes = ["just elected"];
   const lines = await print({ ...settling, notes }, { ...settling, isAlive: false }, settling);
@@ -93,7 +93,7 @@ test("does not tell what a manager that was just elected does not know", async (
   expect(lines.flat()).toContain("warning: just elected");
 });
 
-test("names a wrong clock and the slots that are ahead, with their offsets", async () => {
+test("status reports a wrong clock and slots whose time is ahead, with their offsets", async () => {
   const clock = { offsetMs: 600_000, machines: 3, isWrong: true };
   const slotsAhead = [{ table: "t", count: 2, slots: [1, 5], aheadMs: 60_000 }];
   const load = { opsPerSecond: 0, connectedClients: 0, memoryBytes: 0, diskBytes: 0, tables: [], clock, slotsAhead };
@@ -102,7 +102,7 @@ test("names a wrong clock and the slots that are ahead, with their offsets", asy
   );
 });
 
-test("shows evicted leaders, a revoked lease, what a restart costs, and failovers", async () => {
+test("status shows evicted leaders, a revoked lease, tables with one replica, and failovers", async () => {
   const incidents = [{ kind: "Failover", atMs: 1, text: "followers took over" }];
   const text = (
     await print({ featureLevel: 2, incidents }, { isAlive: false, isRelieved: true, isBarred: true }, {})
@@ -112,7 +112,7 @@ test("shows evicted leaders, a revoked lease, what a restart costs, and failover
   );
 });
 
-test("shows moves and what blocks them", async () => {
+test("status shows moves and their blockers", async () => {
   const obstacles = [{ reason: "NoRoom", text: "n is full", nodes: [] }];
   const moves = { running: 2, pending: 5, bytes: 3e9, percent: 40, isBalanced: false, obstacles };
   const lines = await print({ moves }, {}, { isTogether: false });
@@ -121,13 +121,13 @@ test("shows moves and what blocks them", async () => {
   expect(lines.find(([name]) => name === "t")).toContain("gathering");
 });
 
-test("shows no load of a retired node", async () => {
+test("status shows no load for a retired node", async () => {
   const load = { opsPerSecond: 5, connectedClients: 1, memoryBytes: 9, diskBytes: 9, tables: [] };
   const lines = await print({}, { state: "retired", isRelieved: true, load }, {});
   expect(lines.find(([name]) => name === "n")?.join(" ")).toMatch(/ retired \d+ \d+ - - - -$/);
 });
 
-test("tells of a table that fills its node, and not of a spread one", async () => {
+test("status warns of a Together table that fills its node, but not of a Spread table", async () => {
   const load = { opsPerSecond: 0, memoryBytes: 0, diskBytes: 9e9, roomBytes: 1e9, tables: [[1, 1, 1]] } as never;
   const text = async (table: object) =>
     (await print({}, { load }, { id: 1, bytes: 7e9, ...table } as never)).join("\n");
@@ -135,14 +135,14 @@ test("tells of a table that fills its node, and not of a spread one", async () =
   expect(await text({})).not.toContain("leads all slots");
 });
 
-test("shows machines and colocated replicas only where nodes report a machine", async () => {
+test("status shows machines and colocated replicas only if nodes report a machine", async () => {
   const colocations = [{ reason: "SharedMachine", table: "t", slots: 3, text: "table t: shared" }];
   const lines = await print({ spread: { machines: 1, zones: 1, colocations } }, { machine: "m", machineZone: "a" }, {});
   expect(lines.flat()).toEqual(expect.arrayContaining(["MACHINE", "m (a)", "note: table t: shared"]));
   expect((await print({}, {}, {})).flat()).not.toContain("MACHINE");
 });
 
-test("shows each node's engine and blocker, and recommends RocksDB only at level 3 to those who have not chosen", async () => {
+test("status shows each node's engine and blocker, and recommends RocksDB only at level 3 if no engine is set", async () => {
   const text = async (featureLevel: number, storage?: object): Promise<string> => {
     const load = { opsPerSecond: 0, connectedClients: 0, memoryBytes: 9, diskBytes: 9, tables: [], storage };
     return (await print({ featureLevel }, { load }, {})).join("\n");
@@ -156,7 +156,7 @@ test("shows each node's engine and blocker, and recommends RocksDB only at level
   expect(blocked).toMatch(/^warning: .*No room/m);
 });
 
-test("shows a table's mode, a change of it, and what to do about a lost majority", async () => {
+test("status shows a table's consistency mode, a pending mode change, and the remedy for a lost majority", async () => {
   const spec = { consistency: "Consistent", passwordHashes: [] } as unknown as TableReply["spec"];
   const modeOf = async (table: Partial<TableReply>) =>
     (await print({}, {}, table)).find(([name]) => name === "t")?.at(-1);
@@ -169,7 +169,7 @@ test("shows a table's mode, a change of it, and what to do about a lost majority
   );
 });
 
-test("shows quotas with their use, and users, only where a table has them", async () => {
+test("status shows quota usage and users only for tables that have them", async () => {
   const users = [{ name: "reader", rules: `on ~\u001b[2J${"k".repeat(100)}` }];
   const spec = { passwordHashes: [], users, quota: { maxBytes: 4e9, maxOpsPerSecond: 50, maxConnections: 7 } } as never;
   const quota = { isFull: true, isThrottled: true, opsPerSecond: 49, evictedKeys: 0 };
@@ -181,7 +181,7 @@ test("shows quotas with their use, and users, only where a table has them", asyn
   expect((await print({}, {}, {})).join("\n")).not.toMatch(/QUOTA|USER/);
 });
 
-test("shows the busiest tables' shares of the thread, and no figure that is not reported", async () => {
+test("status shows the busiest tables' shares of the command thread, and omits unreported shares", async () => {
   const source = sourceOf({}, {}, {});
   const [base] = await source.tables();
   const printAll = async (tables: readonly object[]) => {
@@ -203,7 +203,7 @@ test("shows the busiest tables' shares of the thread, and no figure that is not 
   expect(await printAll([{}])).toBeUndefined();
 });
 
-test("lists the tables with ordered keys, and how far their indexes are built", async () => {
+test("status lists the tables with ordered keys, and the progress of their indexes", async () => {
   const orderedKeys = { isReady: false, percent: 40, readyReplicas: 3, replicas: 8, silentNodes: ["n"] };
   const spec = { passwordHashes: [], splitKeys: ["g"] } as unknown as TableReply["spec"];
   expect(await print({}, {}, { orderedKeys, spec })).toContainEqual([

@@ -6,7 +6,7 @@ test.each([
   ["EpochChanged", 3, 3],
   ["EpochChanged", 99, "refused at 10"],
   ["NodeAlive", 3, "refused at 1"],
-])("a step refused by %s until epoch %i ends with %s", async (code, until, end) => {
+])("atEpoch with a request that is refused with %s until epoch %i ends with %s", async (code, until, end) => {
   let epoch = 0;
   const step = atEpoch({ status: async () => ({ epoch: ++epoch }) }, async (at) => {
     if (at < until) throw new OperatingError(code, `refused at ${at}`);

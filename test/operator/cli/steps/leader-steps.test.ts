@@ -31,7 +31,7 @@ async function run(line: string, ...replies: (object | string)[]) {
   return { step, text: texts.join(""), error: await done };
 }
 
-test("failover asks again with the newest epoch", async () => {
+test("failover retries with the newest epoch", async () => {
   const { step, ...said } = await run("failover t/3 --to b --accept-data-loss", "ManagerSettling", "EpochChanged", {
     moved: 1,
     left: 0,
@@ -71,6 +71,6 @@ test.each<[string, object | string, string]>([
   ["handover a", { pending: 1, kept: 0 }, "a still leads 1 slot: 1 will go once"],
   ["handover a", { pending: 0, kept: 3 }, "no other node can take 3"],
   ["handover dead", { pending: 0, kept: 3 }, "use `pika failover dead`"],
-])("%s fails on %j", async (line, reply, words) => {
+])("`pika %s` fails if the manager replies %j", async (line, reply, words) => {
   expect((await run(line, reply)).error).toContain(words);
 });

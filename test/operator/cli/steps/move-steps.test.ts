@@ -103,11 +103,14 @@ test.each<[string, World, World, number, string]>([
   ["move t/0 --to b --wait", MARKED, { moves: REST }, 3, "t/0 stays on a: its move was rolled back"],
   ["move t/1 --to b --wait", {}, {}, 0, "table t has the slots 0 to 0"],
   ["move u/0 --to b --wait", {}, {}, 0, "there is no table u"],
-])("case %#: pika %s ends when it should", async (...[line, first, then, seconds, error]) => {
-  expect(await pika(line, after3(first, then))).toMatchObject({ seconds, error });
-});
+])(
+  "case %#: pika %s exits at the expected time with the expected result",
+  async (...[line, first, then, seconds, error]) => {
+    expect(await pika(line, after3(first, then))).toMatchObject({ seconds, error });
+  },
+);
 
-test("a wait shows progress and outlasts a restart of the manager", async () => {
+test("rebalance --wait shows progress and survives a restart of the manager", async () => {
   const { error, text } = await pika("rebalance --wait", (seconds) => {
     if (seconds > 1 && seconds < 5) throw new OperatingError("ManagerUnavailable", "no manager answered");
     return { moves: seconds < 5 ? MOVING : REST };
@@ -116,7 +119,7 @@ test("a wait shows progress and outlasts a restart of the manager", async () => 
   expect(text).toContain("moves: 5 % done, 1 running, 0 to come, 2 KiB to copy\nall moves are done");
 });
 
-test("a dry run shows the plan and asks for nothing", async () => {
+test("rebalance --dry-run shows the plan and requests no move", async () => {
   const { asked, text } = await pika("rebalance --dry-run", () => ({}));
   expect(asked).toEqual([]);
   expect(text).toMatch(/^2 moves, 3.9 KiB.*t\/0 +a +b +2 KiB +planned\nand 1 more.*a +3 → 1 +5.9 KiB → 2 KiB/s);
@@ -126,11 +129,11 @@ test("a dry run shows the plan and asks for nothing", async () => {
 test.each([
   ["", "a"],
   [" --from c", "c"],
-])("move%s takes the replica of %s", async (flag, from) => {
+])("`pika move%s` moves the replica on node %s", async (flag, from) => {
   const { asked } = await pika(`move t/0 --to b${flag}`, () => ({}));
   expect(asked).toEqual([["t", 0, { expectedEpoch: 7, from, to: "b" }]]);
 });
 
-test("cancel says what goes on", async () => {
+test("cancel reports the moves that will still finish", async () => {
   expect((await pika("cancel", () => ({}))).text).toContain("1 move cancelled; 2 past the hand-over will finish");
 });

@@ -43,7 +43,7 @@ test("at feature level 1 drain says what stays on the node, by table", async () 
   );
 });
 
-test("drain of an empty node, cancelled and retired, in words", async () => {
+test("drain of an empty node, a cancelled drain and retire each print their result", async () => {
   const empty = source();
   const { output, text } = screen();
   await runDrain(empty.source, { node: "demo-nodes-2", isCancelled: false, waits: true }, { output, clock, signal });
@@ -63,7 +63,7 @@ test.each([
   [["drain", "n", "--cancel"], [["drain", "n", { expectedEpoch: 7, isDraining: false, owner: "cli" }]]],
   [["retire", "n"], [["retire", node.id, { expectedEpoch: 7, isForced: false }]]],
   [["retire", "n", "--force"], [["retire", node.id, { expectedEpoch: 7, isForced: true }]]],
-])("the command line %j", async (args, expected) => {
+])("the command line %j sends the expected request to the managers", async (args, expected) => {
   const { source: answers, asked } = source();
   const { output } = screen();
   const targets: unknown[] = [];

@@ -133,13 +133,13 @@ async function expectCaughtUp(): Promise<void> {
   expect(machines.map(({ node }) => node.replica(0).applied.index)).toEqual([writeCount, writeCount, writeCount]);
 }
 
-test("replicas are equal while every turn has a write, and the followers resume", async () => {
+test("verify finds the replicas equal under continuous writes, and the followers resume afterwards", async () => {
   expect(await verify()).toEqual({ isVerified: true, text: "orders: 1 slot, 1 key: 1 equal\n" });
   expect(writeCount).toBeGreaterThan(4);
   await expectCaughtUp();
 });
 
-test.each([0, 2])("replica %i is named as the minority", async (at) => {
+test.each([0, 2])("verify reports the tampered replica %i as the minority", async (at) => {
   const machine = machines[at] as Machine;
   tamper(machine);
   const { isVerified, text } = await verify();
@@ -149,7 +149,7 @@ test.each([0, 2])("replica %i is named as the minority", async (at) => {
   expect(text).toContain(`pika handover ${machine.name}`);
 });
 
-test("of two replicas that differ, neither is blamed", async () => {
+test("verify blames neither replica if there are only two and they differ", async () => {
   tamper(machines[1]);
   const { text } = await verify({ members: machines.slice(0, 2) });
   expect(text).toContain("Without a majority");
@@ -160,18 +160,18 @@ test.each<[Partial<Machine>, string]>([
   [{ isAlive: false }, "c: the node is down (slot 0)"],
   [{ isLearner: true }, "c: the replica is still being copied"],
   [{ isReplicating: false }, "c: it did not reach log index"],
-])("a replica with %o is not compared", async (state, reason) => {
+])("verify skips and reports a replica with %o", async (state, reason) => {
   Object.assign(machines[2], state);
   expect(await verify()).toEqual({ isVerified: false, text: expect.stringContaining(`not compared: ${reason}`) });
 });
 
-test("no step is sent below the feature level", async () => {
+test("verify sends no step to nodes whose feature level is too low", async () => {
   featureLevel = 2;
   beforeStep = () => expect.unreachable();
   expect(await verify()).toEqual({ isVerified: false, text: expect.stringContaining("runs 0.2.0 at feature level 2") });
 });
 
-test("a replica whose read fails is damaged", async () => {
+test("verify reports a replica as damaged if a read fails", async () => {
   beforeStep = ({ name, node }) => {
     if (name !== "b") return;
     node.disk.store.faults.delayRead = () => Promise.reject(new OperatingError("StoreCorrupt", "a bad block"));
@@ -179,7 +179,7 @@ test("a replica whose read fails is damaged", async () => {
   expect(await verify()).toEqual({ isVerified: false, text: expect.stringMatching(/^b .*damaged: a bad block/m) });
 });
 
-test("a change of role ends the pause, and the slot is tried again", async () => {
+test("a role change unpauses the replica, and verify retries the slot", async () => {
   const jobs = new Set<string>();
   beforeStep = ({ name, node }, { job, action }) => {
     if (name !== "b" || action !== "hash" || jobs.add(job).size > 1) return;
@@ -189,13 +189,13 @@ test("a change of role ends the pause, and the slot is tried again", async () =>
   expect(jobs.size).toBe(2);
 });
 
-test("a single replica is read, and an unknown table is refused", async () => {
+test("verify reads a single replica without comparing it, and refuses an unknown table", async () => {
   const text = expect.stringMatching(/1 key: 1 read without errors\n.*nothing to compare/);
   expect(await verify({ members: [machines[0]] })).toEqual({ isVerified: true, text });
   await expect(verify({ table: "other" })).rejects.toThrow("there is no table other");
 });
 
-test("followers resume when the caller cancels, or disappears", async () => {
+test("followers that verify has paused resume if the caller cancels or disappears", async () => {
   const cancel = new AbortController();
   beforeStep = (_, { action }) => action === "hash" && cancel.abort(new Error("cancelled"));
   await expect(verify({ signal: cancel.signal })).rejects.toThrow("cancelled");

@@ -16,7 +16,7 @@ function hashOf(texts: Readonly<Record<string, string>> | undefined, more = {}) 
   return hashArchiveSecrets({ url: "s3://bucket", credentialsSecretRef: { name: "s3" }, ...more }, call);
 }
 
-test("the hash changes with the values that a pod gets, and with no others", async () => {
+test("the hash of the archive's Secrets depends only on the values that the pod gets", async () => {
   const first = await hashOf(KEYS);
   expect(first).toMatch(/^[0-9a-f]{32}$/);
   expect(await hashOf({ ...KEYS, note: "x" })).toBe(first);
@@ -29,7 +29,7 @@ test.each([
   [{ AWS_ACCESS_KEY_ID: "id" }, {}, "SecretNotFound", "has no value for the key AWS_SECRET_ACCESS_KEY"],
   [{ ...KEYS, AWS_SECRET_ACCESS_KEY: "hunter2\n" }, {}, "SecretInvalid", "has a line break"],
   [{ ...KEYS, ca: "no PEM" }, { caSecretRef: { name: "s3", key: "ca" } }, "SecretInvalid", "spec.backup.caSecretRef"],
-])("a Secret that cannot work is named, and its values are not: %#", async (...[texts, more, reason, words]) => {
+])("an unusable archive Secret is reported without its values (case %#)", async (...[texts, more, reason, words]) => {
   const fault = await hashOf(texts, more);
   expect(fault).toMatchObject({ reason, message: expect.stringContaining(words) });
   expect(JSON.stringify(fault)).not.toContain("hunter2");

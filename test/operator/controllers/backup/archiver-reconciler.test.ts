@@ -20,7 +20,7 @@ test.each<[string, (store: ObjectStore) => void, object]>([
     },
     { declared: [], reason: "Forbidden" },
   ],
-])("while PikaBackups %s", async (_what, prepare, expected) => {
+])("the list of held backups is sent or withheld correctly while PikaBackups %s", async (_what, prepare, expected) => {
   const backups = new ObjectStore();
   prepare(backups);
   const declared: (readonly BackupRequest[])[] = [];

@@ -71,7 +71,7 @@ function failApplies(status: number, isStored = false): void {
   };
 }
 
-test("a cluster without the field causes no request, and a dashboard none for Prometheus's objects", async () => {
+test("no request is sent without spec.monitoring, and a dashboard alone sends none for Prometheus objects", async () => {
   expect(await edit({ backup: BACKUP })).toBeUndefined();
   expect(api.requests).toEqual([]);
   expect(await edit({ monitoring: { dashboard: true } })).toMatchObject({ status: "True" });
@@ -80,7 +80,7 @@ test("a cluster without the field causes no request, and a dashboard none for Pr
   expect([...api.objects.keys()]).toEqual([]);
 });
 
-test("the objects get the given labels, which cannot replace the operator's", async () => {
+test("monitoring objects get the configured labels, which cannot override the operator's", async () => {
   const labels = { release: "prometheus", "pika.io/cluster": "other" };
   await edit({ monitoring: { ...ALL, labels }, inheritedMetadata: { labels: { team: "a" } } });
   expect([...api.objects.keys()]).toEqual([MONITOR, RULE, DASHBOARD]);
@@ -118,7 +118,7 @@ test("the ServiceMonitor selects each role's metrics port, and not the managers'
   expect(api.objects.has(ARCHIVER)).toBe(false);
 });
 
-test("at rest it polls rarely and writes nothing, and it undoes an edit and a deletion", async () => {
+test("monitoring objects are polled rarely, not written when unchanged, and restored after an edit or deletion", async () => {
   await edit({ monitoring: ALL });
   const rule = api.objects.get(RULE);
   api.requests.length = 0;
@@ -135,7 +135,7 @@ test("at rest it polls rarely and writes nothing, and it undoes an edit and a de
   expect(api.objects.has(MONITOR)).toBe(true);
 });
 
-test("another operator deletes what the status names, and then asks no more", async () => {
+test("a restarted operator deletes the obsolete monitoring objects listed in the status, then stops polling them", async () => {
   await edit({ monitoring: ALL });
   restartOperator();
   expect(await edit({})).toBeUndefined();
@@ -146,7 +146,7 @@ test("another operator deletes what the status names, and then asks no more", as
   expect(api.requests.filter((request) => !request.endsWith(DASHBOARD))).toEqual([]);
 });
 
-test("an object of somebody else is neither changed nor deleted", async () => {
+test("a foreign ServiceMonitor is neither changed nor deleted", async () => {
   const theirs = api.put(MONITOR, { metadata: { namespace: "team", name: "demo" }, spec: { endpoints: [] } });
   expect(await edit({ monitoring: ALL })).toMatchObject({ status: "False", reason: "FieldConflict" });
   expect(api.objects.has(RULE)).toBe(true);
@@ -158,22 +158,25 @@ test.each([
   [403, "Forbidden"],
   [404, "DefinitionMissing"],
   [422, "InvalidSpec"],
-])("after %i it says %s, keeps the dashboard, and is silent once the field is off", async (status, reason) => {
-  failApplies(status);
-  expect(await edit({ monitoring: ALL })).toMatchObject({ status: "False", reason });
-  api.requests.length = 0;
-  expect(await edit({ monitoring: { dashboard: true } })).toMatchObject({ status: "True" });
-  expect(api.requests).toEqual([]);
-});
+])(
+  "HTTP %i is reported as %s, the dashboard is kept, and requests stop once the field is off",
+  async (status, reason) => {
+    failApplies(status);
+    expect(await edit({ monitoring: ALL })).toMatchObject({ status: "False", reason });
+    api.requests.length = 0;
+    expect(await edit({ monitoring: { dashboard: true } })).toMatchObject({ status: "True" });
+    expect(api.requests).toEqual([]);
+  },
+);
 
-test("an object whose creation got no answer is deleted too", async () => {
+test("a monitoring object is cleaned up even if the response to its creation was lost", async () => {
   failApplies(504, true);
   expect(await edit({ monitoring: ALL })).toMatchObject({ status: "False", reason: "Failed" });
   await edit({});
   expect([...api.objects.keys()]).toEqual([]);
 });
 
-test("a deletion that is refused is reported, and repeated", async () => {
+test("a refused deletion of a monitoring object is reported and retried", async () => {
   await edit({ monitoring: { prometheusRule: true } });
   api.before = () => {
     throw new ApiError("403 refused", { status: 403, reason: "", fields: [] });

@@ -14,7 +14,7 @@ test.each([
     { auth: { adminSecretRef: { name: "mine", key: "password" } } },
     0,
   ],
-])("an administrator's password %s", async (_what, spec, count) => {
+])("the observer reads the generated admin Secret only if it is in use: a password %s", async (_what, spec, count) => {
   const asked: string[] = [];
   const empty = { byIndex: () => [] };
   const caches = {

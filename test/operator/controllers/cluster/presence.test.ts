@@ -11,7 +11,7 @@ function read(found: Partial<KubeObject["metadata"]> | undefined) {
   return readUncached(cluster, runtime, new AbortController().signal);
 }
 
-test("what the API server has of it counts: one that is gone, going or another one is none", async () => {
+test("a cluster counts as absent if the API server shows it deleted, terminating or with another UID", async () => {
   expect(await read(undefined)).toBeUndefined();
   expect(await read({ uid: "second" })).toBeUndefined();
   expect(await read({ deletionTimestamp: "2026-01-01T00:00:00Z" })).toBeUndefined();

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { type Pod, trimPod } from "../../../../operator/controllers/core/cluster-observation.ts";
 
-test("of a pod is kept what is decided from", () => {
+test("trimPod keeps only the fields that the planners use", () => {
   const metadata = { name: "demo-nodes-0", labels: { "pika.io/cluster": "demo" } };
   const status = { phase: "Running", conditions: [{ type: "Ready", status: "True" }], containerStatuses: [] };
   const pod: unknown = {
@@ -12,6 +12,6 @@ test("of a pod is kept what is decided from", () => {
   expect(trimPod(pod as Pod)).toEqual({ metadata, spec: { nodeName: "n1", containers: [{ name: "node" }] }, status });
 });
 
-test("a pod without spec or status stays one", () => {
+test("trimPod accepts a pod without spec or status", () => {
   expect(trimPod({ metadata: { name: "demo-nodes-0" } })).toEqual({ metadata: { name: "demo-nodes-0" } });
 });

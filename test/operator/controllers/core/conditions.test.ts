@@ -57,11 +57,14 @@ test.each<[string, ProgressInput, { kind: string; isBrief?: boolean }, boolean]>
   ["its cluster was suspended", progress({ reason: "Suspended" }), brief, false],
   ["its cluster was suspended, and one was just elected", progress({ reason: "Suspended" }), settling, false],
   ["one was just elected, many times", progress({}), { ...settling, isBrief: false }, false],
-])("where %s", (_, input, manager, expected) => {
-  expect(isBriefOutage(input, manager)).toBe(expected);
-});
+])(
+  "isPassing decides whether to keep the status through a brief manager outage when %s",
+  (_, input, manager, expected) => {
+    expect(isBriefOutage(input, manager)).toBe(expected);
+  },
+);
 
-test("what was impossible, and is possible since another object changed, is awaited and not stalled", () => {
+test("a stalled object returns to Reconciling when a change of another object resolves its conflict", () => {
   const stalled = (reason: string) => {
     const condition = { status: "True" as const, reason, message: "", observedGeneration: 2 };
     const before = [{ ...condition, type: "Stalled", lastTransitionTime: "2026-01-01T00:00:00Z" }];
@@ -71,7 +74,7 @@ test("what was impossible, and is possible since another object changed, is awai
   expect(stalled("WaitingForNodes")).toEqual(["Ready", "Stalled"]);
 });
 
-test("what a manager refuses for a reason that is final elsewhere stays stalled, and does not begin anew each time", () => {
+test("a repeated NotSupported from a manager stays Stalled and does not restart the progress deadline", () => {
   const blocker = judgeRefusal({ code: "NotSupported", message: "a cluster has at most 1000 tables" }, undefined);
   let before: readonly Condition[] = [];
   const at = (seconds: number) => {
@@ -89,7 +92,7 @@ test("what a manager refuses for a reason that is final elsewhere stays stalled,
   ]);
 });
 
-test("an edit begins the deadline anew, once", () => {
+test("an edit restarts the progress deadline once", () => {
   let before: readonly Condition[] = [];
   const at = (seconds: number, generation: number) => {
     const input = { ...progress({}), before, generation, nowMs: seconds * 1000 };

@@ -8,7 +8,7 @@ import {
   waitFor,
 } from "../../../../operator/controllers/core/task.ts";
 
-test("what was refused is not asked for again at once", () => {
+test("immediate retries are dropped after the API server refuses a request", () => {
   const outcomes = [
     { task: "secrets", result: retry("Creating", "certificates", 0) },
     { task: "nodes", result: waitFor("WaitingForNodes", "none") },
@@ -20,7 +20,7 @@ test("what was refused is not asked for again at once", () => {
   expect(retriesOf(outcomes, fail("InvalidSpec", "a name"))).toEqual([1000]);
 });
 
-test("a spec that is not valid is told before what stands in the way of the rest, and that before other tasks", () => {
+test("an invalid spec is reported first, then an error while applying, then the results of other tasks", () => {
   const [wrong, quota, none] = [
     fail("InvalidSpec", "a name"),
     retry("Forbidden", "a quota"),

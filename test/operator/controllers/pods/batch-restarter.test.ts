@@ -47,7 +47,7 @@ async function restart({ pods = [podOf("n0", TERMINATING), ...peers], managerErr
   return { calls, events, evictions: calls.filter((one) => one.startsWith("evict")) };
 }
 
-test("closes the budget, and then evicts the pods that the managers chose", async () => {
+test("a batch restart closes the PodDisruptionBudget, then evicts the pods that the managers chose", async () => {
   expect(await restart({})).toMatchObject({
     calls: ["patch PodDisruptionBudget", "patch Pod", "patch Pod", "evict n1", "evict n2"],
     events: [
@@ -69,7 +69,7 @@ test.each<[string, Scene]>([
   expect(await restart(scene)).toMatchObject({ evictions: [], events: [`n0 restarts alone: ${why}`] });
 });
 
-test("a refused eviction leaves out only its pod", async () => {
+test("a refused eviction removes only that pod from the restart batch", async () => {
   const { evictions, events } = await restart({ refusedPod: "n1" });
   expect(evictions).toEqual(["evict n2"]);
   expect(events).toEqual([expect.stringContaining("n1 is left out"), expect.stringContaining("7 of 9 stay")]);

@@ -41,11 +41,11 @@ test.each([
   ["a Node is gone", { new: "b" }, { old: "stored", new: "b" }],
   ["the API server fails", { old: 500, new: 500 }, { old: "stored" }],
   ["the right is missing", { old: 403, new: 403 }, undefined],
-])("%s", async (_what, nodes, zones) => {
+])("zones are read from the labels of Nodes: %s", async (_what, nodes, zones) => {
   expect(await setUp(nodes).read()).toEqual(zones);
 });
 
-test("answers and refusals are reused, and a new right is noticed", async () => {
+test("reads of Nodes and 403 responses are cached, and a new permission is noticed later", async () => {
   const nodes: Record<string, string | number> = { old: "a", new: 403 };
   const { asked, clock, read } = setUp(nodes);
   await read();
@@ -55,7 +55,7 @@ test("answers and refusals are reused, and a new right is noticed", async () => 
   expect(await read()).toEqual({ old: "a", new: "b" });
 });
 
-test("managers of 0.2.0, which would drop the zones, get none", async () => {
+test("machine zones are not read for 0.2.0 managers, which would drop them", async () => {
   const { asked, read } = setUp({ old: "a" }, 2);
   expect([await read(), asked]).toEqual([undefined, []]);
 });
@@ -64,7 +64,7 @@ test.each([
   ["a", ["the ExternalIP"]],
   [403, []],
   [500, undefined],
-])("the external addresses of a Node that answers %s", async (answer, addresses) => {
+])("a Node's external addresses reflect the result of reading it: %s", async (answer, addresses) => {
   const { reader, read } = setUp({ new: answer });
   await read();
   expect(reader.externalAddresses().get("new")).toEqual(addresses);

@@ -47,7 +47,7 @@ const steps: NodeStep[] = [
   { kind: "retire", node: memberReply("demo-nodes-2") },
 ];
 
-test("each step goes to one node id, at the epoch that the one before left, and is told", async () => {
+test("each drain or retire request uses the node id and the previous request's epoch, and emits an event", async () => {
   const { asked, told, call } = scene();
   expect(await stepNodes(steps, call)).toBeUndefined();
   const owner = "operator";
@@ -63,7 +63,7 @@ test("each step goes to one node id, at the epoch that the one before left, and 
   ]);
 });
 
-test("nothing is asked without a fresh Lease, nor after it was lost", async () => {
+test("no drain or retire request is sent unless the operator holds a fresh Lease", async () => {
   const deposed = scene({ isLeading: () => false });
   await stepNodes(steps, deposed.call);
   expect(deposed.asked).toEqual([]);
@@ -74,7 +74,7 @@ test("nothing is asked without a fresh Lease, nor after it was lost", async () =
 
 const refusal = new OperatingError("EpochChanged", "the cluster is at epoch 9");
 
-test("a step is repeated at once where only the epoch has changed", async () => {
+test("a refused drain is retried at once if only the epoch has changed", async () => {
   const { asked, told, call } = scene({ refusal });
   expect(await stepNodes(steps, call)).toBeUndefined();
   expect(asked[1]).toMatchObject(["drain", "id of demo-nodes-4", { expectedEpoch: 9 }]);
@@ -82,7 +82,7 @@ test("a step is repeated at once where only the epoch has changed", async () => 
 });
 
 test.each([{ generation: 2 }, { node: { drainedBy: "cli" } }, { node: { isAlive: false } }])(
-  "with %j the refusal ends the round",
+  "a refused drain ends the reconcile's requests if the state has changed to %j",
   async (now) => {
     const { asked, told, call } = scene({ refusal, now });
     expect(await stepNodes(steps, call)).toMatchObject({

@@ -41,16 +41,16 @@ test.each<[string, Error | undefined, string | undefined]>([
     'pods "p" is forbidden: violates PodSecurity "restricted"',
   ],
   ["a quota", refuse(403, QUOTA), QUOTA],
-])("%s", async (_, refusal, words) => {
+])("findRefusal interprets the dry run of a pod: %s", async (_, refusal, words) => {
   expect(await findRefusal({ set, name: "demo-nodes-1" }, call(refusal))).toBe(words);
 });
 
-test("a quota that is full only by the pod that leaves is no obstacle", async () => {
+test("a ResourceQuota that is full only because of the leaving pod is no blocker", async () => {
   const leaving = { metadata: { namespace: "team", name: "demo-nodes-1", uid: "p" } };
   expect(await findRefusal({ set, name: "demo-nodes-1", leaving }, call(refuse(403, QUOTA)))).toBeUndefined();
 });
 
-test("an API server that is away or busy is no word about the pod, a webhook that is away is", async () => {
+test("an unreachable webhook counts as a pod rejection, but an unreachable or busy API server does not", async () => {
   const webhook = 'failed calling webhook "w": no endpoints available';
   expect(await findRefusal({ set, name: "demo-nodes-1" }, call(refuse(500, webhook)))).toBe(webhook);
   const busy = refuse(429, "too many requests");
@@ -58,7 +58,7 @@ test("an API server that is away or busy is no word about the pod, a webhook tha
   await expect(findRefusal({ set, name: "demo-nodes-1" }, call(new Error("away")))).rejects.toThrow("away");
 });
 
-test("the same trouble with a webhook has the same words: others are written to the status, which is looked at again", async () => {
+test("webhook errors omit the source port, so that a repeated error does not rewrite the status", async () => {
   const wordsOf = (source: string) => {
     const reason = `failed calling webhook "w": read tcp ${source}->10.96.0.1:443: read: connection reset by peer`;
     return findRefusal({ set, name: "demo-nodes-1" }, call(refuse(500, reason)));
@@ -68,7 +68,7 @@ test("the same trouble with a webhook has the same words: others are written to 
   expect(await wordsOf("10.0.0.1:40001")).toContain("read tcp 10.0.0.1->10.96.0.1:443: read");
 });
 
-test("of a pod that is missing for ten seconds the words are known, and not asked for before", async () => {
+test("the rejection message for a missing pod is fetched only after ten seconds", async () => {
   const missing = new MissingPods();
   const pod = (name: string, more = {}): Pod =>
     ({ metadata: { name, ownerReferences: [{ uid: "s" }], ...more } }) as Pod;

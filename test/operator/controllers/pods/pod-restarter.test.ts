@@ -67,7 +67,7 @@ async function renew(scene: Scene, isBroken = false) {
   return { evicted: evicted.length, reason, told: told.join() };
 }
 
-test("a node goes where its slots have another replica, or where they may be interrupted, which is told", async () => {
+test("a node restarts if its slots have another replica, or with a warning if interruptions are allowed", async () => {
   expect(await renew({ isSafe: true, allowInterruption: false })).toMatchObject({ evicted: 1, reason: undefined });
   expect(await renew({ isSafe: false, allowInterruption: false })).toMatchObject({
     evicted: 0,
@@ -78,7 +78,7 @@ test("a node goes where its slots have another replica, or where they may be int
   expect(await renew({ isSafe: false, allowInterruption: false }, true)).toMatchObject({ evicted: 1 });
 });
 
-test("no node goes while no manager knows whether it may, also where interruptions are allowed", async () => {
+test("no node restarts while no manager can say whether that is safe, even if interruptions are allowed", async () => {
   for (const code of ["ManagerSettling", "NoLeader", "ManagerUnavailable"]) {
     const silence = new OperatingError(code, "just elected");
     const held = await renew({ isSafe: false, allowInterruption: true, silence });
@@ -90,13 +90,13 @@ test("no node goes while no manager knows whether it may, also where interruptio
   await expect(renew({ isSafe: true, allowInterruption: true, silence })).rejects.toThrow("who is that?");
 });
 
-test("nothing is evicted without the Lease, and a budget that refuses is waited for", async () => {
+test("no pod is evicted without the Lease, and a refusal by a PodDisruptionBudget is EvictionBlocked", async () => {
   expect(await renew({ isSafe: true, allowInterruption: true, isLeading: false })).toMatchObject({ evicted: 0 });
   const refusal = new ApiError("budget", { status: 429, reason: "TooManyRequests" });
   expect(await renew({ isSafe: true, allowInterruption: true, refusal })).toMatchObject({ reason: "EvictionBlocked" });
 });
 
-test("a wait for the cluster's own budget is a step of the update, and any other refusal blocks it", async () => {
+test("an eviction refused by the cluster's own budget is Updating, and any other refusal is EvictionBlocked", async () => {
   const judge = async (words: string, hasBudget: boolean): Promise<string | undefined> => {
     const refusal = new ApiError(words, { status: 429, reason: "TooManyRequests" });
     const { call } = open({ isSafe: true, allowInterruption: true, refusal });
@@ -112,14 +112,14 @@ test.each([
   ["two budgets for one pod", 500, "This pod has more than one PodDisruptionBudget", "EvictionBlocked"],
   ["a webhook that denies it", 403, 'admission webhook "w" denied the request', "EvictionBlocked"],
   ["no right to", 403, 'User "u" cannot create resource "pods/eviction"', "Forbidden"],
-])("a pod stays for %s, in the words of the API server", async (_, status, words, reason) => {
+])("a restart is blocked by %s, with the API server's message", async (_, status, words, reason) => {
   const scene = { isSafe: true, allowInterruption: true, refusal: new ApiError(words, { status, reason: "" }) };
   expect(await renew(scene)).toMatchObject({ evicted: 0, reason });
   const held = await findRestartBlocker({ pod, role: "node", isBroken: false }, open(scene).call);
   expect(held).toMatchObject({ reason, message: expect.stringContaining(words) });
 });
 
-test("a pod stays where a quota would refuse its successor, and is not evicted first", async () => {
+test("a pod is not evicted if a ResourceQuota would reject its replacement", async () => {
   const { call, evicted } = open({ isSafe: true, allowInterruption: true });
   const words =
     "exceeded quota: team, requested: limits.memory=9Gi, used: limits.memory=1Gi, limited: limits.memory=4Gi";
@@ -135,7 +135,7 @@ test("a pod stays where a quota would refuse its successor, and is not evicted f
   expect(evicted).toEqual([]);
 });
 
-test("what cannot be found out of a pod holds it, and is no failure of all else that is planned", async () => {
+test("a failed pre-restart check blocks that pod's restart without failing the rest of the reconcile", async () => {
   const unsaid = { silence: new OperatingError("ManagerUnproven", "who is that?") };
   for (const failure of [unsaid, { refusal: new OperatingError("ApiUnreachable", "no answer") }]) {
     const { call } = open({ isSafe: true, allowInterruption: true, ...failure });
@@ -143,7 +143,7 @@ test("what cannot be found out of a pod holds it, and is no failure of all else 
   }
 });
 
-test("nothing is evicted for what was wanted once", async () => {
+test("no pod is evicted for an outdated generation of the spec", async () => {
   const held = await renew({ isSafe: true, allowInterruption: true, generation: 3 });
   expect(held).toMatchObject({ evicted: 0, reason: "Updating" });
 });
@@ -152,7 +152,7 @@ test.each([
   ["gone", undefined],
   ["gone, and another one has its name", { metadata: { ...pod.metadata, uid: "q" } }],
   ["ending", { metadata: { ...pod.metadata, deletionTimestamp: "2026-01-01T00:00:00Z" } }],
-])("a pod that is %s is not evicted: the budget would take its successor for leaving", async (_, found) => {
+])("a pod that is %s is not evicted, because the budget would count its replacement as disrupted", async (_, found) => {
   expect(await renew({ isSafe: true, allowInterruption: true, found })).toEqual({
     evicted: 0,
     reason: undefined,

@@ -117,7 +117,7 @@ describe("the plan", () => {
     expect(plan(spec, { known: store(FOLLOW, FOLLOWING) }).desired?.spec.replicaOf?.promote).toEqual({});
   });
 
-  test("does not fill a promoted table again when the managers have forgotten it, or its promotion", () => {
+  test("does not refill a promoted table if the managers have lost the table or its promotion", () => {
     const created = plan(PROMOTE, { status: WAS_PROMOTED }).desired?.spec;
     const found = plan(PROMOTE, { status: WAS_PROMOTED, known: { ...store({}), owner: "" } }).desired?.spec;
     expect([created?.slots, created?.replicaOf, found?.slots, found?.replicaOf]).toEqual([64, undefined, 8, undefined]);
@@ -150,7 +150,7 @@ test("a standby is ready while it serves reads, and has its replicator until it 
   ]);
 });
 
-test("the reached moment is written every 20 seconds, and outlives a manager", async () => {
+test("a standby's replicated time is written every 20 seconds, and survives a change of manager", async () => {
   const reconciles = new Reconciles();
   const written = new Set<string>();
   for (let nowMs = NOW_MS; nowMs < NOW_MS + 60_000; nowMs += 1000) {

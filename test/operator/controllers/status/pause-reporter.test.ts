@@ -13,7 +13,7 @@ function reporter() {
   return { reported, reporter: new PauseReporter(events as never) };
 }
 
-test("a node that is back is told once, with how long its slots paused", () => {
+test("a returning node emits one NodeBack event, with how long its slots paused", () => {
   const { reported, reporter: pauses } = reporter();
   pauses.report(cluster, [memberReply("demo-nodes-2")], 0);
   pauses.report(cluster, [node(1000)], 2000);
@@ -23,7 +23,7 @@ test("a node that is back is told once, with how long its slots paused", () => {
   expect(reported).toHaveLength(2);
 });
 
-test("an operator that has just started tells what has just happened, and nothing old", () => {
+test("a newly started operator reports recent slot pauses, but not old ones", () => {
   const late = reporter();
   late.reporter.report(cluster, [node(1000)], 500_000);
   late.reporter.report(cluster, [node(1000)], 505_000);

@@ -102,7 +102,7 @@ function scene({ metadata = {}, spec = {}, suspend = false, status }: Scene = {}
 }
 
 describe("a table that a manager refuses", () => {
-  test("says that it is begun before it tells anybody, then why it gets no further, and goes on trying", async () => {
+  test("writes its status before calling the manager, then reports the refusal and keeps retrying", async () => {
     const { world, told, events, step, said, clock } = scene();
     world.refusal = FULL;
     await step();
@@ -124,7 +124,7 @@ describe("a table that a manager refuses", () => {
     expect(said()).toEqual(["Stalled Applying: sending the spec to the managers"]);
   });
 
-  test("says the manager's code", async () => {
+  test("reports the manager's error code as its reason", async () => {
     const { world, step, said } = scene();
     world.refusal = OLD;
     await step();
@@ -132,7 +132,7 @@ describe("a table that a manager refuses", () => {
     expect(said()).toEqual([`Reconciling GenerationTooOld: ${OLD.message}`]);
   });
 
-  test("says so of each generation before it tells anybody of that", async () => {
+  test("writes the status of each new generation before sending it to the manager", async () => {
     const { edit, world, told, step, said, now } = scene();
     world.refusal = OLD;
     await step();
@@ -146,7 +146,7 @@ describe("a table that a manager refuses", () => {
     expect(said()).toEqual([`Reconciling GenerationTooOld: ${OLD.message}`]);
   });
 
-  test("tells nobody while what it says is not stored", async () => {
+  test("is not sent to the manager until its status write has succeeded", async () => {
     const { api, told, step } = scene();
     // Somebody else changes it meanwhile.
     api.before = ({ path }) => {
@@ -156,7 +156,7 @@ describe("a table that a manager refuses", () => {
     expect(told).toEqual([]);
   });
 
-  test("is no concern of a failure that is the operator's own", async () => {
+  test("throws an internal operator error instead of reporting it as a refusal", async () => {
     const { world, step } = scene();
     world.refusal = new TypeError("undefined is not a function");
     await expect(step()).rejects.toThrow(TypeError);
@@ -202,7 +202,7 @@ describe("a table that is being deleted with its data", () => {
   const mine = ({ now }: ReturnType<typeof scene>) =>
     ({ name: "orders", owner: now()?.metadata.uid, generation: 1 }) as TableReply;
 
-  test("says what a manager refuses, and goes when it is done", async () => {
+  test("reports a manager's refusal, and loses its finalizer once the deletion succeeds", async () => {
     const it = scene(ending);
     it.known.push(mine(it));
     it.world.refusal = FULL;
@@ -214,7 +214,7 @@ describe("a table that is being deleted with its data", () => {
     expect(it.now()?.metadata.finalizers).toEqual([]);
   });
 
-  test("goes where the manager has deleted it already", async () => {
+  test("loses its finalizer if the manager has already deleted the table", async () => {
     const it = scene(ending);
     it.known.push(mine(it));
     it.world.refusal = new OperatingError("NotFound", "there is no table orders");
@@ -222,7 +222,7 @@ describe("a table that is being deleted with its data", () => {
     expect(it.now()?.metadata.finalizers).toEqual([]);
   });
 
-  test("keeps them where somebody decided so while managers were awaited", async () => {
+  test("keeps its data if the policy changes to Retain while the operator waits for the managers", async () => {
     const it = scene(ending);
     it.known.push(mine(it));
     it.api.before = ({ verb, path }) => {
@@ -236,13 +236,13 @@ describe("a table that is being deleted with its data", () => {
     expect(it.now()?.metadata.finalizers).toEqual([]);
   });
 
-  test("goes at once with another policy, whatever else its spec has", async () => {
+  test("loses its finalizer at once with Retain, even if its spec has unknown fields", async () => {
     const it = scene({ ...ending, spec: { deletionPolicy: "Retain", later: "soon" } });
     await it.step();
     expect([it.now()?.metadata.finalizers, it.told]).toEqual([[], []]);
   });
 
-  test("is held for them also where that was decided while no manager can be asked", async () => {
+  test("gets its finalizer even if the policy is set while no manager is reachable", async () => {
     const status = { slots: { total: 4, withLeader: 4, underReplicated: 0, migrating: 0, summary: "4/4" } };
     const held = async (over: object) => {
       const it = scene({ spec: ending.spec, suspend: true, ...over });
@@ -253,7 +253,7 @@ describe("a table that is being deleted with its data", () => {
     expect(await held({})).toBeUndefined();
   });
 
-  test("says that no manager can be asked", async () => {
+  test("keeps its finalizer and reports Suspended while the cluster is suspended", async () => {
     const it = scene({ ...ending, suspend: true });
     expect(await it.step()).toBeUndefined();
     expect(it.said()).toEqual(["Reconciling Suspended: its PikaCluster is suspended"]);

@@ -104,7 +104,7 @@ function lose(name: string): void {
   store.remove(live);
 }
 
-test("a new cluster gets one authority and a certificate for each role, and then nothing is written", async () => {
+test("a new cluster gets one CA and a certificate for each role, and later reconciles write nothing", async () => {
   expect(await settle()).toMatchObject({ result: { kind: "Complete" }, isInPlace: true });
   const ca = new X509Certificate(textsOf(stored("demo-ca"))["ca.crt"] ?? "");
   for (const role of ROLES) {
@@ -118,7 +118,7 @@ test("a new cluster gets one authority and a certificate for each role, and then
   expect(api.requests).toEqual([]);
 });
 
-describe("two operators at once make one authority", () => {
+describe("two concurrent operators create only one CA", () => {
   const ours = () => textsOf(stored("demo-ca"))["ca.crt"];
   const theirs = () => {
     const { metadata } = stored("demo-ca") ?? { metadata: { namespace: "team", name: "demo-ca" } };
@@ -133,13 +133,13 @@ describe("two operators at once make one authority", () => {
     };
   };
 
-  test("where the other is first before it is reserved", async () => {
+  test("if the other operator writes the CA before this one reserves the Secret", async () => {
     beforeNext(theirs);
     await once();
     expect(ours()).toBe("theirs");
   });
 
-  test("where the other is first when both have reserved it", async () => {
+  test("if the other operator writes the CA first after both have reserved the Secret", async () => {
     await once();
     expect(stored("demo-ca").data).toEqual({});
     beforeNext(theirs);
@@ -148,7 +148,7 @@ describe("two operators at once make one authority", () => {
   });
 });
 
-test("a Secret that changed since it was looked at is left alone until the next look", async () => {
+test("a certificate Secret that changed since it was read is left alone until the next reconcile", async () => {
   await settle();
   nowMs += 61 * DAY_MS;
   // The cache has not heard of it yet.
@@ -157,8 +157,8 @@ test("a Secret that changed since it was looked at is left alone until the next 
   expect(stored("demo-tls-node").data).toEqual({ "tls.crt": "bmV3ZXI=" });
 });
 
-describe("after two thirds", () => {
-  test("certificates are issued again, with new keys, of the same authority", async () => {
+describe("after two thirds of their lifetime", () => {
+  test("certificates are reissued by the same CA, with new keys", async () => {
     await settle();
     const before = ROLES.map((role) => texts(role)["tls.key"]);
     nowMs += 61 * DAY_MS;
@@ -169,7 +169,7 @@ describe("after two thirds", () => {
     }
   });
 
-  test("so is the authority: staged, used a day later, and the old one dropped when nothing of it is alive", async () => {
+  test("CAs rotate: the new CA is staged and used a day later, and the old one is dropped once its certificates expire", async () => {
     await settle();
     const old = textsOf(stored("demo-ca"))["ca.crt"];
     const authorities = () => splitPem(texts("node")["ca.crt"] ?? "").length;
@@ -193,7 +193,7 @@ describe("after two thirds", () => {
   });
 });
 
-describe("a hand", () => {
+describe("manual changes to the certificate Secrets", () => {
   beforeEach(async () => {
     await settle();
   });
@@ -203,21 +203,21 @@ describe("a hand", () => {
     ["a key that does not belong", { "tls.key": "rubbish" }],
     ["no key", { "tls.key": undefined }],
     ["no authorities", { "ca.crt": "" }],
-  ])("%s: the Secret is made right", async (_, data) => {
+  ])("a Secret with %s is repaired", async (_, data) => {
     edit("demo-tls-manager", data);
     expect(await settle()).toMatchObject({ result: { kind: "Complete" }, isInPlace: true });
     expect(leafOf("manager").checkHost("demo-manager-0.demo-manager.team.svc")).toBeDefined();
     expect(texts("manager")["ca.crt"]).toBe(textsOf(stored("demo-ca"))["ca.crt"]);
   });
 
-  test("another's key is not taken for a role's", async () => {
+  test("a key that was copied from another role is replaced", async () => {
     edit("demo-tls-manager", { "tls.key": texts("node")["tls.key"] });
     await settle();
     expect(leafOf("manager").subject).toBe("CN=demo-manager");
     expect(texts("manager")["tls.key"]).not.toBe(texts("node")["tls.key"]);
   });
 
-  test("labels that were taken away come back", async () => {
+  test("removed labels are restored", async () => {
     const live = stored("demo-tls-node");
     const { labels, ...metadata } = live.metadata;
     expect(labels).toBeDefined();
@@ -231,7 +231,7 @@ describe("a hand", () => {
     ["no key", { "ca.key": undefined }, /ca.key is missing/],
     ["a key of another", { "ca.key": "rubbish" }, /ca.crt: /],
   ])(
-    "%s in the authority's: it is refused, never replaced, and right again when put back",
+    "a CA Secret with %s is refused, is never replaced, and works again once it is restored",
     async (_, data, message) => {
       const before = textsOf(stored("demo-ca"));
       edit("demo-ca", data);
@@ -245,7 +245,7 @@ describe("a hand", () => {
     },
   );
 
-  test("another cluster's authority is refused", async () => {
+  test("another cluster's CA is refused", async () => {
     const mine = textsOf(stored("demo-ca"));
     const elsewhere = api;
     api = new MemoryApi();
@@ -261,7 +261,7 @@ describe("a hand", () => {
     });
   });
 
-  test("the authority's Secret deleted: the certificates stay, and another authority follows in a day", async () => {
+  test("if the CA's Secret is deleted, the certificates stay and a new CA takes over a day later", async () => {
     const before = ROLES.map((role) => texts(role)["tls.crt"]);
     lose("demo-ca");
     await settle();
@@ -276,7 +276,7 @@ describe("a hand", () => {
     expect(splitPem(texts("etcd")["ca.crt"] ?? "")).toHaveLength(1);
   });
 
-  test("a role's Secret deleted: it is made again by the same authority", async () => {
+  test("a role's deleted Secret is reissued by the same CA", async () => {
     lose("demo-tls-node");
     await settle();
     const ca = new X509Certificate(textsOf(stored("demo-ca"))["ca.crt"] ?? "");

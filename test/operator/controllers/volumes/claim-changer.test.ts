@@ -35,11 +35,11 @@ test.each([
   ["changed meanwhile", refuse(409)],
   ["is gone", refuse(404)],
   ["is another one by now", refuse(422, ["metadata.uid"])],
-])("a claim that %s is left for the next reconcile, and is no trouble", async (_, refusal) => {
+])("a claim that %s is left for the next reconcile without an error", async (_, refusal) => {
   expect(await change(refusal)).toEqual({ changed: ["b"], reason: undefined });
 });
 
-test("a refusal is reported, and the others are changed; what the server cannot answer is thrown", async () => {
+test("a refused claim patch is reported while other claims are still patched, and a server error is thrown", async () => {
   // An admission webhook that sets no status code refuses with 400.
   for (const status of [400, 403, 422]) {
     expect(await change(refuse(status))).toEqual({ changed: ["b"], reason: "VolumeNotResized" });
@@ -48,7 +48,7 @@ test("a refusal is reported, and the others are changed; what the server cannot 
   await expect(change(refuse(500))).rejects.toThrow("no");
 });
 
-test("a refusal whose text changes each time is recorded only every five minutes", async () => {
+test("a refused volume expansion whose error text keeps changing is recorded only every five minutes", async () => {
   let claim = claimOf("a");
   let attemptCount = 0;
   const recorded: (string | undefined)[] = [];

@@ -47,7 +47,7 @@ async function remove(scene: Scene, given: readonly object[] = claims) {
   return { deleted, asked, told };
 }
 
-test("a volume goes by its UID and version, after the server said that its pod is gone", async () => {
+test("a claim is deleted with UID and version preconditions, after the API server confirms that its pod is gone", async () => {
   expect(await remove({})).toEqual({
     asked: [["pods", { namespace: "team", name: "demo-nodes-2" }]],
     deleted: [
@@ -57,7 +57,7 @@ test("a volume goes by its UID and version, after the server said that its pod i
   });
 });
 
-test("it stays without a fresh Lease, while the server has the pod, and where it has no UID or version", async () => {
+test("a claim is not deleted without a fresh Lease, while its pod exists, or if it lacks a UID or version", async () => {
   expect((await remove({ isLeading: false })).deleted).toEqual([]);
   expect((await remove({ pod: { metadata: {} } })).deleted).toEqual([]);
   const { uid: _, ...unknown } = claims[0]?.metadata ?? {};
@@ -68,11 +68,11 @@ test.each([
   ["was changed since", { metadata: { ...cluster.metadata, generation: 3 } }],
   ["is being deleted", { metadata: { ...cluster.metadata, deletionTimestamp: "2026-01-01T00:00:00Z" } }],
   ["is gone", undefined],
-])("none goes where the PikaCluster %s: it may say now that they stay", async (_, found) => {
+])("no claim is deleted if the PikaCluster %s, because its policy may have changed", async (_, found) => {
   expect(await remove({ cluster: found })).toEqual({ asked: [], deleted: [], told: [] });
 });
 
-test("one that changed meanwhile is left for the next look; what the server cannot answer is thrown", async () => {
+test("a claim that changed in the meantime is left for the next reconcile, and a server error is thrown", async () => {
   const conflict = new ApiError("changed", { status: 409, reason: "Conflict" });
   expect((await remove({ refusal: conflict })).told).toEqual([]);
   expect((await remove({ isGone: true })).told).toEqual([]);

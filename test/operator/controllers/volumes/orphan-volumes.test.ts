@@ -21,7 +21,7 @@ function plan(gone: LiveCluster, claims: readonly Claim[], live?: LiveCluster) {
 
 const late = claim("2026-01-01T00:09:59Z");
 
-test("a volume that was made while its cluster was deleted goes with it", () => {
+test("a volume that was created while its cluster was being deleted is deleted with the cluster", () => {
   const ownerReferences = [{ apiVersion: "pika.io/v1alpha1", kind: "PikaCluster", name: "demo", uid: "u1" }];
   expect(plan(cluster("Delete"), [late])).toEqual([{ metadata: { ownerReferences } }]);
   // Another cluster that was made at once must not go on with it.
@@ -57,6 +57,6 @@ test.each<[string, LiveCluster, Claim, LiveCluster | undefined]>([
     undefined,
   ],
   ["that a cluster of now goes on with", cluster("Delete"), late, cluster("Retain", "c1", "u2")],
-])("a volume stays %s", (_, gone, volume, live) => {
+])("the orphan cleanup keeps a volume %s", (_, gone, volume, live) => {
   expect(plan(gone, [volume], live)).toEqual([]);
 });

@@ -89,7 +89,7 @@ test.each<[string, Scene, string[]]>([
     ["delete persistentvolumeclaims"],
   ],
   ["a pending pod without a claim is created again", { hasClaim: false }, ["evict pods"]],
-])("%s", async (_, scene, writes) => {
+])("replacing a lost volume makes the expected writes: %s", async (_, scene, writes) => {
   expect((await run(scene)).writes).toEqual(writes);
 });
 
@@ -109,7 +109,7 @@ test.each<[string, Scene, string?]>([
   ["for an etcd member before its time", { role: "etcd", waitedMs: 59_000 }],
   ["for an etcd member without a quorum of others", { role: "etcd", readyCount: 1 }, "MachineLost"],
   ["without the rights", { isForbidden: true }, "Forbidden"],
-])("nothing is written %s", async (_, scene, reason = undefined) => {
+])("no volume is replaced %s", async (_, scene, reason = undefined) => {
   const { writes, result } = await run(scene);
   expect([writes, result?.reason]).toEqual([[], reason]);
 });
@@ -118,7 +118,7 @@ test.each([
   [4, false, 60],
   [3, false, undefined],
   [4, true, undefined],
-])("at level %i with suspend %s, the managers get %s", (featureLevel, suspend, seconds) => {
+])("at feature level %i with suspend=%s, the managers get replaceAfterSeconds %s", (featureLevel, suspend, seconds) => {
   const observation = observe({ ...FAILOVER, suspend }, { manager: leads(3, { featureLevel }) });
   expect(withholdReplacement(observation).failover.replaceAfterSeconds).toBe(seconds);
 });

@@ -11,7 +11,7 @@ import {
 const statefulSets = { group: "apps", version: "v1", plural: "statefulsets", kind: "StatefulSet", isNamespaced: true };
 const nodes = { group: "", version: "v1", plural: "nodes", kind: "Node", isNamespaced: false };
 
-test("paths of namespaced, cluster-wide and core resources", () => {
+test("pathOf builds the paths of namespaced, cluster-scoped and core resources", () => {
   expect(pathOf(statefulSets)).toBe("/apis/apps/v1/statefulsets");
   expect(pathOf(statefulSets, { namespace: "ns", name: "a", subresource: "status" })).toBe(
     "/apis/apps/v1/namespaces/ns/statefulsets/a/status",
@@ -23,12 +23,12 @@ test("paths of namespaced, cluster-wide and core resources", () => {
   expect([apiVersionOf(statefulSets), apiVersionOf(nodes)]).toEqual(["apps/v1", "v1"]);
 });
 
-test("keys hold namespace and name", () => {
+test("an object's key consists of its namespace and name", () => {
   expect(keyOf({ metadata: { namespace: "ns", name: "a" } })).toBe("ns/a");
   expect(keyOf({ metadata: { name: "n1" } })).toBe("/n1");
 });
 
-test("versions compare as numbers of any length; other texts are never older", () => {
+test("resource versions compare as integers of any length, and a non-numeric version is never older", () => {
   expect(isOlderVersion("99", "100")).toBe(true);
   expect(isOlderVersion("100", "99")).toBe(false);
   expect(isOlderVersion("100", "100")).toBe(false);
@@ -37,7 +37,7 @@ test("versions compare as numbers of any length; other texts are never older", (
   expect(isOlderVersion(undefined, "1")).toBe(false);
 });
 
-test("the controller is the owner that says so", () => {
+test("controllerUidOf returns the owner that has controller: true", () => {
   const owner = { apiVersion: "v1", kind: "X", name: "x" };
   const ownerReferences = [
     { ...owner, uid: "u1" },
@@ -47,7 +47,7 @@ test("the controller is the owner that says so", () => {
   expect(controllerUidOf({ metadata: {} })).toBeUndefined();
 });
 
-test("a trimmed object has no managed fields and not what kubectl applied", () => {
+test("trimObject removes managedFields and kubectl's last-applied annotation", () => {
   const annotations = { "kubectl.kubernetes.io/last-applied-configuration": "{}", kept: "1" };
   const trimmed = trimObject({ metadata: { name: "a", managedFields: [{ manager: "m" }], annotations } });
   expect(trimmed).toEqual({ metadata: { name: "a", annotations: { kept: "1" } } });

@@ -3,7 +3,7 @@ import { BURST, EventSeries, MAX_SERIES } from "../../../../operator/kube/core/e
 
 const MINUTE = 60_000;
 
-test("the first is told, repetitions as a series that is told less and less often", () => {
+test("the first event is created at once, and repeats update its series at growing intervals", () => {
   const series = new EventSeries();
   expect(series.judge("o", "k", 0)).toEqual({ kind: "create" });
   series.created("k", "name");
@@ -15,7 +15,7 @@ test("the first is told, repetitions as a series that is told less and less ofte
   expect(told).toEqual([1, 3, 7, 15, 31, 63]);
 });
 
-test("a series counts what it did not tell", () => {
+test("an event series counts the repeats that were not sent", () => {
   const series = new EventSeries();
   series.judge("o", "k", 0);
   series.created("k", "name");
@@ -23,7 +23,7 @@ test("a series counts what it did not tell", () => {
   expect(series.judge("o", "k", MINUTE)).toEqual({ kind: "update", name: "name", count: 61 });
 });
 
-test("after half an hour of silence, or when it was lost, it is a new one", () => {
+test("an event starts a new series after 30 minutes without repeats, or after its series was forgotten", () => {
   const series = new EventSeries();
   series.judge("o", "k", 0);
   expect(series.judge("o", "k", 31 * MINUTE).kind).toBe("create");
@@ -31,7 +31,7 @@ test("after half an hour of silence, or when it was lost, it is a new one", () =
   expect(series.judge("o", "k", 31 * MINUTE).kind).toBe("create");
 });
 
-test("a topic has a burst, then one in five minutes; others are not touched by it", () => {
+test("each event topic has its own rate limit: a burst, then one event every five minutes", () => {
   const series = new EventSeries();
   const created = (uid: string, nowMs: number, from: number) =>
     Array.from({ length: 100 }, (_, i) => series.judge(uid, `${uid}${from + i}`, nowMs)).filter(
@@ -42,7 +42,7 @@ test("a topic has a burst, then one in five minutes; others are not touched by i
   expect(created("p", 0, 0)).toBe(BURST);
 });
 
-test("it remembers a limited number", () => {
+test("EventSeries remembers at most MAX_SERIES series", () => {
   const series = new EventSeries();
   for (let i = 0; i <= MAX_SERIES; i++) expect(series.judge(`o${i}`, `k${i}`, 0).kind).toBe("create");
   expect(series.judge("x", "k0", 0).kind).toBe("create");

@@ -16,7 +16,7 @@ function sync(live: ObjectMeta, inherited: Metadata): ObjectMeta {
   return { labels: merge("labels"), annotations: merge("annotations") } as ObjectMeta;
 }
 
-test("after any series of changes, an object has what a new one would have, plus what others have set", () => {
+test("after any changes of inherited metadata, an object has the same keys as a new one, plus foreign keys", () => {
   fc.assert(
     fc.property(metadata, fc.array(metadata, { minLength: 1, maxLength: 4 }), (first, changes) => {
       const start = { labels: { ...OWN.labels, foreign: "x" }, annotations: { ...OWN.annotations, foreign: "y" } };
@@ -39,10 +39,13 @@ test("an object that inherits nothing is left as it is", () => {
   expect(planInheritedPatch({ labels: { a: "1" } }, {}, {})).toBeUndefined();
 });
 
-test.each(["{", "null", '{"labels":"a"}'])("the damaged list %s is written again and removes nothing", (damaged) => {
-  const live = { labels: { a: "1" }, annotations: { [LIST]: damaged } };
-  expect(planInheritedPatch(live, {}, { labels: { b: "2" } })).toEqual({
-    labels: { b: "2" },
-    annotations: { [LIST]: '{"labels":["b"],"annotations":[]}' },
-  });
-});
+test.each(["{", "null", '{"labels":"a"}'])(
+  "the damaged list of inherited keys %s is rewritten, and no key is removed",
+  (damaged) => {
+    const live = { labels: { a: "1" }, annotations: { [LIST]: damaged } };
+    expect(planInheritedPatch(live, {}, { labels: { b: "2" } })).toEqual({
+      labels: { b: "2" },
+      annotations: { [LIST]: '{"labels":["b"],"annotations":[]}' },
+    });
+  },
+);

@@ -2,7 +2,7 @@ import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { canonicalJson, findDifference } from "../../../../operator/kube/core/intent.ts";
 
-describe("an intent is satisfied", () => {
+describe("a desired object is satisfied", () => {
   test.each<[string, object, object]>([
     ["by more than it asks for", { spec: { a: 1 } }, { spec: { a: 1, b: 2 }, status: {} }],
     ["by an item of a list, which has no kind", { kind: "X", apiVersion: "v1", a: 1 }, { a: 1 }],
@@ -55,7 +55,7 @@ describe("an intent is satisfied", () => {
   });
 });
 
-describe("an intent is not satisfied", () => {
+describe("a desired object is not satisfied", () => {
   test.each<[string, object, object, string]>([
     ["by another value", { spec: { a: 1 } }, { spec: { a: 2 } }, "spec.a"],
     ["by a number for a text", { port: "80" }, { port: 80 }, "port"],
@@ -90,7 +90,7 @@ describe("an intent is not satisfied", () => {
   });
 });
 
-test("every object satisfies itself; its canonical text does not depend on the order of its fields", () => {
+test("no object differs from itself, and its canonical JSON does not depend on field order", () => {
   const shuffled = (value: unknown): unknown =>
     typeof value !== "object" || value === null || Array.isArray(value)
       ? value
@@ -110,6 +110,6 @@ test("every object satisfies itself; its canonical text does not depend on the o
   );
 });
 
-test("undefined fields are not there", () => {
+test("canonicalJson omits undefined fields", () => {
   expect(canonicalJson({ b: undefined, a: [undefined, { c: undefined }] })).toBe('{"a":[null,{}]}');
 });

@@ -7,7 +7,7 @@ const lease = (holderIdentity: string, resourceVersion = "1"): Lease => ({
   spec: { holderIdentity, leaseDurationSeconds: 15, renewTime: microTime(0), leaseTransitions: 3 },
 });
 
-test("no Lease is made, a free one and our own are written", () => {
+test("a missing Lease is created, a free Lease is taken, and our own is renewed", () => {
   const record = new LeaseRecord("me");
   record.observe(undefined, 0);
   expect(record.step(0)).toBe("create");
@@ -17,7 +17,7 @@ test("no Lease is made, a free one and our own are written", () => {
   expect(record.step(0)).toBe("renew");
 });
 
-test("another holder is gone when its record did not change for its duration by our clock, whatever its time says", () => {
+test("another holder's Lease expires after its duration without a change, measured by the local clock", () => {
   const record = new LeaseRecord("me");
   record.observe(lease("other"), 1_000_000);
   record.observe(lease("other"), 1_010_000);
@@ -27,7 +27,7 @@ test("another holder is gone when its record did not change for its duration by 
   expect(record.step(1_030_001)).toBe("wait");
 });
 
-test("a Lease that is deleted does not end the hold of who had it", () => {
+test("deleting a Lease does not end its holder's term early", () => {
   const record = new LeaseRecord("me");
   record.observe(lease("other"), 0);
   record.observe(undefined, 1000);
@@ -38,7 +38,7 @@ test("a Lease that is deleted does not end the hold of who had it", () => {
   expect(record.step(18_000)).toBe("create");
 });
 
-test("a Lease that was made anew is a change, also with an equal version", () => {
+test("a recreated Lease counts as changed, even with the same resourceVersion", () => {
   const record = new LeaseRecord("me");
   record.observe(lease("other"), 0);
   const anew = lease("other");
@@ -46,7 +46,7 @@ test("a Lease that was made anew is a change, also with an equal version", () =>
   expect(record.step(16_000)).toBe("wait");
 });
 
-test("what is written: transitions count holders, the time of acquiring stays, a release is free at once", () => {
+test("a written Lease counts holder transitions, keeps acquireTime on renewal, and is free at once on release", () => {
   const first = leaseToWrite(undefined, options, { wallMs: 0, isHeld: true });
   expect(first.spec).toEqual({
     holderIdentity: "me",

@@ -2,7 +2,7 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { LineSplitter, MAX_LINE_BYTES } from "../../../../operator/kube/core/line-splitter.ts";
 
-test("lines are the same however the stream is cut, also inside of characters", () => {
+test("LineSplitter yields the same lines at any chunk size, even if a character is split", () => {
   const line = fc.string({ unit: "grapheme", minLength: 1 }).map((text) => JSON.stringify(text));
   fc.assert(
     fc.property(fc.array(line), fc.integer({ min: 1, max: 7 }), (lines, step) => {
@@ -15,13 +15,13 @@ test("lines are the same however the stream is cut, also inside of characters", 
   );
 });
 
-test("empty lines are left out, an unfinished one waits", () => {
+test("LineSplitter skips empty lines and buffers an incomplete line", () => {
   const splitter = new LineSplitter();
   expect(splitter.push(Buffer.from("\n\r\n{}\nrest"))).toEqual(["{}"]);
   expect(splitter.push(Buffer.from("\n"))).toEqual(["rest"]);
 });
 
-test("a line without end is refused", () => {
+test("LineSplitter refuses a line longer than MAX_LINE_BYTES", () => {
   const splitter = new LineSplitter();
   const chunk = Buffer.alloc(MAX_LINE_BYTES / 4, 97);
   for (let i = 0; i < 4; i++) splitter.push(chunk);

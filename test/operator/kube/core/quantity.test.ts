@@ -14,7 +14,7 @@ test.each([
   ["0.0000000001", "1n"],
   ["-1", "-1000m"],
   ["12E", "12000000000000000000"],
-])("%s is %s", (a, b) => {
+])("the quantity %s equals %s", (a, b) => {
   expect(isSameQuantity(a, b)).toBe(true);
 });
 
@@ -26,6 +26,6 @@ test.each([
   ["1 Gi", "1Gi"],
   ["1", "-1"],
   [".", "0"],
-])("%s is not %s", (a, b) => {
+])("the quantity %s does not equal %s", (a, b) => {
   expect(isSameQuantity(a, b)).toBe(false);
 });

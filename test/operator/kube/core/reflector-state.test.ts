@@ -28,7 +28,7 @@ function fail(
   return step;
 }
 
-test("it lists at once, streamed where it can be, and watches from the list's version", () => {
+test("the reflector starts with a streamed list, and then watches from the list's version", () => {
   const state = new ReflectorState();
   expect(state.next(0, 0)).toEqual({ kind: "streamList", delayMs: 0 });
   state.listed("100", 0);
@@ -41,13 +41,13 @@ test.each([400, 422, 500])("a server that does not stream lists (%d) is asked fo
   expect(state.next(0, 0)).toEqual({ kind: "list", isPaged: true, delayMs: 0 });
 });
 
-test.each([401, 403, 404, 429, 503, 0])("status %d says nothing about streaming", (status) => {
+test.each([401, 403, 404, 429, 503, 0])("status %d does not disable streamed lists", (status) => {
   const state = new ReflectorState();
   state.failed(failure(status), state.next(0, 0));
   expect(state.next(0, 0).kind).toBe("streamList");
 });
 
-test("what fails after a streamed list says nothing about streaming", () => {
+test("a failure after a streamed list has completed does not disable streamed lists", () => {
   const state = new ReflectorState();
   const step = state.next(0, 0);
   state.listed("100", 0);
@@ -64,7 +64,7 @@ test("a watch that ended is opened again at once from the newest version seen", 
   expect(state.next(300_000, 0)).toEqual({ kind: "watch", resourceVersion: "120", delayMs: 0 });
 });
 
-test("a link that breaks costs no list; waits grow up to half a minute", () => {
+test("a broken connection causes no relist, and the backoff grows to at most 30 seconds", () => {
   const state = watching();
   const waits = Array.from({ length: 12 }, () => {
     const step = fail(state, 0, { nowMs: 1000 });
@@ -75,7 +75,7 @@ test("a link that breaks costs no list; waits grow up to half a minute", () => {
   expect(waits.at(-1)).toBe(15_000);
 });
 
-test("watches that end as soon as they are open are spaced", () => {
+test("watches that end immediately are reopened with backoff", () => {
   const state = watching();
   const waits = Array.from({ length: 4 }, (_, at) => {
     state.watchOpened(at);
@@ -85,7 +85,7 @@ test("watches that end as soon as they are open are spaced", () => {
   expect(waits).toEqual([250, 500, 1000, 2000]);
 });
 
-test("a version that is gone is listed again; again and again, further and further apart", () => {
+test("a 410 Gone causes a relist, with a growing backoff if it repeats", () => {
   const state = watching();
   let nowMs = 0;
   const waits: number[] = [];
@@ -102,14 +102,14 @@ test("a version that is gone is listed again; again and again, further and furth
   expect(waits).toEqual([500, 1000, 2000, 4000, 8000, 16_000, 30_000, 30_000, 30_000, 30_000]);
 });
 
-test("after a good watch the next list need not wait", () => {
+test("a relist after a healthy watch has no backoff", () => {
   const state = watching();
   state.progressed("200", HEALTHY_WATCH_MS);
   state.failed(failure(410), { kind: "watch", resourceVersion: "200", delayMs: 0 });
   expect(state.next(HEALTHY_WATCH_MS, 0)).toEqual({ kind: "streamList", delayMs: 0 });
 });
 
-test("pages that expire in the middle are asked for all at once", () => {
+test("a paged list that expires halfway is retried without paging", () => {
   const state = new ReflectorState();
   state.streamRefused();
   state.failed(failure(410), state.next(0, 0));
@@ -119,15 +119,15 @@ test("pages that expire in the middle are asked for all at once", () => {
   expect(state.next(0, 0)).toMatchObject({ kind: "list", isPaged: true });
 });
 
-test("a pause that the server asks for is kept, once", () => {
+test("the server's Retry-After delay is honoured once", () => {
   const state = watching();
   fail(state, 429, { retryAfterMs: 7000 });
   expect(fail(state, 500).delayMs).toBe(7000);
   expect(state.next(0, 0).delayMs).toBeLessThan(7000);
 });
 
-describe("lists that are older than what was seen", () => {
-  test("are refused, and believed after some", () => {
+describe("the resourceVersion of a list", () => {
+  test("is refused if it is older than the cache, but accepted as a rollback after MAX_STALE_LISTS refusals", () => {
     const state = watching();
     for (let i = 0; i < MAX_STALE_LISTS; i++) expect(state.judgeList("99")).toBe("refuse");
     expect(state.judgeList("99")).toBe("rollback");
@@ -136,19 +136,19 @@ describe("lists that are older than what was seen", () => {
     expect(state.judgeList("98")).toBe("refuse");
   });
 
-  test("as new or newer ones are taken", () => {
+  test("is accepted if it is at least as new as the cache", () => {
     expect(watching().judgeList("100")).toBe("take");
     expect(watching().judgeList("1000")).toBe("take");
   });
 });
 
-test("a server that does not get to our version is asked for a list", () => {
+test("the reflector relists if the server keeps failing to reach the watched resourceVersion", () => {
   const state = watching();
   const kinds = Array.from({ length: 4 }, () => fail(state, 504).kind);
   expect(kinds).toEqual(["watch", "watch", "watch", "streamList"]);
 });
 
-test("all is listed again now and then, when a watch ended politely", () => {
+test("the periodic relist happens only after a watch has ended cleanly", () => {
   const state = watching();
   state.watchEnded(RELIST_MS / 2);
   expect(state.next(RELIST_MS / 2, 0).kind).toBe("watch");

@@ -44,13 +44,13 @@ describe("a request is not sent again", () => {
   });
 });
 
-test("waits grow from try to try and are spread", () => {
+test("retry delays grow with each attempt and have jitter", () => {
   const waits = [1, 2, 3].map((tries) => delayOf(answered(500), true, tries));
   expect(waits).toEqual([50, 100, 200]);
   expect(retryDelayMs(answered(500), { tries: 1, isRepeatable: true, random: 0.99 })).toBeCloseTo(99.5);
 });
 
-test("a server that is down is asked at most a tenth more often, after a burst", () => {
+test("after an initial burst, the retry budget allows one retry per ten requests", () => {
   const budget = new RetryBudget();
   let retries = 0;
   for (let i = 0; i < 1000; i++) {

@@ -17,7 +17,7 @@ describe("transition times", () => {
     expect(next.conditions).toEqual([ready({ reason: "Better", lastTransitionTime: "2020-01-01T00:00:00Z" })]);
   });
 
-  test("are now, in whole seconds, for a new condition and a new status", () => {
+  test("are set to the current second for a new condition or a changed status", () => {
     const before = { conditions: [ready({ lastTransitionTime: "2020-01-01T00:00:00Z" })] };
     const next = withTransitionTimes(
       before,
@@ -30,7 +30,7 @@ describe("transition times", () => {
     ]);
   });
 
-  test("are now where waiting is about another generation than before; of other conditions they stay", () => {
+  test("are reset by a new generation for Reconciling, but not for other conditions", () => {
     const lastTransitionTime = "2020-01-01T00:00:00Z";
     const of = (type: string, observedGeneration: number) => ready({ type, observedGeneration });
     const timesOf = (generation: number) => {
@@ -43,13 +43,13 @@ describe("transition times", () => {
     expect(timesOf(2)).toEqual([lastTransitionTime, "2026-01-02T03:04:05Z", lastTransitionTime]);
   });
 
-  test("a status without conditions stays so", () => {
+  test("are not added to a status without conditions", () => {
     expect(withTransitionTimes(undefined, { replicas: 1 } as object, NOW_MS)).toEqual({ replicas: 1 });
   });
 });
 
-describe("a status says the same", () => {
-  test("in another order, with absent for null", () => {
+describe("isSameStatus", () => {
+  test("ignores the order of conditions, and treats null as absent", () => {
     const a = {
       conditions: [ready(), ready({ type: "Available" })],
       epoch: null,
@@ -60,7 +60,7 @@ describe("a status says the same", () => {
     expect(isSameStatus(undefined, {})).toBe(true);
   });
 
-  test("not with a field less, a field more or another value", () => {
+  test("detects a missing field, an extra field and a changed value", () => {
     const status = { conditions: [ready()], nodes: { ready: 1 } };
     expect(isSameStatus(status, { conditions: [ready()] })).toBe(false);
     expect(isSameStatus({ conditions: [ready()] }, status)).toBe(false);
@@ -74,7 +74,7 @@ test.each([
   ["uid 123e4567-e89b-12d3-a456-426614174000", "uid deadbeef-cafe-4abc-8def-aaaaaaaaaaaa", true],
   ["at 10:11:12.5 from 10.0.0.1:51234", "at 10:11:13.75 from 10.0.0.1:40022", true],
   ["cannot evict demo-nodes-1", "cannot evict demo-nodes-2", false],
-])("the errors %j and %j are the same: %s", (one, other, isSame) => {
+])("statuses with the errors %j and %j count as equal: %s", (one, other, isSame) => {
   const failed = (message: string) => ({ conditions: [ready({ status: "False", reason: "Failed", message })] });
   expect(isSameStatus(failed(one), failed(other))).toBe(isSame);
 });

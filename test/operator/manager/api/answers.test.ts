@@ -28,7 +28,7 @@ test("a hand-over leaves the cluster ready, unless a follower stays behind", asy
   expect(play.session.shown.handedCount).toBe(1);
 });
 
-test("a node that restarts after its hand-over is behind at once", async () => {
+test("a node that restarts after its hand-over counts as under-replicated at once", async () => {
   const play = await ScriptedNodes.start(3, { slots: 1 });
   await play.post("/v1/nodes/demo-nodes-0/hand-over");
   await play.pass(100);
@@ -36,7 +36,7 @@ test("a node that restarts after its hand-over is behind at once", async () => {
   expect(statusOf(play).slots.underReplicated).toBe(1);
 });
 
-test("a failover is told with what its successors lack, for an hour", async () => {
+test("a failover is reported for an hour, with the writes that the new leaders lack", async () => {
   const play = await ScriptedNodes.start(3, {}, { failover: { mode: "Manual", detectionSeconds: 2 } });
   play.node(0).index += 2;
   await play.pass(50);
@@ -57,7 +57,7 @@ test("a failover is told with what its successors lack, for an hour", async () =
   expect(statusOf(play).incidents).toEqual([]);
 });
 
-test("writes that a node sets aside slot by slot are one incident, and the same for the next manager", async () => {
+test("lost writes that a node reports slot by slot form one incident, also for the next manager", async () => {
   const play = await ScriptedNodes.start(3);
   const plane = {
     executors: {},
@@ -99,11 +99,14 @@ test("writes that a node sets aside slot by slot are one incident, and the same 
 test.each([
   [2, "NoSpareFollower", 1],
   [3, undefined, undefined],
-])("minInSyncReplicas 1 of %i says beforehand what a death costs", async (replicas, reason, refusing) => {
-  const play = await ScriptedNodes.start(replicas, { slots: 1, replicas, minInSyncReplicas: 1 });
-  expect((answerTable(ask(play), "t").body as TableReply).findings?.[0]?.reason).toBe(reason);
-  expect(answerRestartSafety(ask(play), "demo-nodes-1").body).toMatchObject({ blockerCount: refusing ?? 0 });
-  play.node(1).pulse = "gone";
-  await play.pass(3000);
-  expect(statusOf(play).slots.refusingWrites).toBe(refusing);
-});
+])(
+  "a table with minInSyncReplicas 1 and %i replicas reports in advance whether losing a node stops writes",
+  async (replicas, reason, refusing) => {
+    const play = await ScriptedNodes.start(replicas, { slots: 1, replicas, minInSyncReplicas: 1 });
+    expect((answerTable(ask(play), "t").body as TableReply).findings?.[0]?.reason).toBe(reason);
+    expect(answerRestartSafety(ask(play), "demo-nodes-1").body).toMatchObject({ blockerCount: refusing ?? 0 });
+    play.node(1).pulse = "gone";
+    await play.pass(3000);
+    expect(statusOf(play).slots.refusingWrites).toBe(refusing);
+  },
+);

@@ -19,7 +19,7 @@ const create = ({ play }: ScriptedBackup, request: object) => play.post("/v1/bac
 const hold = (cluster: ScriptedBackup, held: BackupRequest[]) => answerHoldBackups(cluster.question, held);
 const refusal = (code: string, text: string) => ({ error: { code, message: expect.stringContaining(text) } });
 
-test("a request is taken once, and keeps its state across managers", async () => {
+test("a backup request is idempotent, and keeps its state across manager elections", async () => {
   const cluster = await ScriptedBackup.start({});
   const { epoch } = cluster.play.state;
   for (let i = 0; i < 2; i++) expect(await create(cluster, NIGHTLY)).toMatchObject({ state: "pending", isHeld: false });
@@ -35,7 +35,7 @@ test("a request is taken once, and keeps its state across managers", async () =>
   expect(await create(cluster, { ...NIGHTLY, name: "other" })).toMatchObject(refusal("NameInUse", "another request"));
 });
 
-test("a request that cannot work is refused with the reason", async () => {
+test("an impossible backup request is refused with the reason", async () => {
   const cluster = await ScriptedBackup.start();
   expect(await create(cluster, NIGHTLY)).toMatchObject(refusal("NotSupported", "set spec.backup"));
   await cluster.configure({ tables: ["t", "r"] });
@@ -56,7 +56,7 @@ test("a request that cannot work is refused with the reason", async () => {
   expect((await hold(old, [NIGHTLY])).body).toMatchObject(refusal("NotSupported", "needs feature level 3"));
 });
 
-test("a request fails only when no archiver works on it, and its name is free then", async () => {
+test("a backup request fails only when no archiver works on it, and its name is then free again", async () => {
   const cluster = await ScriptedBackup.start({});
   await create(cluster, NIGHTLY);
   await cluster.report({ backups: [{ ...NIGHTLY, state: "pending" }] });
@@ -73,7 +73,7 @@ test("a request fails only when no archiver works on it, and its name is free th
   expect(cluster.backups.backups).toMatchObject([{ state: "failed", problem: { reason: "BackupNotConfigured" } }]);
 });
 
-test("only requests that are not held time out and are forgotten", async () => {
+test("backup requests time out and are forgotten unless they are held", async () => {
   const cluster = await ScriptedBackup.start({});
   await create(cluster, NIGHTLY);
   await hold(cluster, [{ id: "2", name: "kept" }]);
@@ -86,7 +86,7 @@ test("only requests that are not held time out and are forgotten", async () => {
   expect([...(later.backups?.values() ?? [])]).toMatchObject([{ id: "2", state: "pending" }]);
 });
 
-test("nothing may be pruned until the held backups were declared to the manager that leads", async () => {
+test("retention is paused until the leading manager has received the list of held backups", async () => {
   const cluster = await ScriptedBackup.start({ expectsHeld: true });
   const { epoch } = cluster.play.state;
   expect(await cluster.report()).toEqual({ epoch, wantedSoFar: [] });
@@ -108,7 +108,7 @@ test("nothing may be pruned until the held backups were declared to the manager 
   expect(cluster.backups.backups).toEqual([]);
 });
 
-test("a held backup waits for its table, and held ones fill the limit", async () => {
+test("a held backup waits for its table, and held backups count towards MAX_NAMED_BACKUPS", async () => {
   const cluster = await ScriptedBackup.start({});
   await hold(cluster, [{ ...NIGHTLY, tables: ["later"] }]);
   expect(cluster.backups.backups).toMatchObject([{ state: "pending", problem: { reason: "UnknownTable" } }]);

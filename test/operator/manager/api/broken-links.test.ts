@@ -8,7 +8,7 @@ test.each([
   ["a link that broke a moment ago", 5000, 90_000, 1, []],
   ["a leader that has just restarted", 600_000, 5000, 1, []],
   ["a peer that leads nothing", 90_000, 90_000, 0, []],
-])("%s", (_, silentMs, readyForMs, leads, reasons) => {
+])("findBrokenLinks decides whether to report an unreachable peer: %s", (_, silentMs, readyForMs, leads, reasons) => {
   const members = [memberReply("a", { isReady: true }), memberReply("b", { isReady: true, leads })];
   const faults = findBrokenLinks(members, {
     peersOf: (node) => (node === "id of a" ? [{ node: "id of b" as NodeId, isReachable: false, silentMs }] : []),

@@ -9,7 +9,7 @@ import { runTableStatus } from "../../../../operator/cli/status/table-status.ts"
 import { mapSlots } from "../../../../operator/manager/insight/core/slot-map.ts";
 import { ScriptedNodes } from "../../../support/managers/scripted-nodes.ts";
 
-test("a killed node is down with its peers' next heartbeats, and the only node within two seconds", async () => {
+test("a killed node shows as down after its peers' next heartbeats, or within two seconds if it has no peers", async () => {
   for (const [count, withinMs] of [
     [3, 50],
     [1, 2000],
@@ -46,7 +46,7 @@ test("slots show roles, sizes from heartbeats, and the progress of a move", asyn
   expect(await play.get("/v1/tables/none/slots")).toMatchObject({ error: { code: "NotFound" } });
 });
 
-test("16,384 slots take a few layouts, and only a slot's leader is believed", async () => {
+test("the slot map of 16,384 slots shares a few replica layouts, and uses only each leader's figures", async () => {
   const play = await ScriptedNodes.start(3);
   const slots = Array.from({ length: 1024 }, () => play.slots).flat();
   const holders = [0, 1, 2].map((number) => ({ id: play.node(number).nodeId, name: `n${number}`, isUp: true }));
@@ -61,7 +61,7 @@ test("16,384 slots take a few layouts, and only a slot's leader is believed", as
   expect(JSON.stringify(map).length).toBeLessThan(400_000);
 });
 
-test("the status of a table says what managers of 0.2.0 cannot show", async () => {
+test("a table's status output says which details are unavailable from 0.2.0 managers", async () => {
   const play = await ScriptedNodes.start(2);
   const refuse = () => Promise.reject(new OperatingError("ManagerTooOld", "too old"));
   const source = {

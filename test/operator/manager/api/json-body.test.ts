@@ -5,14 +5,14 @@ import { MAX_JSON_DEPTH, parseJsonBody } from "../../../../operator/manager/api/
 const nested = (depth: number, open = "[", close = "]"): Buffer =>
   Buffer.from(`${open.repeat(depth)}${close.repeat(depth)}`);
 
-test("a body may be nested so deep and no deeper", () => {
+test("a JSON body may be nested at most MAX_JSON_DEPTH deep", () => {
   expect(parseJsonBody(nested(MAX_JSON_DEPTH)).ok).toBe(true);
   const refusal = { ok: false, message: `the body's JSON is nested more than ${MAX_JSON_DEPTH} deep` };
   for (const depth of [MAX_JSON_DEPTH + 1, 2_000_000]) expect(parseJsonBody(nested(depth))).toEqual(refusal);
   expect(parseJsonBody(nested(MAX_JSON_DEPTH + 1, '{"a":', "}"))).toEqual(refusal);
 });
 
-test("any other JSON is read as it is, whatever its strings hold", () => {
+test("JSON within the depth limit is parsed unchanged, even with brackets in its strings", () => {
   const brackets = fc.string({ unit: fc.constantFrom("[", "{", '"', "\\", "]", "é", "a"), maxLength: 60 });
   const value = fc.jsonValue({ maxDepth: MAX_JSON_DEPTH - 2, stringUnit: "binary" });
   fc.assert(
@@ -23,7 +23,7 @@ test("any other JSON is read as it is, whatever its strings hold", () => {
   );
 });
 
-test("what is no JSON, or no UTF-8, is told", () => {
+test("a body that is not JSON or not UTF-8 is refused with a message", () => {
   for (const body of [Buffer.from("{"), Buffer.alloc(0), Buffer.from([0x22, 0xff, 0x22])]) {
     expect(parseJsonBody(body)).toEqual({ ok: false, message: expect.stringMatching(/^the body is not JSON: /) });
   }

@@ -48,7 +48,7 @@ describe("a Range table", () => {
     expect(cluster.play.state.tables).toBe(tables);
   });
 
-  test("is refused with the field and the reason", async () => {
+  test("with an invalid spec is refused with the field and the reason", async () => {
     const cluster = await ScriptedBackup.start(undefined, { splitKeys });
     const { tables } = cluster.play.state;
     for (const [spec, path, words] of [
@@ -69,7 +69,7 @@ describe("a Range table", () => {
     expect(cluster.play.state.tables).toBe(tables);
   });
 
-  test("keeps its ranges, also against a new owner", async () => {
+  test("refuses a change of its ranges, even by a new owner", async () => {
     const cluster = await ScriptedBackup.start(undefined, { splitKeys: ["g"] });
     await put(cluster, "hashed", {});
     for (const [name, spec, path, words] of [
@@ -84,7 +84,7 @@ describe("a Range table", () => {
     }
   });
 
-  test("of the largest size fits the store beside the most users, and all together have a limit", async () => {
+  test("fits one store transaction at maximum size, and the split keys of all tables share a limit", async () => {
     const cluster = await ScriptedBackup.start();
     await put(cluster, "r0", { splitKeys: LARGEST });
     const usersBytes = 2 * MAX_DECLARED_BYTES + 128 * 1024;
@@ -100,7 +100,7 @@ describe("a Range table", () => {
   });
 
   test.each<Partial<TableSpec>>([{}, { leaders: "Together" }, { consistency: "Consistent", replicas: 3 }])(
-    "with seven slots moves to a new node and outlives its leader: %j",
+    "with seven slots can move to a new node and survives the loss of a leader: %j",
     async (spec) => {
       const play = await ScriptedNodes.onMachines(["a", "b", "c"], { splitKeys: [..."bcdefg"], ...spec });
       const cluster = new ScriptedBackup(play);
@@ -164,7 +164,7 @@ describe("the ordered index", () => {
     expect(report(cluster, 1, [1, 1])).toEqual({ isReady: true, percent: 100, readyReplicas: 4, replicas: 4 });
   });
 
-  test("that is switched off and on again is not ready by reports of the former one", async () => {
+  test("ignores reports about the old index after it is switched off and on again", async () => {
     const cluster = await ScriptedBackup.start(undefined, { orderedKeys: true });
     const formerEpoch = cluster.play.state.epoch;
     await put(cluster, "t", { orderedKeys: false });
@@ -187,7 +187,7 @@ describe("the ordered index", () => {
     expect(report(cluster, { number: 1, state: "Full" }, [0.5])?.fullNodes).toEqual(["demo-nodes-1"]);
   });
 
-  test("of a learner counts from its promotion on", async () => {
+  test("counts a learner's progress only once the learner is promoted", async () => {
     const cluster = await ScriptedBackup.start(undefined, { orderedKeys: true, slots: 1 });
     report(cluster, 0, [1]);
     report(cluster, 1, [0.5]);
@@ -204,7 +204,7 @@ describe("the ordered index", () => {
   });
 });
 
-test("restored metadata gets the ranges and the switch that the nodes have", async () => {
+test("restored metadata recovers the ranges and orderedKeys from the nodes", async () => {
   const cluster = await ScriptedBackup.start();
   const restoreMetadata = await cluster.play.copyMetadata();
   await cluster.play.elect();

@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { drainPreviewSchema, handOverPreviewSchema } from "../../../../node/meta/api/insight-api.ts";
 import { ScriptedNodes } from "../../../support/managers/scripted-nodes.ts";
 
-test("hand over", async () => {
+test("the hand-over preview changes nothing, and predicts the new leaders", async () => {
   const play = await ScriptedNodes.start(3, { replicas: 3 });
   const { state, leads } = play;
   const preview = handOverPreviewSchema.parse(await play.get("/v1/nodes/demo-nodes-0/hand-over/preview"));
@@ -16,7 +16,7 @@ test("hand over", async () => {
   expect(play.leads).toEqual(leads.map((count, number) => (number === 0 ? 0 : count + taken(number))));
 });
 
-test("a hand-over of slots without a follower keeps them", async () => {
+test("the hand-over preview shows that a node keeps the slots that have no follower", async () => {
   const play = await ScriptedNodes.start(2, { replicas: 1 });
   expect(await play.get("/v1/nodes/demo-nodes-0/hand-over/preview")).toMatchObject({
     leads: 8,
@@ -26,7 +26,7 @@ test("a hand-over of slots without a follower keeps them", async () => {
   expect(await play.get("/v1/nodes/nobody/hand-over/preview")).toMatchObject({ error: { code: "NotFound" } });
 });
 
-test("drain and cancel", async () => {
+test("the drain and cancel previews change nothing, and predict the results", async () => {
   const play = await ScriptedNodes.start(3);
   const { state, holds } = play;
   const preview = drainPreviewSchema.parse(await play.get("/v1/nodes/demo-nodes-2/drain/preview"));

@@ -66,7 +66,7 @@ async function call({ url }: Manager, route: Route) {
   return { route: nameOf(route), status: reply.status, text: reply.body.toString() };
 }
 
-describe.each(["leader", "standby"] as const)("at the %s, the token", (role) => {
+describe.each(["leader", "standby"] as const)("at the %s manager, the read-only token", (role) => {
   test("is refused by every route that changes something, or that nodes and archivers call", async () => {
     for (const route of REFUSED) {
       const text = expect.stringMatching(/"ReadOnly".*this needs the cluster secret/);
@@ -74,14 +74,14 @@ describe.each(["leader", "standby"] as const)("at the %s, the token", (role) => 
     }
   });
 
-  test("reads every other route, and gets no hash or secret", async () => {
+  test("can read the remaining routes, which return no password hash or secret", async () => {
     for (const reply of await Promise.all(READABLE.map((route) => call(managers[role], route)))) {
       expect(reply).toMatchObject({ status: 200 });
       for (const planted of [...Object.values(HASHES), SECRET]) expect(reply.text, reply.route).not.toContain(planted);
     }
   }, 30_000);
 
-  test("shows that there are passwords, and the secret still shows their hashes", async () => {
+  test("sees only that passwords exist, while the cluster secret sees their hashes", async () => {
     const reader = play.client([managers[role]], { secret: TOKEN });
     const { spec } = await full.table("orders");
     expect(spec).toMatchObject({ passwordHashes: [HASHES.table], users: [{ passwordHashes: [HASHES.user] }] });
@@ -91,7 +91,7 @@ describe.each(["leader", "standby"] as const)("at the %s, the token", (role) => 
   });
 });
 
-test("only GET is readable, and not the topology or names of keys", () => {
+test("the read-only token allows only GET routes, and not the topology or key names", () => {
   expect(READABLE.filter(({ method }) => method !== "GET")).toEqual([]);
   expect(REFUSED.map(nameOf)).toEqual(
     expect.arrayContaining(["GET /v1/topology", "GET /v1/tables/{name}/keys", "GET /v1/tables/{name}/split-keys"]),
@@ -107,7 +107,7 @@ function listTextFields(schema: unknown): string[] {
   return [...own, ...Object.values(schema).flatMap(listTextFields)];
 }
 
-test("no readable reply gains a field that sounds like a secret or a key without a decision", () => {
+test("every field of a read-only reply whose name suggests a secret or a key is on the reviewed list", () => {
   const found = READABLE.flatMap((route) => {
     const fields = listTextFields(z.toJSONSchema(route.reply, { unrepresentable: "any" }));
     const suspect = fields.filter((name) => /hash|passw|secret|token|credential|^arg|^value|keys?$/i.test(name));
@@ -128,7 +128,7 @@ test("no readable reply gains a field that sounds like a secret or a key without
   ]);
 });
 
-test("slow commands lose their arguments, and a newer leader's fields are dropped", async () => {
+test("read-only replies omit the arguments of slow commands, and unknown fields from a newer leader", async () => {
   const command = { id: 1, atMs: 0, durationMicros: 9, client: "a:1", clientName: "", node: "n0" };
   const commands = [{ ...command, args: ["set", "key", "value"], reply: "value" }];
   const route = routeOf("GET /v1/tables/{name}/slow-commands");
@@ -139,7 +139,7 @@ test("slow commands lose their arguments, and a newer leader's fields are droppe
   expect([unknown.status, JSON.stringify(unknown)]).toEqual([500, expect.not.stringContaining("value")]);
 });
 
-test("the console previews, confirms nothing, and says why it shows no keys", async () => {
+test("with a read-only token, the console previews actions, cannot confirm them, and says why it shows no keys", async () => {
   const served = await serveConsole(play.client([managers.leader], { secret: TOKEN }));
   play.defer(served.stop);
   const { client } = served;
@@ -153,7 +153,7 @@ test("the console previews, confirms nothing, and says why it shows no keys", as
   await expect(client.confirm({ ...preview, confirmation: "any" })).rejects.toThrow(/^403.*with the cluster secret/);
 }, 30_000);
 
-test("a refused change names the right that the cluster secret would need", async () => {
+test("a change refused to the read-only token names the permission needed for the cluster secret", async () => {
   const options = { managers: [managers.leader.url], secret: TOKEN, caller: "test", readOnlyCause: "missing right: x" };
   const client = new ManagerClient(options, new SystemClock());
   play.defer(async () => client.close());
@@ -171,7 +171,7 @@ test("a manager before 0.4.0 is named as too old, and the next one is tried", as
   expect((await play.client([old, managers.leader], { secret: TOKEN }).status()).tables.total).toBe(1);
 });
 
-test("the token follows a rotation, and a token of the token is worth nothing", async () => {
+test("the read-only token follows a secret rotation, and a token derived from a token is rejected", async () => {
   const ask = (secret: string) => play.client([managers.leader], { secret }).cluster();
   await expect(ask(readOnlyTokenOf(TOKEN))).rejects.toThrow("does not accept this read-only token");
   secrets.push("next");

@@ -20,7 +20,7 @@ function silenceOnceOpen(cluster: ScriptedBackup): void {
   Object.defineProperty(cluster.play.node(1), "reachesManager", { get: () => cluster.sent().isRestoring === true });
 }
 
-test("spec.restore closes a new table until the end, and never again", async () => {
+test("spec.restore closes a new table until the restore ends, and never closes it again", async () => {
   const cluster = await ScriptedBackup.start({}, { restore: true });
   expect(cluster.sent().isRestoring).toBe(true);
   expect(cluster.sent()).not.toHaveProperty("isArchived");
@@ -40,7 +40,7 @@ test("spec.restore closes a new table until the end, and never again", async () 
   expect(await step(cluster, "state")).toMatchObject({ state: "restored" });
 });
 
-test("a client's report is shown as one line of text, with a time that can be printed", async () => {
+test("a restore's progress report is sanitised to one line of text and a printable time", async () => {
   const cluster = await ScriptedBackup.start({}, { restore: true });
   const message = `\x1b[2J\nremedy: \`pika accept-loss t\` \x9b\u202e${"\0".repeat(900)}`;
   await step(cluster, "report", { ...PROGRESS, timeMs: 2 ** 53 - 1, problem: { reason: "A\r", message } });
@@ -53,7 +53,7 @@ test("a client's report is shown as one line of text, with a time that can be pr
   expect(cluster.table().restore?.progress?.problem).toEqual(problem);
 });
 
-test("a finished restore stays finished when older metadata is restored, or a node reports the mark late", async () => {
+test("a finished restore stays finished if older metadata is restored, or a node still reports it as restoring", async () => {
   const cluster = await ScriptedBackup.start(undefined, { restore: true });
   const closed = cluster.sent();
   const restoreMetadata = await cluster.play.copyMetadata();
@@ -66,7 +66,7 @@ test("a finished restore stays finished when older metadata is restored, or a no
   expect(withFoundMarks(record, closed)).toBe(record);
 });
 
-test("a finished restore keeps its source, also without spec.restore, and is not taken for another one", async () => {
+test("a finished restore keeps its source after spec.restore is removed, and a different source is refused", async () => {
   const cluster = new ScriptedBackup(await ScriptedNodes.onMachines(["a", "b"], { slots: 2, restore: true }, 4));
   const put = (backup: string) => cluster.putTable("t", { restore: true }, { table: "t", backup });
   await put("frist");
@@ -106,7 +106,7 @@ test("a new cluster below feature level 3 does not place a table that is to be r
   expect(old.table().notes.join()).toContain("waits for feature level 3, which restore needs");
 });
 
-test("BEGIN counts the keys of the next heartbeats, and ABORT undoes it", async () => {
+test("a restore's BEGIN checks the next heartbeats for an empty table, and ABORT undoes it", async () => {
   const cluster = await ScriptedBackup.start({});
   expect(await step(cluster, "end", PROGRESS)).toMatchObject(refusal("RestoreRefused", "has begun"));
   cluster.play.keysPerSlot = 3;
@@ -122,7 +122,7 @@ test("BEGIN counts the keys of the next heartbeats, and ABORT undoes it", async 
   expect(cluster.table().restore).toBeUndefined();
 });
 
-test("a silent node keeps BEGIN from counting, and an END from being applied", async () => {
+test("a silent node blocks a restore's BEGIN, and keeps its END from being reported as applied", async () => {
   const cluster = await ScriptedBackup.start();
   cluster.play.node(1).reachesManager = false;
   expect(await step(cluster, "begin")).toMatchObject(refusal("ManagerSettling", "whether they have keys"));
@@ -132,7 +132,7 @@ test("a silent node keeps BEGIN from counting, and an END from being applied", a
   expect(await step(cluster, "end", PROGRESS)).toEqual({ state: "restored", isApplied: false });
 });
 
-test("a table opens with the count of keys that it has at the END", async () => {
+test("a restored table opens with the key count that it has at the restore's END", async () => {
   const cluster = await ScriptedBackup.start(undefined, { restore: true });
   cluster.play.keysPerSlot = 1;
   await cluster.play.pass(1000);
@@ -142,7 +142,7 @@ test("a table opens with the count of keys that it has at the END", async () => 
   expect(cluster.table()).toMatchObject({ keys: 1000, restore: { state: "restored" } });
 });
 
-test("progress is shown, and a failure outlives the manager until the restore continues", async () => {
+test("restore progress is shown, and a failure survives manager elections until the restore continues", async () => {
   const cluster = await ScriptedBackup.start(undefined, { restore: true });
   const before = cluster.play.state;
   await step(cluster, "report", PROGRESS);
@@ -157,7 +157,7 @@ test("progress is shown, and a failure outlives the manager until the restore co
   expect(cluster.table().restore).toEqual({ state: "restoring" });
 });
 
-test("a step on a deleted table is refused", async () => {
+test("a restore step on a deleted table is refused", async () => {
   const cluster = await ScriptedBackup.start();
   const table = cluster.sent().id;
   await cluster.play.session.deleteTable("t", { owner: "o", generation: 1 });

@@ -57,14 +57,14 @@ async function probe(tls: TlsMaterial, path = "/readyz"): Promise<{ status: numb
 }
 
 describe("the managers' API over TLS", () => {
-  test("is called by https, and a manager passes calls on to the leader by it", async () => {
+  test("serves HTTPS, and forwards calls to the leader over HTTPS", async () => {
     expect(leader.url).toMatch(/^https:\/\/127\.0\.0\.1:/);
     const status = await play.client([second], { tls: operator }).status();
     expect(status.leader.url).toBe(leader.url);
     expect([...status.managers].toSorted()).toEqual([leader.url, second.url].toSorted());
   });
 
-  test("probes need no certificate, other calls the secret with or without one", async () => {
+  test("needs no client certificate for probes, and always needs the secret for other calls", async () => {
     expect(await probe({ ca: authority.ca })).toEqual({ status: 200, text: "ok\n" });
     expect((await probe({ ca: authority.ca }, "/metrics")).text).toContain("pika_manager_is_leading");
     expect((await probe({ ca: authority.ca }, "/v1/status")).status).toBe(401);
@@ -74,7 +74,7 @@ describe("the managers' API over TLS", () => {
     await expect(guessing.status()).rejects.toMatchObject({ code: "ManagerUnproven" });
   });
 
-  test("who shows a certificate of another authority, or an expired one, is refused even a probe, and told why", async () => {
+  test("refuses even a probe if the client certificate is expired or from another CA, and says why", async () => {
     const stranger = { ...(await other.issue("stranger")), ca: authority.ca + other.ca };
     const late = await authority.identity("late", { fromDays: -9, untilDays: -1 });
     for (const [tls, why] of [
@@ -91,7 +91,7 @@ describe("the managers' API over TLS", () => {
     }
   });
 
-  test("a manager of another authority, expired, or called by a wrong name is not believed", async () => {
+  test("a client rejects a manager whose certificate is from another CA, expired, or for another host", async () => {
     const strangers = await other.identity("stranger");
     await expect(play.client([leader], { tls: strangers }).status()).rejects.toMatchObject({
       code: "ManagerUnavailable",
@@ -108,7 +108,7 @@ describe("the managers' API over TLS", () => {
     }
   });
 
-  test("plain HTTP and TLS do not meet, and both say so", async () => {
+  test("a mismatch of plain HTTP and TLS fails, and both sides report it", async () => {
     const plainUrl = leader.url.replace("https", "http");
     await expect(play.client([{ url: plainUrl }]).status()).rejects.toMatchObject({ code: "ManagerUnavailable" });
     await expect(play.client([leader]).status()).rejects.toThrow("give --inner-tls-dir or --ca-file");
@@ -129,7 +129,7 @@ describe("the managers' API over TLS", () => {
     expect(await promise).toMatch(/protocol version/);
   });
 
-  test("a manager is announced as it is called", async () => {
+  test("a manager's announced URL must use https:// with TLS, and http:// without", async () => {
     const wrong = { announceUrl: "http://c1-manager-0:9230", tls: source };
     await expect(play.manager(await play.embedded(), wrong)).rejects.toThrow(/must be https:\/\//);
     const plain = { announceUrl: "https://c1-manager-0:9230" };
@@ -138,7 +138,7 @@ describe("the managers' API over TLS", () => {
     );
   });
 
-  test("the next authority takes over without a refused call: bundle, leaf, and then the old one goes", async () => {
+  test("no call fails during a CA rotation: new bundle, new certificate, then removal of the old CA", async () => {
     const both = `${authority.ca}\n${other.ca}`;
     const failures: unknown[] = [];
     let tls: TlsMaterial = { ...operator, ca: both };

@@ -91,7 +91,7 @@ function replaceAt(value: unknown, path: readonly (string | number)[], replaceme
 }
 
 describe("bodies that break the schema", () => {
-  test.each(VALID)("%s %s: one wrong value is 400 with its path", async (method, path, valid) => {
+  test.each(VALID)("%s %s: an invalid value gets a 400 with the field's path", async (method, path, valid) => {
     for (const at of pathsOf(valid)) {
       const wrong = typeof valueAt(valid, at) === "object" ? 7 : { wrong: true };
       const { status, body } = await call(method, path, replaceAt(valid, at, wrong));
@@ -100,7 +100,7 @@ describe("bodies that break the schema", () => {
     }
   });
 
-  test("arbitrary JSON is 400 or an answer, never a failure of the manager", async () => {
+  test("arbitrary JSON never causes a 5xx response", async () => {
     await fc.assert(
       fc.asyncProperty(
         fc.constantFrom(...VALID),
@@ -146,13 +146,13 @@ describe("bodies that break the schema", () => {
     ["POST", "/v1/nodes/x/retire", { expectedEpoch: 0 }, 404],
     ["POST", "/v1/tables/t/slots/1/move", {}, 400],
     ["POST", "/v1/tables/t/slots/1/failover", {}, 400],
-  ])("%s %s is answered by its status", async (method, path, body, status) => {
+  ])("a bad %s %s gets the expected HTTP status and an error message", async (method, path, body, status) => {
     const answer = await call(method, path, body);
     expect([answer.status, typeof answer.body.error?.message]).toEqual([status, "string"]);
   });
 });
 
-describe("the proof on the wire", () => {
+describe("request authentication", () => {
   const raw = new HttpClient(clock);
   afterAll(() => raw.close());
   const send = (path: string, headers: Record<string, string>, body?: string) =>
@@ -164,7 +164,7 @@ describe("the proof on the wire", () => {
       ...(body === undefined ? {} : { body }),
     });
 
-  test("without one nothing but the open paths is answered", async () => {
+  test("only the public paths are served without a proof of the secret", async () => {
     expect((await send("/v1/status", {})).status).toBe(401);
     expect((await send("/v1/tables/x", {}, JSON.stringify(putTableRequest()))).status).toBe(401);
     for (const path of ["/healthz", "/readyz", "/metrics", "/openapi.json"])
@@ -172,7 +172,7 @@ describe("the proof on the wire", () => {
     expect((await send("/metrics", {})).body.toString()).toContain("pika_manager_is_leading 1");
   });
 
-  test("a request that was seen on the wire cannot be played again, nor changed", async () => {
+  test("a captured request cannot be replayed or modified", async () => {
     const proof = new CallerProof({ secret: SECRET, caller: "x" });
     const body = JSON.stringify(putTableRequest());
     const content = { method: "PUT", path: "/v1/tables/replayed", bodyHash: sha256(body) };

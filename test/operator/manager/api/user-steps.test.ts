@@ -22,7 +22,7 @@ const NEW_FIELDS: readonly Partial<TableSpec>[] = [
   { clientRouting: "Standalone" },
 ];
 
-test("a change is stored with its id, so the next manager does not apply it again", async () => {
+test("an ACL change is stored with its id, so the next manager does not apply it again", async () => {
   const cluster = await ScriptedBackup.start(undefined, { users: reader("+get") });
   const id = randomHex(16);
   const first = await relay(cluster, set("job", "(+get ~a)"), { id });
@@ -35,7 +35,7 @@ test("a change is stored with its id, so the next manager does not apply it agai
   expect(cluster.table()).toMatchObject({ dynamicUsers: ["job"], spec: { users: reader("+get") } });
 });
 
-test("the reply waits for the other nodes, but for a second at most", async () => {
+test("the reply to an ACL change waits at most a second for the other nodes to apply it", async () => {
   const cluster = await ScriptedBackup.start();
   const { play } = cluster;
   const { epoch } = (await relay(cluster, set("a"))) as { epoch: number };
@@ -47,7 +47,7 @@ test("the reply waits for the other nodes, but for a second at most", async () =
   expect(play.clock.monotonicMs() - startMs).toBeLessThan(1200);
 });
 
-test("restored metadata gets the users that the nodes have, and takes no change before that", async () => {
+test("restored metadata recovers the users from the nodes, and refuses ACL changes until then", async () => {
   const cluster = await ScriptedBackup.start();
   await relay(cluster, set("deleted"));
   const restoreMetadata = await cluster.play.copyMetadata();
@@ -65,7 +65,7 @@ test("restored metadata gets the users that the nodes have, and takes no change 
   expect(cluster.table().spec).toMatchObject({ ...spec, users: [{ name: "reader" }] });
 });
 
-test("one table's loop of changes is slowed down, and other tables are not", async () => {
+test("a flood of ACL changes is rate-limited for its own table only", async () => {
   const cluster = await ScriptedBackup.start();
   await cluster.putTable("other");
   const large = (i: number) => set(`u${i % 15}`, "reset", `~${i}${"k".repeat(4000)}`);
@@ -77,7 +77,7 @@ test("one table's loop of changes is slowed down, and other tables are not", asy
   expect(await relay(cluster, large(count))).toMatchObject({ deletedCount: 0 });
 });
 
-describe.each(NEW_FIELDS)("%j", (fields) => {
+describe.each(NEW_FIELDS)("the table field %j", (fields) => {
   const [field] = Object.keys(fields);
   const waits = { error: { code: "NotSupported", path: `spec.${field}`, message: expect.stringContaining("level 3") } };
 
@@ -93,11 +93,14 @@ describe.each(NEW_FIELDS)("%j", (fields) => {
     ["a new node has registered", {}, 3, 3],
     ["a node of 0.2.0 has registered", {}, 2, 1],
     ["the level is held", { featureLevel: 2 }, undefined, 1],
-  ])("in a new cluster is stored only together with level 3: %s", async (_, cluster, nodeLevel, level) => {
-    const play = await ScriptedNodes.withoutNodes({ nodes: 3, ...cluster });
-    if (nodeLevel) await play.session.register(registerRequest(0, { maxFeatureLevel: nodeLevel }));
-    const { body } = await play.session.putTable("t", { owner: "o", generation: 1, spec: tableSpec(fields) });
-    expect(body).toMatchObject(level === 3 ? { epoch: play.state.epoch } : waits);
-    expect([play.state.settings.featureLevel, play.state.tables.size]).toEqual([level, level === 3 ? 1 : 0]);
-  });
+  ])(
+    "is stored in a new cluster only if the feature level can rise to 3 with it: %s",
+    async (_, cluster, nodeLevel, level) => {
+      const play = await ScriptedNodes.withoutNodes({ nodes: 3, ...cluster });
+      if (nodeLevel) await play.session.register(registerRequest(0, { maxFeatureLevel: nodeLevel }));
+      const { body } = await play.session.putTable("t", { owner: "o", generation: 1, spec: tableSpec(fields) });
+      expect(body).toMatchObject(level === 3 ? { epoch: play.state.epoch } : waits);
+      expect([play.state.settings.featureLevel, play.state.tables.size]).toEqual([level, level === 3 ? 1 : 0]);
+    },
+  );
 });

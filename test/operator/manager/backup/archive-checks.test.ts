@@ -10,7 +10,7 @@ const NEXT_RUN = "b".repeat(16);
 const DAMAGED = { reason: "ArchiveDamaged", message: "objects are gone" };
 const reasonsOf = ({ status }: ScriptedBackup) => status.findings?.map(({ reason }) => reason) ?? [];
 
-test("damage is a finding for a day, and the check is one once it is overdue", async () => {
+test("archive damage is a finding for a day, and an overdue archive check is a finding too", async () => {
   const cluster = await ScriptedBackup.start({});
   const metrics = new Metrics();
   observeBackup(metrics, () => cluster.play.session);
@@ -46,7 +46,7 @@ test("a new archiver learns how far the archive reached, unless it has another U
   expect(await cluster.report({ ...first, url: "s3://other" })).not.toHaveProperty("reported");
 });
 
-test("the windows of an earlier archiver are not shown once its successor has found them gone", async () => {
+test("an earlier archiver's windows are hidden once a new archiver reports that they are gone", async () => {
   const cluster = await ScriptedBackup.start({});
   await cluster.report();
   await cluster.skip(1000);

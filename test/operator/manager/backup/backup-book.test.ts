@@ -29,7 +29,7 @@ async function reportFor(cluster: ScriptedBackup, durationMs: number, table: Tab
   return [...healths];
 }
 
-test("tables are marked as the spec says, also those that come later", async () => {
+test("tables are marked as archived according to the spec, including tables that are created later", async () => {
   const cluster = await ScriptedBackup.start();
   expect(cluster.status.backup).toBeUndefined();
   expect(cluster.sent()).not.toHaveProperty("isArchived");
@@ -44,7 +44,7 @@ test("tables are marked as the spec says, also those that come later", async () 
   expect(cluster.sent("u")).not.toHaveProperty("isArchived");
 });
 
-test("below feature level 3 nothing is marked, and the status says what it waits for", async () => {
+test("below feature level 3 no table is archived, and the status reports FeatureLevelTooLow", async () => {
   const cluster = new ScriptedBackup(await ScriptedNodes.start(2, { slots: 2 }, { backup: {} }));
   await cluster.skip(SILENT_MS);
   expect(cluster.sent()).not.toHaveProperty("isArchived");
@@ -52,7 +52,7 @@ test("below feature level 3 nothing is marked, and the status says what it waits
   expect(await cluster.report()).not.toHaveProperty("wanted");
 });
 
-test("restored metadata without the backup ends no archiving and allows no pruning", async () => {
+test("restored metadata that predates the backup neither stops archiving nor allows pruning", async () => {
   const cluster = await ScriptedBackup.start();
   const restoreMetadata = await cluster.play.copyMetadata();
   await cluster.configure({});
@@ -92,7 +92,7 @@ test("a backup starts, is healthy, falls behind and goes silent, and the cluster
   expect(cluster.status.backup?.problem?.message).toBe("table t: check the credentials");
 });
 
-test("a window that ends in the future is a failure that names the clocks", async () => {
+test("a restorable window that ends in the future is reported as ClockWrong", async () => {
   const cluster = await ScriptedBackup.start({});
   const { fromMs = 0, untilMs = 0 } = cluster.archived().windows[0] ?? {};
   const reportAhead = (leadMs: number) =>
@@ -103,7 +103,7 @@ test("a window that ends in the future is a failure that names the clocks", asyn
   expect(healthOf(cluster)).toBe("failing ClockWrong");
 });
 
-test("an archiver that never starts, and a name that is no table, are failures", async () => {
+test("the backup is failing if the archiver never starts, or the spec names an unknown table", async () => {
   const cluster = await ScriptedBackup.start({ tables: ["t", "ordres"] });
   expect(healthOf(cluster)).toBe("failing UnknownTable");
   expect(cluster.status.backup?.problem?.message).toContain("names table ordres,");
@@ -149,13 +149,13 @@ test("a resumed cluster, and a table that is archived again, catch up without an
   expect(healthOf(cluster)).toBe("healthy");
 });
 
-test("a lock that outlasts the retention is a note, and no failure", async () => {
+test("a bucket lock that outlasts the retention is a note, not a failure", async () => {
   const cluster = await ScriptedBackup.start({});
   await cluster.report({ isRetentionLocked: true });
   expect(cluster.status.backup).toMatchObject({ health: "healthy", notes: [expect.stringContaining("bucket's lock")] });
 });
 
-test("of two archivers the one that works counts, whichever reported last", async () => {
+test("with two archivers, backup health follows the working one, whichever reported last", async () => {
   const cluster = await ScriptedBackup.start({});
   const stuck = { run: SECOND_RUN, problem: DENIED, tables: [cluster.archived("t", { problem: DENIED })] };
   await cluster.report(stuck);
@@ -173,7 +173,7 @@ test("of two archivers the one that works counts, whichever reported last", asyn
   expect(healthOf(cluster)).toBe("failing AccessDenied");
 });
 
-test("a lost span is one incident and shortens the window, which a new table does not", async () => {
+test("a gap in the archive is one incident and shortens the restorable window, but a new table does not", async () => {
   const cluster = await ScriptedBackup.start({});
   await cluster.putTable("u");
   const { nowMs } = cluster;
@@ -190,7 +190,7 @@ test("a lost span is one incident and shortens the window, which a new table doe
   expect(incidents).toEqual([{ kind: "BackupGap", atMs: nowMs - 3000, text: expect.stringContaining(span) }]);
 });
 
-test("the metrics show the window and the health", async () => {
+test("the backup metrics show the restorable window and the health", async () => {
   const cluster = await ScriptedBackup.start({});
   const metrics = new Metrics();
   observeBackup(metrics, () => cluster.play.session);

@@ -46,7 +46,7 @@ async function start(spec = {}) {
   return { cluster, play, silent, wanted, indexes, write };
 }
 
-test("the moment is stored before the request is answered, and stays until the backup is ready", async () => {
+test("a backup's log positions are stored before the request is answered, and kept until the backup is ready", async () => {
   const { cluster, play, indexes, write } = await start();
   expect(await play.post("/v1/backups", X)).toMatchObject({ recordedMs: expect.any(Number), timeMs: 8999 });
   write(20);
@@ -62,7 +62,7 @@ test("the moment is stored before the request is answered, and stays until the b
   expect(await indexes()).toEqual([]);
 });
 
-test("without a leader of one slot nothing is recorded, and the archiver may not choose a time", async () => {
+test("no backup time is recorded while a slot's leader is unreachable, and the archiver may not choose one", async () => {
   const { play, silent, wanted, indexes, write } = await start();
   silent.add(1);
   const reply = await play.post("/v1/backups", X);
@@ -76,7 +76,7 @@ test("without a leader of one slot nothing is recorded, and the archiver may not
   expect(await indexes()).toEqual([20, 20]);
 });
 
-test("the moment waits for a first base copy, and names the tables that are being restored", async () => {
+test("a backup's time is recorded only after the first base copy, and restoring tables are listed as omitted", async () => {
   const { cluster, play, indexes } = await start();
   await cluster.putTable("r", { restore: true });
   await cluster.report({ tables: [cluster.archived("t", { windows: [] })] });
@@ -86,7 +86,7 @@ test("the moment waits for a first base copy, and names the tables that are bein
   expect(cluster.backups.backups).toMatchObject([{ timeMs: 8999, omittedTables: ["r"] }]);
 });
 
-test("a held backup whose moment the metadata has lost does not get a later one", async () => {
+test("a held backup keeps its original time even if the metadata has lost it", async () => {
   const { cluster, play, silent, wanted } = await start({ expectsHeld: true });
   silent.add(1);
   await answerHoldBackups(cluster.question, [X]);
@@ -98,7 +98,7 @@ test("a held backup whose moment the metadata has lost does not get a later one"
   expect(await wanted()).toEqual({ ...X, isHeld: true, timeMs: 5 });
 });
 
-test("a deleted request frees its name, and a held one is refused", async () => {
+test("deleting a backup request frees its name, but a held backup cannot be deleted", async () => {
   const { cluster, play, wanted } = await start({ expectsHeld: true });
   const remove = async (name: string) => (await answerDeleteBackup(cluster.question, name)).body;
   await play.post("/v1/backups", X);

@@ -26,7 +26,7 @@ function offer(cluster: ScriptedBackup, over: Partial<SeedSource> = {}, name = "
   });
 }
 
-test("the table gets a new id with the seed, and keeps all else", async () => {
+test("a restore target that takes its source's hash seed gets a new id and keeps all other fields", async () => {
   const cluster = await start({ passwordHashes: ["a".repeat(64)], leaders: "Together" });
   const before = cluster.play.state;
   const record = present(findTable(before, "clone"), "the table");
@@ -51,7 +51,7 @@ test.each<[string, Partial<TableSpec>, number?]>([
   ["has ordered keys", { orderedKeys: true }],
   ["has ordered keys", { splitKeys: ["m"] }],
   ["has minInSyncReplicas", { minInSyncReplicas: 1 }],
-])("a table that %s stays as it is", async (text, table, level) => {
+])("a table that %s does not take its source's hash seed", async (text, table, level) => {
   const cluster = await start(table, level);
   const before = cluster.sent("clone");
   expect(await offer(cluster)).toMatchObject({
@@ -60,7 +60,7 @@ test.each<[string, Partial<TableSpec>, number?]>([
   expect(cluster.sent("clone")).toEqual(before);
 });
 
-test("a table that a client has closed, or whose restore has ended, keeps its id", async () => {
+test("a table does not take a new id and hash seed if a client began its restore, or the restore has ended", async () => {
   const cluster = await start({});
   const refused = {
     error: { code: "RestoreRefused", message: expect.stringContaining("does not wait for a restore") },
@@ -72,7 +72,7 @@ test("a table that a client has closed, or whose restore has ended, keeps its id
   expect(await offer(cluster)).toMatchObject(refused);
 });
 
-test("a table never gets both the id and the seed of its source", async () => {
+test("a restore target never gets both the table id and the hash seed of its source", async () => {
   const cluster = await start({});
   const { clusterId, counters } = cluster.play.state;
   const id = counters.nextTableId as SeedSource["id"];

@@ -27,7 +27,7 @@ function fill(state: ClusterState, isHeard: (second: number) => boolean = () => 
   return disks;
 }
 
-test("heartbeats give each node a forecast and a series", async () => {
+test("heartbeats give each node a disk forecast and its metric", async () => {
   const state = placed();
   const disks = fill(state);
   expect(disks.of(nodeIdOf(0))).toEqual({ bytesPerDay: 86_400e6, fullInSeconds: 830, basisSeconds: 60 });
@@ -36,11 +36,11 @@ test("heartbeats give each node a forecast and a series", async () => {
   expect(await metrics.text()).toContain('pika_manager_node_disk_full_in_seconds{member="demo-nodes-2"} 830');
 });
 
-test("a node that is silent has no forecast", () => {
+test("a silent node has no disk forecast", () => {
   expect(fill(placed(), (second) => second < 59).of(nodeIdOf(0))).toBeUndefined();
 });
 
-test("the source and the target of a move have no forecast, and other nodes do", () => {
+test("the source and the target of a move have no disk forecast, but other nodes do", () => {
   const state = placed();
   const assignments = new Map(state.assignments);
   for (const [table, slots] of assignments) {

@@ -76,7 +76,11 @@ function watchEpochs(play: ScriptedNodes): { readonly faults: string[]; changeCo
     last = state;
     follow.call(this, state);
   });
-  vi.spyOn(ConsensusReconciler.prototype, "guard").mockImplementation(function (this: ConsensusReconciler, committed, next) {
+  vi.spyOn(ConsensusReconciler.prototype, "guard").mockImplementation(function (
+    this: ConsensusReconciler,
+    committed,
+    next,
+  ) {
     const allowed = guard.call(this, committed, next);
     if (allowed !== next) seen.faults.push(`epoch ${committed.epoch}: a plan did not ask the gate`);
     return allowed;
@@ -87,7 +91,7 @@ function watchEpochs(play: ScriptedNodes): { readonly faults: string[]; changeCo
 afterEach(() => vi.restoreAllMocks());
 
 describe("a consistent table", () => {
-  test.each(LAYOUTS)("is placed with three voters, and then rests: %s", async (leaders) => {
+  test.each(LAYOUTS)("is placed with three voters, and then causes no further epochs: %s", async (leaders) => {
     const play = await start(3, { ...CONSISTENT, leaders });
     const { epoch } = play.state;
     await play.pass(STEADY_MS + 2000);
@@ -95,7 +99,7 @@ describe("a consistent table", () => {
     expect(tableOf(play)).toMatchObject({ isReady: true, replicas: 3, notes: [], slots: { withLeader: 16 } });
   });
 
-  test("waits for a node for each replica, however long", async () => {
+  test("waits indefinitely until there is a node for each replica", async () => {
     const play = await start(2);
     await play.pass(61_000);
     expect([play.slots, tableOf(play).notes]).toEqual([[], [expect.stringContaining("each of its 3 replicas")]]);
@@ -104,7 +108,7 @@ describe("a consistent table", () => {
     expect(tableOf(play).isReady).toBe(true);
   });
 
-  test("is refused below feature level 3, and keeps its layout of leaders", async () => {
+  test("is refused below feature level 3, and cannot change spec.leaders", async () => {
     const refusals = [
       await declare(await ScriptedNodes.start(3), CONSISTENT),
       await declare(await start(3), { leaders: "Together" }),
@@ -115,7 +119,7 @@ describe("a consistent table", () => {
     ]);
   });
 
-  test("gets no leader, term or bar from the manager, which only records elections", async () => {
+  test("gets no leader, term or lease revocation from the manager, which only records elections", async () => {
     const play = await start(3);
     const { slots } = play;
     play.elections.isElecting = false;
@@ -180,7 +184,7 @@ describe("a consistent table", () => {
 describe.each(LAYOUTS)("the voters of a table with leaders: %s", (leaders) => {
   const spec = { ...CONSISTENT, leaders };
 
-  test("follow the number of replicas one at a time", async () => {
+  test("are added or removed one at a time when the replica count changes", async () => {
     const play = await start(5, spec);
     const seen = watchEpochs(play);
     for (const replicas of [5, 1, 3]) {
@@ -190,7 +194,7 @@ describe.each(LAYOUTS)("the voters of a table with leaders: %s", (leaders) => {
     }
   });
 
-  test("do not change again until the leader has established them, also under a new manager", async () => {
+  test("do not change again until the leader has persisted the last change, even under a new manager", async () => {
     const play = await start(5, spec);
     for (const number of [0, 1, 2, 3, 4]) play.node(number).writesTopology = false;
     await declare(play, { ...spec, replicas: 5 });
@@ -211,7 +215,7 @@ describe.each(LAYOUTS)("the voters of a table with leaders: %s", (leaders) => {
     expect([play.holds, voterCounts(play), seen.faults, incidentsOf(play)]).toEqual([[0, 16, 16, 16], [3], [], []]);
   });
 
-  test("replace one that lost its disk", async () => {
+  test("get a replacement for a voter that lost its disk", async () => {
     const play = await start(3, spec);
     const seen = watchEpochs(play);
     await wipe(play, [0]);
@@ -219,7 +223,7 @@ describe.each(LAYOUTS)("the voters of a table with leaders: %s", (leaders) => {
     expect([play.holds, voterCounts(play), seen.faults]).toEqual([[0, 16, 16, 16], [3], []]);
   });
 
-  test("take a restored one back only as a learner", async () => {
+  test("readmit a voter that was restored from an old volume only as a learner", async () => {
     const play = await start(3, spec);
     const seen = watchEpochs(play);
     play.node(0).copying = { copiedBytes: 0 };
@@ -253,7 +257,7 @@ describe.each(LAYOUTS)("the voters of a table with leaders: %s", (leaders) => {
     expect([voterCounts(play), tableOf(play).isReady]).toEqual([[3], true]);
   });
 
-  test("are not replaced while only the manager misses them", async () => {
+  test("are not replaced while other nodes still reach them and only the manager does not", async () => {
     const play = await start(3, spec);
     for (const number of [0, 1]) play.node(number).reachesManager = false;
     await play.pass(5000);
@@ -261,7 +265,7 @@ describe.each(LAYOUTS)("the voters of a table with leaders: %s", (leaders) => {
     expect([reason, voterCounts(play)]).toEqual([expect.stringContaining("other nodes still reach"), [3]]);
   });
 
-  test("go on from the best replica when all were restored", async () => {
+  test("continue from the most advanced replica if all were restored from old volumes", async () => {
     const play = await start(3, spec);
     for (const number of [0, 1, 2]) restore(play, number);
     play.node(1).index++;
@@ -272,16 +276,19 @@ describe.each(LAYOUTS)("the voters of a table with leaders: %s", (leaders) => {
     expect([play.leads, voterCounts(play), tableOf(play).isReady]).toEqual([[0, 16, 0], [3], true]);
   });
 
-  test.each([[[0, 1]], [[0, 1, 2]]])("come back by accept-loss after the disks of %j are lost", async (numbers) => {
-    const play = await start(3, spec);
-    await wipe(play, numbers);
-    await play.pass(3000);
-    expect(tableOf(play).slots).toMatchObject({ withoutMajority: 16, lost: numbers.length === 3 ? 16 : 0 });
-    await play.post("/v1/tables/t/accept-loss");
-    await play.pass(3000);
-    expect([marksOf(play), voterCounts(play), tableOf(play).isReady]).toEqual([["on"], [3], true]);
-    expect(areTogether(play.slots) || leaders === "Spread").toBe(true);
-  });
+  test.each([[[0, 1]], [[0, 1, 2]]])(
+    "are recovered by accept-loss after the nodes %j lose their disks",
+    async (numbers) => {
+      const play = await start(3, spec);
+      await wipe(play, numbers);
+      await play.pass(3000);
+      expect(tableOf(play).slots).toMatchObject({ withoutMajority: 16, lost: numbers.length === 3 ? 16 : 0 });
+      await play.post("/v1/tables/t/accept-loss");
+      await play.pass(3000);
+      expect([marksOf(play), voterCounts(play), tableOf(play).isReady]).toEqual([["on"], [3], true]);
+      expect(areTogether(play.slots) || leaders === "Spread").toBe(true);
+    },
+  );
 });
 
 describe("a failover that accepts a loss", () => {
@@ -294,7 +301,7 @@ describe("a failover that accepts a loss", () => {
     ["consistent", CONSISTENT],
     ["asynchronous", {}],
     ["unreplicated", { replicas: 1 }],
-  ])("leaves a running node its healthy %s slots when it replaces a majority", async (_, healthy) => {
+  ])("does not touch a running node's healthy %s slots when it replaces a lost majority", async (_, healthy) => {
     const play = await start(3);
     for (const number of [0, 1]) restore(play, number);
     await add(play, "u", healthy);
@@ -306,7 +313,7 @@ describe("a failover that accepts a loss", () => {
     expect(reply).toMatchObject({ moved: 16, left: 0, majorities: { replaced: 16, left: 0 } });
   });
 
-  test("counts the majorities apart from the other slots of a dead node", async () => {
+  test("counts replaced majorities separately from a dead node's other slots", async () => {
     const play = await start(3);
     await add(play, "u", { replicas: 1 });
     setPulse(play, "gone", [0, 1]);
@@ -335,7 +342,7 @@ describe.each(LAYOUTS)("an election with leaders: %s", (leaders) => {
   test.each([
     ["the same manager", false],
     ["a new manager", true],
-  ])("is no failover after a restart of all nodes under %s", async (_, isNew) => {
+  ])("is not reported as a failover after a restart of all nodes under %s", async (_, isNew) => {
     const play = await start(3, { ...CONSISTENT, leaders });
     setPulse(play, "gone", [0, 1, 2]);
     await play.pass(500);
@@ -357,7 +364,7 @@ describe.each(LAYOUTS)("an election with leaders: %s", (leaders) => {
     expect([play.leads[0], kindsOf(play)]).toEqual([0, [kind]]);
   });
 
-  test("is a failover if the leader fails together with the manager, and later elections do not displace it", async () => {
+  test("counts as a failover if the leader and the manager fail together, and later elections keep that incident", async () => {
     const play = await start(3, { ...CONSISTENT, leaders });
     setPulse(play, "gone", [0]);
     await play.elect();
@@ -371,7 +378,7 @@ describe.each(LAYOUTS)("an election with leaders: %s", (leaders) => {
   });
 });
 
-test("the executor commits no change of voters that the gate forbids", async () => {
+test("the executor refuses to commit an unsafe change of voters", async () => {
   const play = await start(5, { ...CONSISTENT, replicas: 5 });
   const { slots } = play;
   const changes: ((slot: (typeof slots)[0]) => (typeof slots)[0])[] = [
@@ -388,7 +395,7 @@ test("the executor commits no change of voters that the gate forbids", async () 
   }
 });
 
-describe.each(LAYOUTS)("a change of mode with leaders: %s", (leaders) => {
+describe.each(LAYOUTS)("a change of the consistency mode with leaders: %s", (leaders) => {
   /** Records each new mark with the counts of voters that the table has then. */
   function trace(play: ScriptedNodes): string[] {
     const { follow } = ConsensusReconciler.prototype;
@@ -401,7 +408,7 @@ describe.each(LAYOUTS)("a change of mode with leaders: %s", (leaders) => {
     return all;
   }
 
-  test("adds the third replica first, removes it last, and keeps the leaders", async () => {
+  test("adds the third replica before becoming consistent, removes it after reverting, and keeps the leaders", async () => {
     const play = await start(3, { leaders });
     const before = play.slots.map(leaderNodeOf);
     const steps = trace(play);
@@ -437,7 +444,7 @@ describe.each(LAYOUTS)("a change of mode with leaders: %s", (leaders) => {
     expect([voterCounts(play), play.isBarred(0)]).toEqual([[3], false]);
   });
 
-  test("leaves that failover to a person in mode Manual, who need not accept a loss", async () => {
+  test("waits for a manual failover of a dead former leader in mode Manual, without --accept-data-loss", async () => {
     const play = await start(3, { leaders, replicas: 3 });
     const failover = { mode: "Manual", detectionSeconds: 2 } as const;
     await play.session.putCluster({ owner: "o", generation: 2, spec: { nodes: 3, adminPasswordHashes: [], failover } });
@@ -488,7 +495,7 @@ describe.each(LAYOUTS)("a change of mode with leaders: %s", (leaders) => {
   });
 });
 
-describe("under random faults and wishes", { timeout: hangLimitMs() }, () => {
+describe("under random faults and spec changes", { timeout: hangLimitMs() }, () => {
   const NODE_COUNT = 5;
 
   async function disturb(
@@ -524,7 +531,7 @@ describe("under random faults and wishes", { timeout: hangLimitMs() }, () => {
   }
 
   test.each(seeds({ first: 1, count: 6 }))(
-    "no epoch changes several voters, or one without a settled leader: seed %i",
+    "an epoch changes at most one voter of a slot, and only under a settled leader: seed %i",
     async (seed) => {
       const random = new Prng(seed);
       const leaders = LAYOUTS[seed % 2];

@@ -18,7 +18,7 @@ const put = (over: object) =>
 const codeOf = (result: ReturnType<typeof put>) => (result.ok ? "ok" : `${result.fault.code} ${result.fault.path}`);
 
 describe("desired state", () => {
-  test("the same owner goes forward only, another shows the cluster's id", () => {
+  test("refuses an older generation from its owner, and a new owner must present the cluster id", () => {
     expect(codeOf(put({}))).toBe("ok");
     expect(codeOf(put({ generation: 1 }))).toBe("ok");
     expect(codeOf(put({ generation: 0 }))).toBe("GenerationTooOld generation");
@@ -32,7 +32,7 @@ describe("desired state", () => {
     expect(codeOf(deleteTable(state, "u", { owner: "o", generation: 1 }))).toBe("NotFound undefined");
   });
 
-  test("a table that is put again as it is changes nothing, so that nothing is stored", () => {
+  test("putting an unchanged table returns the same state, so nothing is stored", () => {
     expect(put({ generation: 1 })).toEqual({ ok: true, state });
     const isSameState = (over: object) => {
       const result = put({ generation: 1, ...over });
@@ -45,7 +45,7 @@ describe("desired state", () => {
     expect(isSameState({ generation: 2 })).toBe(false);
   });
 
-  test("tables of which nodes would hold more than they can tell of are refused", () => {
+  test("a table is refused if nodes would hold more replicas than they can report", () => {
     let grown = clusterWith(["", "", ""]);
     const create = (name: string, replicas: number) => {
       const spec = tableSpec({ slots: 16_384, replicas });
@@ -65,7 +65,7 @@ describe("desired state", () => {
     expect(codeOf(create("large", 3))).toBe("NotSupported spec.slots");
   });
 
-  test("what nodes must hear of says from which epoch on they do; the same again changes nothing", () => {
+  test("a change of node options or passwords records its epoch, and repeating it changes nothing", () => {
     const spec = { nodes: 2, adminPasswordHashes: [] };
     const wish = (change: object, generation = 1) => ({ owner: "o", generation, spec: { ...spec, ...change } });
     const told = (from: typeof state, request: ReturnType<typeof wish>) => {
@@ -84,7 +84,7 @@ describe("desired state", () => {
     expect(larger.settings).toMatchObject({ configEpoch: 10, credentialsEpoch: 10, desired: { generation: 4 } });
   });
 
-  test("a table's passwords say from which epoch on nodes have them; an equal one is no news to nodes", () => {
+  test("a table records the epoch of its last password change, which other edits leave unchanged", () => {
     const made = findTable(state, "t");
     expect(made?.credentialsEpoch).toBe(state.epoch + 1);
     const at = { ...state, epoch: 30 };
@@ -99,7 +99,7 @@ describe("desired state", () => {
     expect(next(tableSpec({ passwordHashes: ["a".repeat(64)] }), 3)?.credentialsEpoch).toBe(31);
   });
 
-  test("slots never change, and two replicas make no consistent table", () => {
+  test("the slot count is immutable, and a consistent table cannot have two replicas", () => {
     expect(codeOf(put({ spec: tableSpec({ slots: 128 }) }))).toBe("Immutable spec.slots");
     expect(codeOf(put({ spec: tableSpec({ consistency: "Consistent", replicas: 2 }) }))).toBe(
       "NotSupported spec.replicas",
@@ -120,7 +120,7 @@ describe("desired state", () => {
     expect(after?.table).toEqual({ ...before.table, passwordHashes, clientRouting: "Redirect" });
   });
 
-  test("a cluster takes so many tables and not one more", () => {
+  test("a cluster accepts at most MAX_TABLES tables", () => {
     // Each putTable copies all tables, so only the first and the last are made by it.
     const first = withTable(emptyState(CLUSTER), "t1", { slots: 1 });
     const record = present(findTable(first, "t1"), "the first table");

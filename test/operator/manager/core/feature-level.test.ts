@@ -15,14 +15,14 @@ function cluster(levels: readonly [number, number], hold?: number) {
   return { ...state, settings: { ...state.settings, desired: { ...desired, spec } } };
 }
 
-test("the level goes as high as all nodes and managers know, and as the spec lets it", () => {
+test("the feature level rises to the highest that all nodes and managers support and the spec allows", () => {
   expect(reachableLevel(cluster([3, 4]), [5, 4])).toBe(3);
   expect(reachableLevel(cluster([3, 4]), [5, 2])).toBe(2);
   expect(reachableLevel(cluster([3, 4], 2), [5, 5])).toBe(2);
   expect(reachableLevel(cluster([3, 4], 9), [5, 5])).toBe(3);
 });
 
-test("there is no way back, and nothing is known without nodes or managers", () => {
+test("the feature level never falls, and does not rise without nodes or managers", () => {
   const risen = withLevel(cluster([3, 4], 1), 3);
   expect(reachableLevel(risen, [5])).toBe(3);
   expect(reachableLevel(withLevel(cluster([1, 4]), 3), [5])).toBe(3);

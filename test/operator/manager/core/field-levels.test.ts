@@ -83,13 +83,13 @@ test.each([
 
 const FIELDS: Partial<TableSpec> = { priority: "High", quota: { maxConnections: 7 }, modules: ["json", "bloom"] };
 
-test("metadata that are rebuilt from the nodes have these fields", () => {
+test("metadata rebuilt from the nodes keeps a table's priority, connection limit and modules", () => {
   const topology = toTopology({ ...withTable(clusterAt(4), "t", FIELDS), epoch: 5 }, []);
   const input = { nowMs: 0, isHeard: () => true, wasDeclared: () => false, positionOf: () => undefined };
   expect(specOf(rebuildFrom(emptyState(topology.clusterId), topology, input))).toMatchObject(FIELDS);
 });
 
-test("the priority and the limit are events, and the next manager reads all fields from the store", async () => {
+test("changes of priority and maxConnections emit events, and survive a manager election", async () => {
   const cluster = await ScriptedBackup.start();
   await cluster.play.session.change((state) => withLevel(state, 4));
   await cluster.putTable("t", FIELDS);

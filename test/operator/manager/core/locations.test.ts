@@ -109,7 +109,7 @@ test("a new table has the best placement, and needs no move", () => {
   );
 });
 
-test("after nodes were added or changed their machines, no move makes a slot worse, and moves end in the best placement", () => {
+test("after nodes join or change machines, moves reach the best placement without making any slot worse", () => {
   const neverWorse = (before: ClusterState, after: ClusterState) => {
     const old = scoresOf(before).flat();
     assert(
@@ -129,7 +129,7 @@ test("after nodes were added or changed their machines, no move makes a slot wor
   );
 });
 
-test("other replica counts, a change to Together and a drain end in the best placement", () => {
+test("moves reach the best placement after a replica count change, a switch to Together and a drain", () => {
   const inputs = [machinesArbitrary, tablesArbitrary, tablesArbitrary, fc.nat(20)] as const;
   fc.assert(
     fc.property(...inputs, (machines, before, after, choice) => {
@@ -142,7 +142,7 @@ test("other replica counts, a change to Together and a drain end in the best pla
   );
 });
 
-test("three nodes that become five on three machines stay even, with no slot on one machine", () => {
+test("scaling from three to five nodes on three machines stays balanced, and no slot's replicas share a machine", () => {
   const three = placed(["a1", "a2", "a3"], [{ slots: 64, replicas: 2 }]);
   const five = settle(onMachines(three, ["a1", "a2", "a3", "a1", "a2"]));
   const held = [...five.assignments.values()].flat().flatMap(({ replicas }) => replicas.map(({ node }) => node));
@@ -181,14 +181,17 @@ test.each([
   [["a1", "a1", "a2"], 3, "SharedMachine", "share a machine (a1)"],
   [["a1", "a1", "a2"], 2, "WaitingForFeatureLevel", "from feature level 3 on"],
   [["a1", "a2", "b1"], 3, "SharedZone", "in one zone"],
-])("replicas on the first two of %j at level %i are reported as %s", (machines, level, reason, text) => {
-  const state = withLevel(onMachines(placed(["a1", "b1"], [{ slots: 4, replicas: 2 }]), machines), level);
-  expect(describeSpread(state)?.colocations).toEqual([
-    { reason, table: "t0", slots: 4, text: expect.stringContaining(text) },
-  ]);
-});
+])(
+  "replicas on the first two nodes of the machines %j at feature level %i are reported as %s",
+  (machines, level, reason, text) => {
+    const state = withLevel(onMachines(placed(["a1", "b1"], [{ slots: 4, replicas: 2 }]), machines), level);
+    expect(describeSpread(state)?.colocations).toEqual([
+      { reason, table: "t0", slots: 4, text: expect.stringContaining(text) },
+    ]);
+  },
+);
 
-test("nothing is reported without machines, or for a cluster in one zone", () => {
+test("no colocated replicas are reported if machines are unknown, or just because the cluster has one zone", () => {
   expect(describeSpread(declare(withLevel(clusterWith(["a", "b", "c"]), 3), [{}]))).toBeUndefined();
   expect(describeSpread(placed(["a1", "a2"], [{}]))).toEqual({ machines: 2, zones: 1, colocations: [] });
 });
@@ -197,7 +200,7 @@ test.each([
   [["a1", "a1", "a2"], "a1"],
   [["a1", "a1", "a2", "a2"], undefined],
   [["a1", "a1", "a2", "a2", "a3"], undefined],
-])("of %j, the machine with a majority of the nodes is %s", (machines, majority) => {
+])("with nodes on %j, the machine with a majority of the nodes is %s", (machines, majority) => {
   expect(describeSpread(placed(machines, [{}]))?.majorityMachine).toBe(majority);
 });
 
@@ -205,11 +208,11 @@ test.each([
   [["a1", "a2", "b1"], "a"],
   [["a1", "a2", "b1", "b2"], undefined],
   [["a1", "a2", "unlabelled"], undefined],
-])("of %j, the zone with a majority of the nodes is %s", (machines, majority) => {
+])("with nodes on %j, the zone with a majority of the nodes is %s", (machines, majority) => {
   expect(describeSpread(placed(machines, [{}]))?.majorityZone).toBe(majority);
 });
 
-test("a zone with a majority is reported without machines, too", () => {
+test("a zone with a majority of the nodes is reported even if machines are unknown", () => {
   expect(describeSpread(clusterWith(["a", "a", "b"]))).toMatchObject({ majorityZone: "a", colocations: [] });
 });
 
@@ -218,14 +221,17 @@ test.each([
   [["a1", "a1", "b1"], 4, undefined, undefined],
   [["a1", "a1"], 3, undefined, undefined],
   [["a1", "a1", "a1", "b1"], 5, "a1", "a"],
-])("if %j of %i nodes have joined, the majority is on %s and in %s", (machines, nodes, machine, zone) => {
-  const start = placed(machines, [{}]);
-  const put = putCluster(start, {
-    owner: "o",
-    generation: 9,
-    spec: { ...start.settings.desired?.spec, nodes, adminPasswordHashes: [] },
-  });
-  assert(put.ok);
-  const spread = describeSpread(put.state);
-  expect([spread?.majorityMachine, spread?.majorityZone]).toEqual([machine, zone]);
-});
+])(
+  "with nodes on %j and %i expected, the majority is on machine %s and in zone %s",
+  (machines, nodes, machine, zone) => {
+    const start = placed(machines, [{}]);
+    const put = putCluster(start, {
+      owner: "o",
+      generation: 9,
+      spec: { ...start.settings.desired?.spec, nodes, adminPasswordHashes: [] },
+    });
+    assert(put.ok);
+    const spread = describeSpread(put.state);
+    expect([spread?.majorityMachine, spread?.majorityZone]).toEqual([machine, zone]);
+  },
+);

@@ -66,7 +66,7 @@ describe("placing a table", () => {
     );
   });
 
-  test("without zones gives every node as many replicas", () => {
+  test("spreads replicas evenly over the nodes if there are no zones", () => {
     fc.assert(
       fc.property(slotsArbitrary, fc.integer({ min: 1, max: 9 }), replicasArbitrary, (count, nodes, replicas) => {
         const zones = new Array<string>(nodes).fill("");
@@ -76,7 +76,7 @@ describe("placing a table", () => {
     );
   });
 
-  test("leads contiguous blocks", () => {
+  test("gives each leader a contiguous block of slots", () => {
     const slots = place(64, ["", "", ""], 2);
     const changes = slots.filter(
       (slot, i) => i > 0 && leaderNode(slot)[0] !== leaderNode(slots[i - 1] as SlotAssignment)[0],
@@ -93,7 +93,7 @@ describe("placing a table", () => {
     expect([...countBy(slots, ["", "", "", ""], allNodes).values()]).toEqual([4, 4, 4, 4]);
   });
 
-  test("of 16,384 slots on 100 nodes", () => {
+  test("works for 16,384 slots on 100 nodes", () => {
     const zones = Array.from({ length: 100 }, (_, i) => `z${i % 3}`);
     checkGroups(place(16384, zones, 3), zones, 3);
   });
@@ -164,7 +164,7 @@ describe("repairing a table", () => {
     );
   });
 
-  test("replaces a lost node's replicas, gives its leaderships away in a new term, and keeps what is lost for good", () => {
+  test("replaces a lost node's replicas and leaders in a new term, and leaves a slot with no other replica leaderless", () => {
     fc.assert(
       fc.property(slotsArbitrary, zonesArbitrary, replicasArbitrary, fc.nat(), (count, zones, replicas, pick) => {
         const slots = place(count, zones, replicas);
@@ -189,13 +189,13 @@ describe("repairing a table", () => {
     );
   });
 
-  test("gives a term above one that a replica has seen", () => {
+  test("assigns a term above the highest that a replica has reported", () => {
     const slots = place(4, ["", ""], 2);
     const { repaired } = repair(slots, ["", ""], { replicas: 2, reportedTerm: 6 });
     expect(repaired).toEqual(slots.map((slot) => ({ ...slot, term: 7 })));
   });
 
-  test("leaves a group alone, without a leader, while none may be chosen", () => {
+  test("leaves a slot leaderless and otherwise unchanged while no leader can be chosen", () => {
     const slots = place(8, ["", ""], 2);
     const { repaired } = repair(slots, ["", ""], { replicas: 2, gone: [nodeIdOf(0)], chooseLeader: () => -1 });
     for (const [i, slot] of repaired.entries()) {

@@ -24,7 +24,7 @@ function replaceNode(state: ClusterState, number: number, as: number): ClusterSt
 }
 
 describe("planning", () => {
-  test("places a table once all expected nodes are there, or after a while on those that are", () => {
+  test("places a table once all expected nodes have registered, or on the registered ones after a timeout", () => {
     const alone = withTable(clusterWith(["", "", ""]), "t");
     const few: ClusterState = { ...alone, nodes: new Map([...alone.nodes].slice(0, 2)) };
     const record = [...few.tables.values()][0];
@@ -37,7 +37,7 @@ describe("planning", () => {
     expect(slotsOf(planState(alone, planContext()))).toHaveLength(64);
   });
 
-  test("aims at two replicas where a table says nothing and there are two nodes", () => {
+  test("defaults to two replicas once there are two nodes", () => {
     const one = planState(withTable(clusterWith([""]), "t"), planContext());
     expect([...one.tables.values()][0]?.table.replicas).toBe(1);
     const two = planState(recordStart(one, registerRequest(1)), planContext());
@@ -46,12 +46,12 @@ describe("planning", () => {
     expect(slotsOf(two).map(({ replicas }) => replicas[0])).toEqual(slotsOf(one).map(({ replicas }) => replicas[0]));
   });
 
-  test("aims at one replica more than the followers that a table's writes wait for", () => {
+  test("defaults to minInSyncReplicas + 1 replicas", () => {
     const state = planState(withTable(clusterWith([""]), "t", { minInSyncReplicas: 2 }), planContext());
     expect([...state.tables.values()][0]?.table.replicas).toBe(3);
   });
 
-  test("keeps the second replicas while a node that is to go cannot, and gives them up once it leads nothing", () => {
+  test("keeps second replicas while a draining node still leads slots, and drops them once it leads none", () => {
     const toOne = (state: ClusterState) => {
       const spec = { nodes: 1, adminPasswordHashes: [] };
       const put = putCluster(state, { owner: "o", generation: 2, spec });
@@ -92,7 +92,7 @@ describe("planning", () => {
     expect(counts(planContext())).toEqual(led.map(() => 1));
   });
 
-  test("is done when it is done, and never reuses a replica's id", () => {
+  test("is idempotent, and never reuses a replica id", () => {
     const tables = fc.array(
       fc.record({ slots: fc.constantFrom(1, 4, 16), replicas: fc.option(fc.integer({ min: 1, max: 3 })) }),
       { maxLength: 4 },
@@ -121,7 +121,7 @@ describe("planning", () => {
     );
   });
 
-  test("gives a lost leader's slots to the follower that has most, once every member has said where it stands", () => {
+  test("gives a lost leader's slots to the most advanced follower, once every node has reported its position", () => {
     const state = planState(withTable(clusterWith(["", "", ""]), "t", { slots: 4, replicas: 3 }), planContext());
     const lost = replaceNode(state, 0, 10);
     const led = slotsOf(state).filter(({ replicas, leader }) => replicas[leader]?.node === nodeIdOf(0));
@@ -152,7 +152,7 @@ describe("planning", () => {
     ["a follower that lost its leader, and with it its being in sync", { own: 3, others: 9 }, 0],
     ["not one that holds nothing where the leader held something", { own: 3, others: 0 }, 1],
     ["one that holds nothing where the leader held nothing", { own: 0, others: 0 }, 0],
-  ])("chooses %s", (_, indices, leaderlessShare) => {
+  ])("as the new leader of a lost node's slots, chooses %s", (_, indices, leaderlessShare) => {
     const state = planState(withTable(clusterWith(["", "", ""]), "t", { slots: 8, replicas: 2 }), planContext());
     const own = new Set(
       slotsOf(state).flatMap(({ replicas }) => replicas.filter(({ node }) => node === nodeIdOf(0)).map(({ id }) => id)),

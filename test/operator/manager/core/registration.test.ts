@@ -18,12 +18,12 @@ const slotsOf = (from: ClusterState): readonly SlotAssignment[] => [...from.assi
 const leads = (slot: SlotAssignment | undefined, node: number) => slot?.replicas[slot.leader]?.node === nodeIdOf(node);
 
 describe("registration", () => {
-  test("the same start changes nothing", () => {
+  test("changes nothing if it repeats the same start id", () => {
     expect(raiseTerms(state, registerRequest(0))).toBe(state);
     expect(recordStart(state, registerRequest(0))).toBe(state);
   });
 
-  test("a new start gets terms above both what was given and what it knows, for what it leads only", () => {
+  test("gives a restarted node higher terms than any assigned or reported, only for the slots that it leads", () => {
     const known = slotsOf(state).find((slot) => leads(slot, 0))?.replicas[0]?.id;
     if (known === undefined) throw new Error("node 0 leads something");
     const request = registerRequest(0, { startId: "6".repeat(32), replicas: [[known, 41, 0, 0]] });
@@ -38,7 +38,7 @@ describe("registration", () => {
     expect(raiseTerms(recordStart(raised, request), request).assignments).toBe(raised.assignments);
   });
 
-  test("a leader whose term is in use gets one above the highest that it has seen, once", () => {
+  test("gives a leader whose term is already used a term above the highest that it has seen, once", () => {
     const index = slotsOf(state).findIndex((slot) => leads(slot, 0));
     const slot = slotsOf(state)[index];
     const leader = slot?.replicas[slot.leader];
@@ -49,13 +49,13 @@ describe("registration", () => {
     expect(replaceUsedTerms(state, nodeIdOf(1), [[leader.id, slot.term, 7]])).toBe(state);
   });
 
-  test("a node that moved keeps its id and replicas", () => {
+  test("keeps the id and replicas of a node with a new address", () => {
     const moved = recordStart(state, registerRequest(0, { host: "10.0.0.9", startId: "6".repeat(32) }));
     expect(moved.nodes.get(nodeIdOf(0))?.node).toMatchObject({ host: "10.0.0.9", state: "active" });
     expect(moved.nodes.size).toBe(2);
   });
 
-  test("a known name with a new id retires the old one, but not while it is alive", () => {
+  test("retires the old node when a new id takes its name, unless the old node is alive", () => {
     const twin = registerRequest(9, { name: "demo-nodes-0" });
     const refused = judgeRegistration(state, twin, (node) => node === nodeIdOf(0));
     expect(refused).toMatchObject({
@@ -70,7 +70,7 @@ describe("registration", () => {
     expect(judgeRegistration(after, registerRequest(0), dead)).toEqual({ kind: "retired" });
   });
 
-  test("a node beyond the largest number is refused; one that takes a dead one's name is not", () => {
+  test("refuses a node beyond MAX_NODES, unless it takes the name of a dead node", () => {
     let full = state;
     for (let number = 2; number < MAX_NODES; number++) full = recordStart(full, registerRequest(number));
     expect(judgeRegistration(full, registerRequest(MAX_NODES), dead)).toEqual({
@@ -85,7 +85,7 @@ describe("registration", () => {
     });
   });
 
-  test("a copy of a living node's data is refused; the node itself is not, restarted or moved", () => {
+  test("refuses a copy of a live node's data directory, but accepts a restarted or moved node", () => {
     const alive = (node: string) => node === nodeIdOf(0);
     const startId = "6".repeat(32);
     const copy = registerRequest(0, { host: "10.0.0.9", startId });

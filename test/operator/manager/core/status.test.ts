@@ -37,7 +37,7 @@ describe("status", () => {
     expect(count(planContext({ dead: [nodeIdOf(1)] })).withLeader).toBe(8 - ledBy(1));
   });
 
-  test("counts members that are heard of, and how many nodes there should be", () => {
+  test("counts the live nodes and the desired nodes", () => {
     expect(countNodes(state, planContext())).toEqual({ desired: 3, alive: 3 });
     expect(countNodes(state, planContext({ dead: [nodeIdOf(1)] }))).toEqual({ desired: 3, alive: 2 });
     const [id, record] = [...state.nodes][0] ?? [];
@@ -49,7 +49,7 @@ describe("status", () => {
     expect(countNodes(unsaid, planContext())).toEqual({ desired: 2, alive: 2 });
   });
 
-  test("says what is waited for and what does not happen by itself", () => {
+  test("reports what a table's placement waits for, and problems that need manual action", () => {
     const notesOf = (from: ClusterState) =>
       findPlacementFaults(from, recordOf(from), 0)
         .map(({ text }) => text)
@@ -65,7 +65,7 @@ describe("status", () => {
   });
 });
 
-describe("what members have not taken over", () => {
+describe("the list of nodes that have not applied a change", () => {
   const put = (from: ClusterState, spec: object) => {
     const wanted = { nodes: 3, adminPasswordHashes: [], ...spec };
     const result = putCluster(from, { owner: "o", generation: 2, spec: wanted });
@@ -76,7 +76,7 @@ describe("what members have not taken over", () => {
     epochs[[0, 1, 2].findIndex((n) => nodeIdOf(n) === node)] ?? 0;
   const names = [0, 1, 2].map((n) => registerRequest(n).name);
 
-  test("is told by name, options and passwords apart", () => {
+  test("names the nodes separately for options and for passwords", () => {
     const calm = { ...state, epoch: 9, tables: new Map() };
     expect(listBehind(calm, knows([0, 0, 0]))).toEqual({ config: [], credentials: [] });
     const configured = put(calm, { nodeConfig: { maxClients: "5" } });
@@ -85,7 +85,7 @@ describe("what members have not taken over", () => {
     expect(listBehind(guarded, knows([10, 11, 0]))).toEqual({ config: [names[2]], credentials: [names[0], names[2]] });
   });
 
-  test("counts the passwords of tables, and no node that was retired", () => {
+  test("covers table passwords, and excludes retired nodes", () => {
     const made = withTable({ ...state, epoch: 20 }, "u", { passwordHashes: ["a".repeat(64)] });
     expect(listBehind(made, knows([21, 20, 21])).credentials).toEqual([names[1]]);
     const retired = [...made.nodes].map(([id, record]) => {
@@ -112,7 +112,7 @@ describe("restart safety", () => {
     );
   });
 
-  test("a leader that is alive and does not lead yet may need what this node has", () => {
+  test("a follower may not restart while its leader is still recovering and may need its log", () => {
     const leader = nodeIdOf(1);
     const led = [...state.assignments.values()]
       .flat()
@@ -128,7 +128,7 @@ describe("restart safety", () => {
     for (const node of followers) expect(judgeRestart(state, node, { ...context, positionOf }).isSafe).toBe(false);
   });
 
-  test("a slot with one replica blocks its node, and blockers are listed up to a limit", () => {
+  test("a slot with one replica blocks its node's restart, and at most 100 blockers are listed", () => {
     const single = planState(withTable(clusterWith([""]), "t", { slots: 256, replicas: 1 }), planContext());
     const answer = judgeRestart(single, nodeIdOf(0), planContext());
     expect(answer.blockerCount).toBe(256);

@@ -9,7 +9,7 @@ import {
 
 const [OURS, THEIRS] = ["a".repeat(32), "b".repeat(32)];
 
-test("what a manager ends with is known again in the end of its log", () => {
+test("findRefusal recognises a manager's fatal store error at the end of its log", () => {
   const wrong = wrongClusterText("/pika/a/b", THEIRS, OURS);
   const log = `{"level":30,"msg":"manager"}\n{"level":50}\npika: ${wrong}\n`;
   expect(findRefusal(log)).toEqual({ refusal: "WrongCluster", message: wrong });
@@ -18,7 +18,7 @@ test("what a manager ends with is known again in the end of its log", () => {
   expect(findRefusal("pika: the port is taken\n")).toBeUndefined();
 });
 
-test("a refusal is recognized by its logged code, whatever its text", () => {
+test("findRefusal recognises a manager's fatal store error by its logged code, whatever its text", () => {
   const fields = refusalOfError(new OperatingError("MetadataLost", "other words"));
   const log = `${JSON.stringify({ level: "error", ...fields, msg: "refused" })}\n{"msg":"stopped"}\npika: other words\n`;
   expect(findRefusal(log)).toEqual({ refusal: "MetadataLost", message: "other words" });

@@ -5,7 +5,7 @@ import { nodeIdOf } from "../../../support/topology-arbitrary.ts";
 const NODE = nodeIdOf(1);
 const at = (startId: string, nowMs: number) => ({ startId, nowMs, wallMs: 1_000_000 + nowMs });
 
-test("a pause is from the last ready heartbeat to the first in which all is served again", () => {
+test("a slot pause lasts from the last ready heartbeat until the node serves all its slots again", () => {
   const pauses = new LeadPauses();
   expect(pauses.served(NODE, at("a", 100))).toBeUndefined();
   pauses.served(NODE, at("a", 600));
@@ -18,7 +18,7 @@ test("a pause is from the last ready heartbeat to the first in which all is serv
   expect(pauses.lastOf(NODE)).toEqual(pause);
 });
 
-test("one that dies again before it serves makes one long pause", () => {
+test("a node that dies again before it serves causes one long slot pause", () => {
   const pauses = new LeadPauses();
   pauses.served(NODE, at("a", 0));
   pauses.registered(NODE, { startId: "b", slots: 2 });
@@ -26,7 +26,7 @@ test("one that dies again before it serves makes one long pause", () => {
   expect(pauses.served(NODE, at("c", 9000))?.durationMs).toBe(9000);
 });
 
-test("there is none of a first start, of a node that leads nothing, nor where it registers again in the same start", () => {
+test("no slot pause is recorded for a first start, a node that leads nothing, or a repeated registration", () => {
   const pauses = new LeadPauses();
   pauses.registered(NODE, { startId: "a", slots: 2 });
   expect(pauses.isPaused(NODE)).toBe(false);

@@ -26,7 +26,7 @@ describe("a failover", () => {
     ["lacks nothing", {}, (play) => play.pass(20_000)],
     ["lacks only the last moments", {}, (play) => writeAlone(play, 800)],
     ["lacks only writes that were never acknowledged", { minInSyncReplicas: 1 }, (play) => writeAlone(play, 3000)],
-  ])("promotes a follower that was cut off and %s, as fast as any other", async (_, table, meanwhile) => {
+  ])("promotes a partitioned follower without extra delay if it %s", async (_, table, meanwhile) => {
     const play = await ScriptedNodes.start(3, table);
     play.cut(0, 1);
     await meanwhile(play);
@@ -35,14 +35,17 @@ describe("a failover", () => {
     expect(play.leads[0]).toBe(0);
   });
 
-  test.each([2, 9])("replaces a leader that is cut off and takes writes for all %i s of detection", async (seconds) => {
-    const play = await ScriptedNodes.start(3, {}, { failover: { mode: "Automatic", detectionSeconds: seconds } });
-    for (const other of [1, 2]) play.cut(0, other);
-    await writeAlone(play, 1000 * seconds + 300);
-    expect(play.leads[0]).toBe(0);
-  });
+  test.each([2, 9])(
+    "replaces a partitioned leader that accepts writes during the whole detection time of %i s",
+    async (seconds) => {
+      const play = await ScriptedNodes.start(3, {}, { failover: { mode: "Automatic", detectionSeconds: seconds } });
+      for (const other of [1, 2]) play.cut(0, other);
+      await writeAlone(play, 1000 * seconds + 300);
+      expect(play.leads[0]).toBe(0);
+    },
+  );
 
-  test("of a killed node waits for the grants, and the node gets none until it knows what it lost", async () => {
+  test("waits for a killed node's lease votes to expire, and gives it no new vote until it has the new epoch", async () => {
     const play = await ScriptedNodes.start(3);
     const { epoch } = play.state;
     play.node(0).pulse = "gone";
@@ -53,19 +56,16 @@ describe("a failover", () => {
     expect([grant(play, epoch + 1), grant(play)]).toEqual([0, 600]);
   });
 
-  test.each([2, 9])(
-    "of a silent node waits %i seconds where that is the time of detection",
-    async (detectionSeconds) => {
-      const play = await ScriptedNodes.start(3, {}, { failover: { mode: "Automatic", detectionSeconds } });
-      play.node(0).pulse = "silent";
-      await play.pass(1000 * detectionSeconds - 50);
-      expect([play.isBarred(0), play.leads]).toEqual([false, EVEN]);
-      await play.pass(300);
-      expect(play.leads[0]).toBe(0);
-    },
-  );
+  test.each([2, 9])("of a silent node waits for the detection time of %i seconds", async (detectionSeconds) => {
+    const play = await ScriptedNodes.start(3, {}, { failover: { mode: "Automatic", detectionSeconds } });
+    play.node(0).pulse = "silent";
+    await play.pass(1000 * detectionSeconds - 50);
+    expect([play.isBarred(0), play.leads]).toEqual([false, EVEN]);
+    await play.pass(300);
+    expect(play.leads[0]).toBe(0);
+  });
 
-  test("of a node that reaches only the manager waits for the manager's grant", async () => {
+  test("of a node that reaches only the manager waits for the manager's lease vote to expire", async () => {
     const play = await ScriptedNodes.start(3);
     for (const other of [1, 2]) play.cut(0, other);
     await play.pass(1950);
@@ -82,7 +82,7 @@ describe("a failover", () => {
     ["only the manager misses a node", (play) => Object.assign(play.node(0), { reachesManager: false })],
     ["one link is cut", (play) => play.cut(0, 1)],
     ["all links are cut", (play) => [0, 1, 2].map((number) => play.cut(number, (number + 1) % 3))],
-  ])("does not happen, and no epoch passes, when %s", async (_, arrange) => {
+  ])("does not happen, and the epoch is unchanged, when %s", async (_, arrange) => {
     const play = await ScriptedNodes.start(3);
     const { epoch } = play.state;
     arrange(play);
@@ -90,7 +90,7 @@ describe("a failover", () => {
     expect(play.state.epoch).toBe(epoch);
   });
 
-  test("counts only promises that are on disk, and a new manager goes on after one grant", async () => {
+  test("counts only lease revocations that voters have persisted, and a new manager waits one lease period", async () => {
     const play = await ScriptedNodes.start(3);
     play.node(2).writesTopology = false;
     play.node(0).pulse = "gone";
@@ -104,7 +104,7 @@ describe("a failover", () => {
     expect(play.leads[0]).toBe(0);
   });
 
-  test("needs the promises of the granters that the leader knows, though more nodes have joined", async () => {
+  test("needs confirmation from the lease voters that the old leader knows, even if more nodes have joined", async () => {
     const play = await ScriptedNodes.start(3);
     for (const number of [0, 2]) play.node(number).writesTopology = false;
     await play.join();
@@ -127,7 +127,7 @@ describe("a failover", () => {
     expect(obstacle?.text).toContain("demo-nodes-0 went down before it confirmed feature level 2");
   });
 
-  test("chooses the follower that has most", async () => {
+  test("chooses the most advanced follower", async () => {
     const play = await ScriptedNodes.start(3, { replicas: 3 });
     play.node(2).index++;
     play.node(0).pulse = "gone";
@@ -145,7 +145,7 @@ describe("a failover", () => {
   test.each([
     [10, 0],
     [11, 6],
-  ])("at a new start with index %i leaves the node %i slots", async (index, leads) => {
+  ])("leaves a node that restarts at log index %i with %i slots", async (index, leads) => {
     const play = await ScriptedNodes.start(3);
     play.node(0).index = index;
     await play.restart(0);
@@ -154,8 +154,8 @@ describe("a failover", () => {
   });
 });
 
-describe("a person decides", () => {
-  test("in mode Manual, for a slot or for all", async () => {
+describe("a manual failover", () => {
+  test("moves one slot or all of a node's slots in mode Manual", async () => {
     const play = await ScriptedNodes.start(3, {}, { failover: { mode: "Manual", detectionSeconds: 2 } });
     play.node(0).pulse = "gone";
     await play.pass(60_000);
@@ -180,7 +180,7 @@ describe("a person decides", () => {
     ["followers hear their leader but lack 2 s of writes", 3, {}, farBehind, "last writes"],
     ["two of three nodes are dead", 3, { replicas: 3 }, secondDead, "too few nodes"],
     ["the one follower with a write may be dead", 5, { replicas: 5, minInSyncReplicas: 1 }, secondDead, "last writes"],
-  ] as const)("when %s", async (...[, count, table, arrange, reason]) => {
+  ] as const)("needs --accept-data-loss when %s", async (...[, count, table, arrange, reason]) => {
     const play = await ScriptedNodes.start(count, table);
     await arrange(play);
     play.node(0).pulse = "gone";
@@ -192,7 +192,7 @@ describe("a person decides", () => {
     expect([play.leads[0], play.slots.some(({ acceptsLoss }) => acceptsLoss)]).toEqual([0, false]);
   });
 
-  test("but cannot give a slot to a replica that is being copied", async () => {
+  test("cannot give a slot to a replica that is still being copied", async () => {
     const play = await ScriptedNodes.start(2);
     play.node(1).followerState = REPLICA_COPYING;
     play.node(0).pulse = "gone";
@@ -200,7 +200,7 @@ describe("a person decides", () => {
     expect(await play.post(FAILOVER, { acceptsDataLoss: true })).toMatchObject({ moved: 0, left: 8 });
   });
 
-  test("and is told what is wrong with a request", async () => {
+  test("is refused for an unknown target, an old epoch or feature level 1", async () => {
     const play = await ScriptedNodes.start(3);
     for (const path of ["nodes/x", "tables/x/slots/0", "tables/t/slots/16", "tables/t/slots/x"]) {
       expect(await play.post(`/v1/${path}/failover`)).toMatchObject({ error: { code: "NotFound" } });
@@ -213,7 +213,7 @@ describe("a person decides", () => {
 });
 
 describe("hand-overs", () => {
-  test("relieve a node until it starts again, and then give it its share", async () => {
+  test("keep leaders off a node until it restarts, and then give it its share again", async () => {
     const play = await ScriptedNodes.start(3);
     expect(await play.post(HAND_OVER)).toMatchObject({ pending: 6, kept: 0 });
     await play.pass(2 * STEADY_MS);
@@ -228,7 +228,7 @@ describe("hand-overs", () => {
     expect(play.leads.toSorted()).toEqual(EVEN.toSorted());
   });
 
-  test("keep what nobody can take: slots with one replica, and all when every node stops", async () => {
+  test("leave slots in place if they have one replica, or if every node is stopping", async () => {
     expect(await (await ScriptedNodes.start(3, { replicas: 1 })).post(HAND_OVER)).toMatchObject({
       pending: 0,
       kept: 6,
@@ -238,7 +238,7 @@ describe("hand-overs", () => {
     expect(await play.post(HAND_OVER)).toMatchObject({ pending: 0, kept: 6 });
   });
 
-  test("are given up by a new term, so that a late request changes nothing", async () => {
+  test("are abandoned with a new term, so that a late step-down changes nothing", async () => {
     const play = await ScriptedNodes.start(3);
     play.node(0).stepsDown = false;
     expect(await play.post("/v1/tables/t/slots/0/failover")).toMatchObject({ moved: 0, left: 1 });
@@ -249,7 +249,7 @@ describe("hand-overs", () => {
     expect(play.slots[0]).toMatchObject({ term: 2, leader: 0 });
   });
 
-  test("that a person asks for wait a moment for the follower, and may be asked for again", async () => {
+  test("wait briefly for the follower when requested manually, and the request is idempotent", async () => {
     const play = await ScriptedNodes.start(2);
     const failOver = () => play.post("/v1/tables/t/slots/0/failover", { to: play.node(1).nodeId });
     play.node(1).followerState = REPLICA_CATCHING_UP;
@@ -261,7 +261,7 @@ describe("hand-overs", () => {
     ]);
   });
 
-  test("leave a slot where a person has put it", async () => {
+  test("do not undo a manual choice of leader", async () => {
     const play = await ScriptedNodes.start(3, { replicas: 3 });
     expect(await play.post(FAILOVER, { to: play.node(2).nodeId })).toMatchObject({ moved: 6, left: 0 });
     await play.pass(2 * STEADY_MS);
@@ -270,7 +270,7 @@ describe("hand-overs", () => {
     );
   });
 
-  test("give a node that lost its disk its share once its learners are in sync", async () => {
+  test("give a node that lost its disk its share of leaders once its learners are in sync", async () => {
     const play = await ScriptedNodes.start(3);
     const countLearners = () =>
       play.slots.flatMap(({ replicas }) => replicas).filter(({ isLearner }) => isLearner).length;
@@ -287,7 +287,7 @@ describe("hand-overs", () => {
 });
 
 describe("two faults at once", () => {
-  test("a retired node is not replaced while a silent one may grant to it", async () => {
+  test("a retired leader is not replaced while a silent node may still vote for its lease", async () => {
     const play = await ScriptedNodes.start(3);
     for (const number of [0, 1]) play.node(number).pulse = "silent";
     await play.pass(8000);
@@ -299,7 +299,7 @@ describe("two faults at once", () => {
     expect(play.slots.filter(({ leader }) => leader < 0).length).toBe(0);
   });
 
-  test("a follower that was cut off does not take over because nobody else remembers its leader", async () => {
+  test("a partitioned follower is not promoted just because a new manager never heard from its leader", async () => {
     const play = await ScriptedNodes.start(2);
     play.cut(0, 1);
     await play.pass(20_000);
@@ -309,7 +309,7 @@ describe("two faults at once", () => {
     expect(play.leads).toEqual([8, 8]);
   });
 
-  test("a follower that was cut off does not take over because a new manager has waited long", async () => {
+  test("a partitioned follower is not promoted, however long a new manager has waited", async () => {
     const play = await ScriptedNodes.start(3);
     play.cut(0, 1);
     await writeAlone(play, 2000);
@@ -319,7 +319,7 @@ describe("two faults at once", () => {
     expect(notesOf(play)).toContain("last writes");
   });
 
-  test("a successor that loses the manager before it hears of its slot is replaced", async () => {
+  test("a new leader is replaced if it loses contact with the manager before it learns of its slot", async () => {
     const play = await ScriptedNodes.start(3, { replicas: 3 });
     play.node(1).reachesManager = false;
     expect(await play.post("/v1/tables/t/slots/0/failover", { to: play.node(1).nodeId })).toMatchObject({ moved: 1 });
@@ -336,7 +336,7 @@ describe("two faults at once", () => {
     expect(play.slots[0]).toMatchObject({ term: 1, leader: 0, successor: expect.any(Number) });
   });
 
-  test("a node whose disk holds a failover up is named", async () => {
+  test("the status names a node that delays a failover because it cannot write the topology", async () => {
     const play = await ScriptedNodes.start(3);
     play.node(2).writesTopology = false;
     play.node(0).pulse = "gone";

@@ -8,7 +8,7 @@ test.each([
   ["ECONNREFUSED", "gone"],
   ["ENOTFOUND", "gone"],
   ["EAI_AGAIN", "silent"],
-])("a probe that fails with %s finds the node %s", async (code, pulse) => {
+])("a liveness probe that fails with %s classifies the node as %s", async (code, pulse) => {
   const cause = Object.assign(new Error(code), { code });
   const http = { send: () => Promise.reject(new OperatingError("HttpFailed", code, { cause })) };
   expect(await probeLiveness(http as unknown as HttpClient, { host: "n0", httpPort: 1 } as TopologyNode)).toBe(pulse);

@@ -8,7 +8,7 @@ import { CLUSTER, nodeIdOf } from "../../../support/topology-arbitrary.ts";
 
 const HOUR_MS = 3600 * 1000;
 
-test("a node with damaged data is told of for an hour, with what became of it last", () => {
+test("a node with damaged data is a finding for an hour, with its latest outcome", () => {
   const setbacks = new Setbacks();
   const node = { id: nodeIdOf(0), name: "n-0" };
   const notes = (nowMs: number) => setbacks.findings(emptyState(CLUSTER), nowMs).map(describeFinding);
@@ -23,7 +23,7 @@ test("a node with damaged data is told of for an hour, with what became of it la
   expect(notes(HOUR_MS + 10)).toEqual([]);
 });
 
-test("a refusal is no longer shown once a node with an empty disk has taken the name", () => {
+test("the finding for an unreplaced damaged node ends once a node with an empty disk takes its name", () => {
   const setbacks = new Setbacks();
   const state = clusterWith([""]);
   setbacks.noteDamage({ id: nodeIdOf(0), name: "demo-nodes-0" }, { damage: "EIO", refusal: "no replica", nowMs: 0 });

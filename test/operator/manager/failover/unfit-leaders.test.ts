@@ -38,7 +38,7 @@ describe.each<[string, FitnessReports]>([
   test.each([
     ["as many writes as another", 0, false],
     ["more writes than the other", 1, true],
-  ])("is chosen in a failover by its log first: with %s", async (_, more, isChosen) => {
+  ])("is ranked in a failover by its log position before its fitness: with %s", async (_, more, isChosen) => {
     const play = await ScriptedNodes.start(3, { replicas: 3 });
     play.node(0).health = health;
     await play.pass(1500);

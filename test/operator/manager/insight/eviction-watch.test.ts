@@ -14,7 +14,7 @@ const declare = (maxBytes: number) => ({
   spec: tableSpec({ slots: 16, quota: { ...CACHE, maxBytes } }),
 });
 
-test("a cache that keeps evicting has one event, and another after a quiet hour or under a lower limit", async () => {
+test("continuous evictions emit one event, and another only after a quiet hour or a lower limit", async () => {
   const play = await ScriptedNodes.onMachines(["a", "b"], { quota: CACHE });
   const countStarts = async (evictedKeys: number) => {
     const quotas = [{ table: tableId(1), isFull: false, isThrottled: false, opsPerSecond: 0, evictedKeys }];
@@ -38,7 +38,7 @@ test("a cache that keeps evicting has one event, and another after a quiet hour 
   expect([await countStarts(12), await countStarts(12)]).toEqual([3, 3]);
 });
 
-test("a quota that its owner withholds is a finding, until the next PUT or for a minute", async () => {
+test("an unconfirmed quota is a finding until the table's next PUT, or for a minute", async () => {
   const play = await ScriptedNodes.onMachines(["a", "b"], { quota: CACHE });
   const isShown = async () =>
     statusReplySchema

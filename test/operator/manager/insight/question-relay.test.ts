@@ -36,7 +36,7 @@ class Play {
   }
 }
 
-test("callers share one question, and the nodes stop polling when nobody asks", async () => {
+test("concurrent callers share one query to the nodes, and the nodes stop polling when there are no callers", async () => {
   const play = new Play();
   expect(play.relay.isWatched).toBe(false);
   const asking = Promise.all([play.ask(), play.ask()]);
@@ -48,7 +48,7 @@ test("callers share one question, and the nodes stop polling when nobody asks", 
   expect(play.clock.pendingCount).toBe(0);
 });
 
-test("a caller stops waiting for a node that goes down", async () => {
+test("a query to the nodes stops waiting for a node that goes down", async () => {
   const play = new Play();
   const asking = play.ask();
   await play.serve(A);
@@ -57,7 +57,7 @@ test("a caller stops waiting for a node that goes down", async () => {
   expect(await asking).toEqual([[A], 50]);
 });
 
-test("a node that hangs delays one answer, and its last answer is shown for a few seconds", async () => {
+test("a hung node delays only one query, and its last answer is reused for a few seconds", async () => {
   const play = new Play();
   await Promise.all([play.ask(), play.serve(A), play.serve(B)]);
   const rounds = [];
@@ -75,7 +75,7 @@ test("a node that hangs delays one answer, and its last answer is shown for a fe
   expect(rounds).toEqual([[[A, B], 300], both, both, both, one, one]);
 });
 
-test("open questions are limited, and a close ends every wait", async () => {
+test("pending queries to the nodes are limited, and closing the relay ends every wait", async () => {
   const play = new Play();
   const asking = Array.from({ length: MAX_QUESTIONS }, (_, i) => play.ask(i + 1));
   expect(await play.ask(1000)).toEqual([undefined, 0]);

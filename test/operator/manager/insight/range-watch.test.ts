@@ -29,7 +29,7 @@ async function warningsOf(play: ScriptedNodes, table: string) {
   return tableReplySchema.parse(await play.get(`/v1/tables/${table}`)).unevenRanges;
 }
 
-test("a large and hot range is reported once, also by the next manager, and so is the end of that", async () => {
+test("the start and end of a large or hot range are each reported once, even across a manager election", async () => {
   const play = await startWith(["users"]);
   play.loadOf = (slot) => (slot === 1 ? [GIB, 2000] : [1000, 10]);
   await play.pass(RAISED_MS);
@@ -64,7 +64,7 @@ test("a large and hot range is reported once, also by the next manager, and so i
   expect(await warningsOf(play, "users")).toEqual(warnings.slice(0, 1));
 });
 
-test("many tables share one event, which the next manager does not repeat", async () => {
+test("range warnings of many tables share one event, which the next manager does not repeat", async () => {
   const names = Array.from({ length: 12 }, (_, index) => `r${index}`);
   const play = await startWith(names);
   play.loadOf = (slot) => [slot === 0 ? GIB : 0, 0];
@@ -75,7 +75,7 @@ test("many tables share one event, which the next manager does not repeat", asyn
   for (const name of names) expect(await warningsOf(play, name)).toMatchObject([{ slot: 0 }]);
 });
 
-test("a table that is created again inherits no warning, and one without leaders raises none", async () => {
+test("a recreated table inherits no range warning, and a table without leaders raises none", async () => {
   const play = await startWith(["users"]);
   play.loadOf = (slot) => [slot === 0 ? GIB : 0, 0];
   await play.pass(RAISED_MS);

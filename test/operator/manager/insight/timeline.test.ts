@@ -19,7 +19,7 @@ async function readEvents(play: ScriptedNodes, query: object = {}): Promise<stri
   return later.toReversed().map(({ kind, text }) => `${kind}: ${text}`);
 }
 
-test("a failure is told in order, outlives the manager, and is not told again", async () => {
+test("the events of a node failure are recorded in order, survive a manager election, and are not repeated", async () => {
   const play = await ScriptedNodes.onMachines(["a", "b", "c"]);
   play.node(1).pulse = "gone";
   await play.pass(3000);
@@ -40,7 +40,7 @@ test("a failure is told in order, outlives the manager, and is not told again", 
   ]);
 });
 
-test("a drain of many slots is a few events", async () => {
+test("a drain of many slots produces only a few events", async () => {
   const play = await ScriptedNodes.start(3);
   const held = play.holds[2];
   await play.post("/v1/nodes/demo-nodes-2/drain", { owner: "o" });
@@ -54,14 +54,14 @@ test("a drain of many slots is a few events", async () => {
   ]);
 });
 
-test("below feature level 3 nothing is stored", async () => {
+test("the timeline is not persisted below feature level 3", async () => {
   const play = await ScriptedNodes.start(2);
   await play.elect();
   await play.pass(100);
   expect(await play.get("/v1/events")).toMatchObject({ isStored: false, events: [{ kind: "ManagerElected" }] });
 });
 
-test("a manager that has stalled calls no node down", async () => {
+test("a manager that was stalled itself does not report nodes as down", async () => {
   const play = await ScriptedNodes.start(3);
   play.clock.stall(5000);
   await play.session.plan();
@@ -82,7 +82,7 @@ test("a dead node stays down while its peers' reports waver", async () => {
   ]);
 });
 
-test("named backups, base copies, a failing archive and restores", async () => {
+test("named backups, base copies, a failing archive and restores appear in the timeline", async () => {
   const play = await ScriptedNodes.onMachines(["a", "b"]);
   const spec = { nodes: 2, adminPasswordHashes: [], backup: {} };
   await play.session.putCluster({ owner: "o", generation: 2, spec });

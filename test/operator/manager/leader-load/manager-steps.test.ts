@@ -36,24 +36,27 @@ const putCluster = (play: ScriptedNodes, rebalance: "Automatic" | "Manual") =>
 test.each([
   ["an asynchronous", {}],
   ["a consistent", { consistency: "Consistent" } as const],
-])("two busy slots of %s table part with one event, and stay apart under the next manager", async (_, table) => {
-  const { play, hot, leaders, areApart } = await start(table);
-  play.check = () => expect(play.session.mover.summary?.isBalanced).not.toBe(false);
-  await play.pass(WINDOW_MS);
-  expect(areApart()).toBe(false);
-  await play.pass(STEP_MS - WINDOW_MS);
-  expect([areApart(), play.leads.toSorted()]).toEqual([true, [2, 3, 3]]);
-  const figures = "it took 35 % of a thread in the last five minutes, all leaders on demo-nodes-0 took 70 %";
-  const event = new RegExp(
-    `^demo-nodes-0 hands over slot (${hot.join("|")}) of table t to demo-nodes-[12]: ${figures}`,
-  );
-  const placed = leaders();
-  await play.elect();
-  await play.pass(60_000);
-  expect([leaders(), eventsOf(play)]).toEqual([placed, [expect.stringMatching(event)]]);
-});
+])(
+  "two busy slots of %s table get different leaders with one event, and keep them under the next manager",
+  async (_, table) => {
+    const { play, hot, leaders, areApart } = await start(table);
+    play.check = () => expect(play.session.mover.summary?.isBalanced).not.toBe(false);
+    await play.pass(WINDOW_MS);
+    expect(areApart()).toBe(false);
+    await play.pass(STEP_MS - WINDOW_MS);
+    expect([areApart(), play.leads.toSorted()]).toEqual([true, [2, 3, 3]]);
+    const figures = "it took 35 % of a thread in the last five minutes, all leaders on demo-nodes-0 took 70 %";
+    const event = new RegExp(
+      `^demo-nodes-0 hands over slot (${hot.join("|")}) of table t to demo-nodes-[12]: ${figures}`,
+    );
+    const placed = leaders();
+    await play.elect();
+    await play.pass(60_000);
+    expect([leaders(), eventsOf(play)]).toEqual([placed, [expect.stringMatching(event)]]);
+  },
+);
 
-test("Together tables move as a whole, and the spread by number leaves them where their load wants them", async () => {
+test("Together tables move as a whole, and balancing by slot count does not undo balancing by load", async () => {
   const play = await ScriptedNodes.onMachines(["a", "b"], { slots: 16, leaders: "Together" }, 4);
   play.stepMs = HEARTBEAT_MS;
   for (const name of ["u", "v"])
@@ -70,7 +73,7 @@ test("Together tables move as a whole, and the spread by number leaves them wher
   expect(eventsOf(play)).toEqual([expect.stringMatching(/ hands over table [uv] to /)]);
 });
 
-test("a peer's late answer in every minute does not start the window again", async () => {
+test("a peer that answers late once a minute does not restart the load measurement window", async () => {
   const { play, areApart } = await start();
   const [witness, late] = [play.node(1), play.node(2)];
   for (let passedMs = 0; passedMs < STEP_MS + 60_000; passedMs += 60_000) {
@@ -85,7 +88,7 @@ test("a peer's late answer in every minute does not start the window again", asy
   expect(areApart()).toBe(true);
 });
 
-describe("nothing moves by load", () => {
+describe("no leader is moved because of load", () => {
   test("at feature level 3, with `rebalance: Manual`, or to nodes that are evicted or unfit", async () => {
     const held = await start({}, 3);
     const manual = await start();
@@ -111,7 +114,7 @@ describe("nothing moves by load", () => {
   });
 });
 
-test("moves to a new node leave the placed leader's replica, and `Manual` removes the marks", async () => {
+test("a scale-out does not move a leader that was placed by load, and `rebalance: Manual` clears the load marks", async () => {
   const { play } = await start();
   await play.pass(STEP_MS);
   const [mark] = play.state.settings.loadMarks ?? [];

@@ -47,36 +47,39 @@ const DISTURBANCES: Record<string, (play: ScriptedNodes, taker: string) => Promi
   },
 };
 
-test.each(Object.entries(DISTURBANCES))("busy slots part and come to rest despite %s", async (_, disturb) => {
-  const play = await ScriptedNodes.onMachines([..."abcabc"], { slots: 4, replicas: 3 }, 4);
-  play.stepMs = HEARTBEAT_MS;
-  for (const [name, table] of Object.entries(TABLES))
-    await play.session.putTable(name, { owner: "o", generation: 1, spec: tableSpec({ replicas: 3, ...table }) });
-  await play.pass(30_000);
-  const units = listSlots(play).filter(({ table, index }) => index === 0 || TABLES[table]?.leaders === undefined);
-  const crowded = [...Map.groupBy(units, ({ leader }) => leader).values()].filter(({ length }) => length > 1);
-  const hot = crowded.flatMap((own) => own.slice(-2)).slice(0, 4);
-  const isHot = (slot: number, table: string) => hot.some((one) => one.table === table && one.index === slot);
-  // A step moves the lighter one of a pair, so it is not a slot of the plain table.
-  play.percentOf = (slot, table) => (isHot(slot, table) ? (table === "t" ? 40 : 25) : 0);
-  const hotLeaders = () => listSlots(play).flatMap(({ table, index, leader }) => (isHot(index, table) ? leader : []));
-  expect([hot.length, new Set(hotLeaders()).size]).toEqual([4, 2]);
+test.each(Object.entries(DISTURBANCES))(
+  "busy slots get different leaders and then stay put despite %s",
+  async (_, disturb) => {
+    const play = await ScriptedNodes.onMachines([..."abcabc"], { slots: 4, replicas: 3 }, 4);
+    play.stepMs = HEARTBEAT_MS;
+    for (const [name, table] of Object.entries(TABLES))
+      await play.session.putTable(name, { owner: "o", generation: 1, spec: tableSpec({ replicas: 3, ...table }) });
+    await play.pass(30_000);
+    const units = listSlots(play).filter(({ table, index }) => index === 0 || TABLES[table]?.leaders === undefined);
+    const crowded = [...Map.groupBy(units, ({ leader }) => leader).values()].filter(({ length }) => length > 1);
+    const hot = crowded.flatMap((own) => own.slice(-2)).slice(0, 4);
+    const isHot = (slot: number, table: string) => hot.some((one) => one.table === table && one.index === slot);
+    // A step moves the lighter one of a pair, so it is not a slot of the plain table.
+    play.percentOf = (slot, table) => (isHot(slot, table) ? (table === "t" ? 40 : 25) : 0);
+    const hotLeaders = () => listSlots(play).flatMap(({ table, index, leader }) => (isHot(index, table) ? leader : []));
+    expect([hot.length, new Set(hotLeaders()).size]).toEqual([4, 2]);
 
-  await passUntil(play, () => play.state.settings.loadMarks !== undefined);
-  const [mark] = play.state.settings.loadMarks ?? [];
-  await play.pass(5000);
-  expect(await disturb(play, (mark && play.state.nodes.get(mark.to)?.node.name) ?? "")).not.toMatchObject({
-    error: {},
-  });
-  await play.pass(30_000);
-  await passUntil(play, () => new Set(hotLeaders()).size === hot.length);
-  await play.pass(30_000);
+    await passUntil(play, () => play.state.settings.loadMarks !== undefined);
+    const [mark] = play.state.settings.loadMarks ?? [];
+    await play.pass(5000);
+    expect(await disturb(play, (mark && play.state.nodes.get(mark.to)?.node.name) ?? "")).not.toMatchObject({
+      error: {},
+    });
+    await play.pass(30_000);
+    await passUntil(play, () => new Set(hotLeaders()).size === hot.length);
+    await play.pass(30_000);
 
-  const placed = listSlots(play);
-  expect(new Set(hotLeaders()).size).toBe(hot.length);
-  for (const name of ["ranges-together", "consistent-together"])
-    expect(new Set(placed.flatMap(({ table, leader }) => (table === name ? leader : []))).size).toBe(1);
-  expect(play.session.mover.summary?.isBalanced).toBe(true);
-  play.check = () => expect(listSlots(play)).toEqual(placed);
-  await play.pass(90_000);
-});
+    const placed = listSlots(play);
+    expect(new Set(hotLeaders()).size).toBe(hot.length);
+    for (const name of ["ranges-together", "consistent-together"])
+      expect(new Set(placed.flatMap(({ table, leader }) => (table === name ? leader : []))).size).toBe(1);
+    expect(play.session.mover.summary?.isBalanced).toBe(true);
+    play.check = () => expect(listSlots(play)).toEqual(placed);
+    await play.pass(90_000);
+  },
+);

@@ -49,7 +49,7 @@ describe.runIf(hasEtcd())("members of a real etcd", () => {
     );
   }
 
-  test("one that lost its volume is exchanged and gets all again; once for each volume", async () => {
+  test("a member that lost its volume is replaced and resynced, once for each volume", async () => {
     await store.commit({ compares: [], writes: [{ kind: "put", key: "/kept", value: Buffer.from("x") }] });
     const before = await members.list();
     await ground.lose("m-1");
@@ -77,7 +77,7 @@ describe.runIf(hasEtcd())("members of a real etcd", () => {
     expect(ids(await members.list().catch(() => exchanged), true)).toEqual(ids(exchanged, true));
   }, 90_000);
 
-  test("one that answers is never exchanged, nor one of a volume that it has started on", async () => {
+  test("a member is never replaced if it answers, or if it has already started on that volume", async () => {
     const client = connect();
     const peerUrl = ground.members[0]?.peerUrl ?? "";
     const volumeId = "0".repeat(32);
@@ -93,7 +93,7 @@ describe.runIf(hasEtcd())("members of a real etcd", () => {
     expect(await members.list()).toHaveLength(3);
   }, 90_000);
 
-  test("a majority that lost its volumes starts nothing: it says so, once", async () => {
+  test("members do not start if a majority lost their volumes, and each reports that once", async () => {
     await ground.lose("m-0");
     await ground.lose("m-1");
     const end = new AbortController();
@@ -121,7 +121,7 @@ describe.runIf(hasEtcd())("members of a real etcd", () => {
     expect(() => readFileSync(ground.configFile("m-0"))).toThrow(/ENOENT/);
   }, 90_000);
 
-  test("one that lost power fails no read and no renewal, two come back with what they had", async () => {
+  test("one killed member fails no read or lease renewal, and two killed members return with their data", async () => {
     await store.commit({ compares: [], writes: [{ kind: "put", key: "/kept", value: Buffer.from("x") }] });
     const lease = await store.grantLease(60_000);
     await ground.kill("m-0");

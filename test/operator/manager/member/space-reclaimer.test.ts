@@ -33,7 +33,7 @@ beforeEach(async () => {
 });
 afterEach(() => reclaimer.stop());
 
-test("a store that is full of history is given room, and nobody need know", async () => {
+test("space is reclaimed without a reported error if etcd is full of history", async () => {
   await clock.advanceAsync(MINUTE_MS);
   expect(madeRoom).toHaveLength(0);
   isFull = true;
@@ -42,7 +42,7 @@ test("a store that is full of history is given room, and nobody need know", asyn
   expect(reclaimer.fault).toBeUndefined();
 });
 
-test("one that is full of what it keeps says so until it has had room for a minute; it is tried once a minute", async () => {
+test("an etcd full of live data is reported until it has had space for a minute, with a cleanup once a minute", async () => {
   [isFull, isHistory] = [true, false];
   await clock.advanceAsync(5 * MINUTE_MS);
   expect(reclaimer.fault).toMatch(/used up by live data \(3 MiB\): raise spec.etcd.managed.storage.size/);
@@ -55,7 +55,7 @@ test("one that is full of what it keeps says so until it has had room for a minu
   expect(reclaimer.fault).toBeUndefined();
 });
 
-test("one that cannot be asked is asked again", async () => {
+test("a failed check of etcd's space is retried", async () => {
   [isFull, canBeAsked] = [true, false];
   await clock.advanceAsync(MINUTE_MS);
   expect([madeRoom.length, reclaimer.fault]).toEqual([0, undefined]);

@@ -37,8 +37,8 @@ async function amidCopies(table: Partial<TableSpec> = {}) {
   return { play, before };
 }
 
-describe("the declared state", () => {
-  test.each([1, 2, 3])("3 → 4 → 3 nodes with %i replicas moves the new node's share and no more", async (replicas) => {
+describe("moves towards the desired state", () => {
+  test.each([1, 2, 3])("scaling 3 → 4 → 3 nodes with %i replicas moves only the new node's share", async (replicas) => {
     const play = await ScriptedNodes.start(3, { replicas });
     play.check = () =>
       expect(
@@ -57,7 +57,7 @@ describe("the declared state", () => {
     expect(play.state).toBe(state);
   });
 
-  test("a replica goes although the leader of its empty slot reports index 1 and then 0", async () => {
+  test("a surplus replica is removed even if the leader of its empty slot reports index 1 and then 0", async () => {
     const play = await ScriptedNodes.start(2, { slots: 1, replicas: 2 });
     const leader = play.node(play.leads.indexOf(1));
     leader.index = 1;
@@ -69,7 +69,7 @@ describe("the declared state", () => {
     expect(play.slots[0]?.replicas.map(({ node }) => node)).toEqual([leader.nodeId]);
   });
 
-  test("a replica that is to go and has taken the lead from a relieved node says what it waits for", async () => {
+  test("a blocker is reported if a surplus replica must lead because the other node's leaders were evicted", async () => {
     const play = await ScriptedNodes.start(2, { slots: 1, replicas: 2 });
     const leader = `demo-nodes-${play.leads.indexOf(1)}`;
     const relieve = (isRelieved: boolean) => play.post(`/v1/nodes/${leader}/hand-over`, { isRelieved });
@@ -96,7 +96,7 @@ describe("the declared state", () => {
     ]);
   });
 
-  test("only a copy that gets further is progress", async () => {
+  test("progress is recorded only when a copy advances", async () => {
     const { play } = await amidCopies();
     const { progressedMs = 0 } = summaryOf(play) ?? {};
     await play.pass(2000);
@@ -106,14 +106,14 @@ describe("the declared state", () => {
     expect(summaryOf(play)?.progressedMs).toBeGreaterThan(progressedMs);
   });
 
-  test("a table keeps to its nodes", async () => {
+  test("a table moves onto the nodes in its placement.nodes", async () => {
     const play = await ScriptedNodes.start(3);
     await declare(play, { placement: { nodes: ["demo-nodes-0", "demo-nodes-2"] } });
     await play.pass(6000);
     expect(play.holds).toEqual([16, 0, 16]);
   });
 
-  test("the second of two nodes goes with the default replicas, but not while another table needs it", async () => {
+  test("a scale-in to one node lowers a default replica count, but is blocked by a table that asks for two", async () => {
     const play = await ScriptedNodes.start(2);
     await declare(play, { slots: 1, replicas: 2 }, "u");
     await scale(play, 1);
@@ -128,7 +128,7 @@ describe("the declared state", () => {
     expect(play.holds).toEqual([17, 0]);
   });
 
-  test("a drain whose only taker has handed over names the command that ends that", async () => {
+  test("a drain whose only target has had its leaders evicted suggests `pika handover --undo`", async () => {
     const play = await ScriptedNodes.start(3);
     const relieve = (isRelieved: boolean) => play.post("/v1/nodes/demo-nodes-1/hand-over", { isRelieved });
     await relieve(true);
@@ -172,8 +172,8 @@ describe("a replica is removed", () => {
   });
 });
 
-describe("people", () => {
-  test("cancel: the slots are as they were, also under the next manager, until a rebalance", async () => {
+describe("manual control of moves", () => {
+  test("cancel restores the old placement until the next rebalance, even under a new manager", async () => {
     const { play, before } = await amidCopies();
     expect(await play.post("/v1/moves/cancel")).toMatchObject({ cancelled: 8, finishing: 0 });
     await play.elect();
@@ -187,7 +187,7 @@ describe("people", () => {
     });
   });
 
-  test("the old number of nodes takes back a scale-out and a scale-in", async () => {
+  test("returning to the old node count reverts the moves of a scale-out or a scale-in", async () => {
     const { play, before } = await amidCopies();
     await scale(play, 3);
     await drain(play, 3);
@@ -199,7 +199,7 @@ describe("people", () => {
     expect(play.slots).toEqual(before);
   });
 
-  test("Manual evens out once for each rebalance", async () => {
+  test("with `rebalance: Manual`, replicas are balanced once for each rebalance request", async () => {
     const play = await ScriptedNodes.start(3, {}, MANUAL);
     await scale(play, 4);
     await play.pass(5000);
@@ -227,7 +227,7 @@ describe("people", () => {
 });
 
 describe("faults", () => {
-  test("copies that fail three times are taken back and told, and the trying ends", async () => {
+  test("a move whose copy fails three times is reverted, reported and not retried", async () => {
     const { play, before } = await amidCopies();
     play.node(3).copying = { copiedBytes: 0, failure: { count: 3, reason: "bad block" } };
     await play.pass(5000);
@@ -246,7 +246,7 @@ describe("faults", () => {
     ]);
   });
 
-  test("a target that failed is tried again when it has gained room, each time later", async () => {
+  test("a failed target is retried with a growing backoff once it has more disk space", async () => {
     const { play } = await amidCopies();
     const isBlocked = () => summaryOf(play)?.obstacles.some(({ reason }) => reason === "MoveFailed");
     const fail = async () => {
@@ -269,7 +269,7 @@ describe("faults", () => {
     expect(isBlocked()).toBe(false);
   });
 
-  test("a copy holds up no failover under minInSyncReplicas", async () => {
+  test("a running copy does not delay a failover under minInSyncReplicas", async () => {
     const { play } = await amidCopies({ replicas: 3, minInSyncReplicas: 1 });
     play.node(0).pulse = "gone";
     await play.pass(2000);
@@ -286,7 +286,7 @@ describe("faults", () => {
     expect(play.leads[0]).toBe(6);
   });
 
-  test("a replica stays while a third one lacks what it has", async () => {
+  test("a move's source replica stays while a third replica is behind it", async () => {
     const play = await ScriptedNodes.start(3, { slots: 1 }, MANUAL);
     const [leader = 0, follower = 0] = play.slots[0]?.replicas.map(({ node }) => Number.parseInt(node, 16)) ?? [];
     Object.assign(play.node(follower), { index: 1, followerState: REPLICA_CATCHING_UP });
@@ -295,7 +295,7 @@ describe("faults", () => {
     expect(play.holds).toEqual([1, 1, 1]);
   });
 
-  test("a drain goes round a node that can be handed nothing", async () => {
+  test("a drain skips a target node whose leaders were evicted", async () => {
     const play = await ScriptedNodes.start(3, { replicas: 1 });
     await play.post("/v1/nodes/demo-nodes-1/hand-over");
     await drain(play, 0);
@@ -303,7 +303,7 @@ describe("faults", () => {
     expect(play.holds).toEqual([0, 5, 11]);
   });
 
-  test("more replicas go to nodes that live", async () => {
+  test("added replicas are placed only on live nodes", async () => {
     const play = await ScriptedNodes.start(3, { replicas: 1 }, MANUAL);
     play.node(2).pulse = "gone";
     await play.pass(3000);
@@ -333,13 +333,13 @@ describe("faults", () => {
     ]);
   });
 
-  test("copies that stand still are given up and told", async () => {
+  test("copies without progress are abandoned and reported", async () => {
     const { play } = await amidCopies();
     await play.pass(301_000);
     expect(summaryOf(play)?.obstacles).toMatchObject([{ text: expect.stringContaining("no progress") }]);
   });
 
-  test("a target that is away keeps its copies for five minutes", async () => {
+  test("a target node that is down keeps its partial copies for five minutes", async () => {
     const { play } = await amidCopies();
     play.node(3).pulse = "gone";
     await play.pass(290_000);
@@ -349,7 +349,7 @@ describe("faults", () => {
   });
 });
 
-describe("replicas that are added", () => {
+describe("added replicas", () => {
   /** Each of the 16 slots has 100 MiB. A node reports so much room that the manager may fill it with `counts[number]` more. */
   async function withRoom(play: ScriptedNodes, counts: Record<number, number>) {
     play.slotBytes = 100 * MiB;
@@ -360,7 +360,7 @@ describe("replicas that are added", () => {
     await play.pass(1000);
   }
 
-  test("by a higher count go where there is room, are shown as progress, and the rest is told", async () => {
+  test("go to nodes with disk space and count as move progress, and those that do not fit are reported", async () => {
     const play = await ScriptedNodes.start(4, { replicas: 1 }, MANUAL);
     await withRoom(play, { 0: 1, 1: 1, 2: 1, 3: 3 });
     await declare(play, { replicas: 2 });
@@ -374,7 +374,7 @@ describe("replicas that are added", () => {
     expect(summaryOf(play)).toMatchObject({ running: 16, percent: 45, isBalanced: false, obstacles: [] });
   });
 
-  test("to a table that leads together go to a node with room for all of it", async () => {
+  test("of a Together table go to a node with space for the whole table", async () => {
     const play = await ScriptedNodes.start(3, { replicas: 1, leaders: "Together" });
     await withRoom(play, { 1: 15, 2: 16 });
     await declare(play, { replicas: 2, leaders: "Together" });
@@ -382,7 +382,7 @@ describe("replicas that are added", () => {
     expect(play.holds).toEqual([16, 0, 16]);
   });
 
-  test("leave the room that a node keeps for a compaction", async () => {
+  test("do not use the disk space that a node reserves for compaction", async () => {
     const play = await ScriptedNodes.start(3, { replicas: 1, leaders: "Together" });
     play.node(1).copyRoomBytes = 1500 * MiB;
     await withRoom(play, { 1: 20, 2: 16 });
@@ -408,7 +408,7 @@ describe("replicas that are added", () => {
     expect(play.holds[1]).toBe(16);
   });
 
-  test("for a lost disk are there at once without room, and move on when another node has some", async () => {
+  test("are assigned at once after a disk loss even without space, and move when another node has space", async () => {
     const play = await ScriptedNodes.start(3, { replicas: 3, minInSyncReplicas: 1 }, MANUAL);
     await withRoom(play, {});
     play.node(2).pulse = "gone";
@@ -425,7 +425,7 @@ describe("replicas that are added", () => {
     expect(play.holds).toEqual([16, 16, 0, 10, 6]);
   });
 
-  test("on a node that is away say what they wait for", async () => {
+  test("report NodeAway while their node is down", async () => {
     const play = await ScriptedNodes.start(3, {}, MANUAL);
     play.node(2).pulse = "gone";
     await play.pass(4000);
@@ -437,7 +437,7 @@ describe("replicas that are added", () => {
 });
 
 test.each([2, 3])(
-  "a node of a table of %d replicas that returns with an empty disk needs no command",
+  "with %d replicas, a node that returns with an empty disk is refilled without a manual command",
   async (replicas) => {
     const play = await ScriptedNodes.start(3, { replicas });
     play.keysPerSlot = 10;
@@ -491,7 +491,7 @@ test.each([
 });
 
 describe("leaders: Together", () => {
-  test("is made true, and taken back", async () => {
+  test("gathers the slots under one leader, and Spread distributes them again", async () => {
     const play = await ScriptedNodes.start(4);
     await declare(play, { leaders: "Together" });
     await play.pass(10_000);
@@ -504,7 +504,7 @@ describe("leaders: Together", () => {
     ]);
   });
 
-  test("gives the slots one successor while some still have the learner of an earlier move", async () => {
+  test("fails all slots over to one node, even while some still have the learner of an earlier move", async () => {
     const play = await ScriptedNodes.start(2, {}, MANUAL);
     await scale(play, 3);
     play.node(2).copying = { copiedBytes: 1 };
@@ -541,7 +541,7 @@ describe("leaders: Together", () => {
     expect(play.leads[follower]).toBe(16);
   });
 
-  test("holds at every moment of a drain, other replica counts, a hand-over, a failover and a lost disk", async () => {
+  test("keeps one leader throughout a drain, replica count changes, a hand-over, a failover and a disk loss", async () => {
     const play = await ScriptedNodes.start(5, { leaders: "Together", replicas: 2 });
     play.check = () => expect(areTogether(play.slots)).toBe(true);
     const changes = [

@@ -28,7 +28,7 @@ const retire = async (client: ManagerClient, node: string) => {
 describe.each(["embedded", ...(isEtcdThere ? ["etcd"] : [])])("on the %s store", (kind) => {
   const openStore = async () => (kind === "etcd" ? play.etcd(etcd?.url ?? "") : await play.embedded());
 
-  test("a node is drained, stopped and retired; with its old disk it is told so, with another it is new", async () => {
+  test("a drained and retired node learns of its retirement on its old disk, and joins as new on an empty one", async () => {
     const store = await openStore();
     const prefix = `/pika/test/leaving-${kind}`;
     const { manager } = await play.manager(store, { prefix });
@@ -76,7 +76,7 @@ describe.each(["embedded", ...(isEtcdThere ? ["etcd"] : [])])("on the %s store",
     expect(await again.node("c")).toMatchObject({ id: fresh.nodeId, state: "active" });
   });
 
-  test("what a draining node holds is named, and it is not retired", async () => {
+  test("a draining node that still holds replicas is not retired, and the error lists them", async () => {
     const { manager } = await play.manager(await openStore(), { prefix: `/pika/test/holding-${kind}` });
     await waitForLeader([manager]);
     const client = play.client([manager]);

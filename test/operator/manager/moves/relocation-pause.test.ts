@@ -23,7 +23,7 @@ async function reschedule(play: ScriptedNodes, number: number, machine: string):
   play.node(number).isStarting = false;
 }
 
-test("a rolling update that swaps machines moves nothing, and a pod that stays on another's machine does", async () => {
+test("pods that swap machines in a rolling update cause no moves, but pods that keep sharing a machine do", async () => {
   const play = await ScriptedNodes.onMachines(["m0", "m1", "m2"], { slots: 4 });
   await reschedule(play, 0, "m1");
   await play.pass(QUIET_MS * 0.6);
@@ -41,7 +41,7 @@ test("a rolling update that swaps machines moves nothing, and a pod that stays o
   expect([countShared(play), play.holds[2]]).toEqual([0, 4]);
 });
 
-test("`pika rebalance` ends the pause", async () => {
+test("`pika rebalance` ends the pause of moves that follows a pod's change of machine", async () => {
   const play = await ScriptedNodes.onMachines(["m0", "m1", "m2"], { slots: 4 });
   await reschedule(play, 0, "m1");
   await play.pass(2000);
@@ -57,7 +57,7 @@ function reportedAt(level: number) {
   return { book, state: withLevel(clusterWith([""]), level) };
 }
 
-test("a machine is shown at level 2, but stored only from level 3 on", () => {
+test("a node's machine is shown at feature level 2, but stored only from level 3", () => {
   const { book, state } = reportedAt(2);
   expect(book.record(state)).toBe(state);
   for (const located of [book.overlay(state), book.record(withLevel(state, 3))])
@@ -67,7 +67,7 @@ test("a machine is shown at level 2, but stored only from level 3 on", () => {
 test.each([
   ["stays down", () => false, QUIET_WITH_NODE_DOWN_MS],
   ["keeps crashing", (nowMs: number) => nowMs % 20_000 === 0, LONGEST_PAUSE_MS],
-])("a node that %s delays the moves for a limited time", (_what, isUp, expectedMs) => {
+])("a node that %s delays the separation of colocated replicas only for a limited time", (_what, isUp, expectedMs) => {
   const { book, state } = reportedAt(3);
   const pause = new RelocationPause();
   const moves = [{ isSeparating: true } as PlannedMove];

@@ -69,7 +69,7 @@ describe("whether more nodes help", () => {
     expect([first?.diskBlocker?.kind, first?.threadBlocker?.kind]).toEqual([disk, thread]);
   });
 
-  test("a table that names its nodes gains nothing", () => {
+  test("more nodes do not help a table that is pinned by placement.nodes", () => {
     const names = usableNodes(placedCluster(plain(3), [])).map(({ name }) => name);
     const state = placedCluster(plain(3), [{ ...SPREAD, placement: { nodes: names } }]);
     const found = judgePressure(state, { busy: new Map(), loadsOf: loadsWith(1) });
@@ -117,11 +117,14 @@ describe("a thread counts as busy", () => {
     expect([watch(busy(15)), watch(busy(16)), watch(".".repeat(60))]).toEqual([0, 3, 0]);
   });
 
-  test.each([".", "-", "!"])("only a quarter of an hour after a minute of %s", (gap) => {
-    expect([watch(busy(30) + gap + busy(15)), watch(busy(30) + gap + busy(16))]).toEqual([0, 3]);
-  });
+  test.each([".", "-", "!"])(
+    "only after 15 more minutes if the busy period is interrupted by a minute of kind %s",
+    (gap) => {
+      expect([watch(busy(30) + gap + busy(15)), watch(busy(30) + gap + busy(16))]).toEqual([0, 3]);
+    },
+  );
 
-  test("and nothing is reported while replicas move", () => {
+  test("only while no replicas move, since no pressure is reported during moves", () => {
     expect(watch(`${busy(30)}!`)).toBeUndefined();
   });
 });

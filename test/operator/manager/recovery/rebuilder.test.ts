@@ -28,7 +28,7 @@ async function loseMetadata() {
   return { url, client, first, second, clusterId, start, says };
 }
 
-test("sends and accepts nothing while a member is missing, also after a change of manager", async () => {
+test("a rebuilding manager serves no topology and accepts no change while a node is missing, even after a restart", async () => {
   const { url, client, first, second, clusterId, start, says } = await loseMetadata();
   const before = first.agent.current();
   const { manager, store } = await start(clusterId);
@@ -51,7 +51,7 @@ test("sends and accepts nothing while a member is missing, also after a change o
   expect(first.fatal).toEqual([]);
 });
 
-test("a mistyped id ends no node, binds no empty node, and is named", async () => {
+test("a rebuild with a mistyped cluster id is reported, stops no node, and gives no empty node that id", async () => {
   const { url, first, clusterId, start, says } = await loseMetadata();
   await start("f".repeat(32));
   const empty = await playground.node([url], { name: "c" });
@@ -60,7 +60,7 @@ test("a mistyped id ends no node, binds no empty node, and is named", async () =
   expect([first.fatal, empty.clusterId]).toEqual([[], undefined]);
 });
 
-test("a store that has a cluster is used as it is, and one of another cluster is refused", async () => {
+test("a rebuild leaves a store with the same cluster unchanged, and refuses another cluster's store", async () => {
   const store = await playground.embedded();
   const { manager } = await playground.manager(store);
   const { clusterId = "" } = await waitForLeader([manager]);

@@ -120,7 +120,7 @@ class Scene {
 const REPLACED = "0 by failover.replaceAfterSeconds";
 
 describe("a node that stays down", () => {
-  test("is drained after its time, with an event, and used again when it returns", () => {
+  test("is drained with an event after replaceAfterSeconds, and used again when it returns", () => {
     const scene = new Scene().fail(0).pass(60);
     const before = scene.state;
     expect(scene.draining).toEqual([]);
@@ -133,19 +133,19 @@ describe("a node that stays down", () => {
     expect(scene.fail(0).pass(60).draining).toEqual([]);
   });
 
-  test("is left alone without the field, and removing the field cancels the drain", () => {
+  test("is not drained without replaceAfterSeconds, and removing that field cancels the drain", () => {
     const scene = new Scene().fail(0).pass(61);
     scene.declare(undefined);
     expect(scene.pass(100).draining).toEqual([]);
   });
 
-  test("is not down while its peers hear it", () => {
+  test("is not replaced while its peers still reach it", () => {
     const scene = new Scene().fail(0);
     scene.heard.add(0);
     expect(scene.pass(100).draining).toEqual([]);
   });
 
-  test("gains no time while it starts, and loses none in a crash loop", () => {
+  test("accrues no downtime while it starts, and a crash loop does not reset its downtime", () => {
     const scene = new Scene().fail(0).pass(40);
     scene.silent.clear();
     scene.starting.add(0);
@@ -153,13 +153,13 @@ describe("a node that stays down", () => {
     expect(scene.fail(0).pass(21).draining).toEqual([REPLACED]);
   });
 
-  test("gains no time while the manager stalls", () => {
+  test("accrues no downtime while the manager is stalled", () => {
     const scene = new Scene().fail(0).pass(5);
     scene.nowMs += 3_600_000;
     expect(scene.pass(5).draining).toEqual([]);
   });
 
-  test("is not replaced during a wider outage, and gets its whole time afterwards", () => {
+  test("is not replaced during a wider outage, and its timer restarts afterwards", () => {
     const scene = new Scene().fail(0, 1).pass(200);
     expect([scene.draining, scene.blockers]).toEqual([[], expect.stringContaining("demo-nodes-1 is missing too")]);
     scene.silent.delete(1);
@@ -174,7 +174,7 @@ describe("a node that stays down", () => {
     expect(scene.fail(0, 1).pass(61).draining).toEqual([REPLACED, "1 by failover.replaceAfterSeconds"]);
   });
 
-  test("holds up the next replacement until it is empty", () => {
+  test("blocks the replacement of another node until it is fully drained", () => {
     const scene = new Scene().fail(0).pass(61).fail(1).pass(100);
     expect(scene.draining).toEqual([REPLACED]);
     scene.empty(0);
@@ -192,7 +192,7 @@ describe("a node that stays down", () => {
     expect([scene.pass(100).draining, scene.blockers]).toEqual([[], expect.stringContaining("moves are cancelled")]);
   });
 
-  test("leaves an active successor when its name returns with an empty disk", () => {
+  test("does not pass its drain on to a new node that takes its name with an empty disk", () => {
     const { state } = new Scene().fail(0).pass(61);
     const { nodes } = recordStart(state, registerRequest(9, { name: "demo-nodes-0" }));
     expect([0, 9].map((node) => nodes.get(nodeIdOf(node))?.node.state)).toEqual(["retired", "active"]);
@@ -212,15 +212,15 @@ describe("a node that stays down", () => {
   });
 });
 
-describe("a person", () => {
-  test.each([0, 61])("keeps a drain that they asked for after %i s, also when the node returns", (seconds) => {
+describe("manual drains and automatic replacement", () => {
+  test.each([0, 61])("a manual drain after %i s of downtime stays in force when the node returns", (seconds) => {
     const scene = new Scene().fail(0).pass(seconds);
     scene.drain(0, true);
     scene.pass(100).silent.clear();
     expect(scene.pass(1).draining).toEqual(["0 by cli"]);
   });
 
-  test("cancels a replacement until the node has served again", () => {
+  test("cancelling the drain suspends automatic replacement until the node has served again", () => {
     const scene = new Scene().fail(0).pass(61);
     scene.drain(0, false);
     scene.state = recordStart(scene.state, registerRequest(0, { startId: "6".repeat(32) }));
@@ -230,7 +230,7 @@ describe("a person", () => {
   });
 });
 
-test("the field is refused below feature level 4, and a new cluster rises for it", () => {
+test("replaceAfterSeconds is refused below feature level 4, and raises a new cluster to that level", () => {
   const request = requestOf(60);
   const old = withLevel(clusterWith([""]), 3);
   expect(putCluster(old, request)).toMatchObject({

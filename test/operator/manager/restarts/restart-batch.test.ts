@@ -36,8 +36,8 @@ const askAll = (state: ClusterState, maxUnavailable = 100) => ({
 });
 const relieve = (state: ClusterState, node: NodeId) => relieveNode(state, node, { isRelieved: true });
 
-describe("the choice of a batch", () => {
-  test("takes the first node's zone, up to the limit", () => {
+describe("a restart batch", () => {
+  test("consists of nodes in the first node's zone, up to maxUnavailable", () => {
     const state = placedCluster(inZones(12), [{ slots: 256, replicas: 3 }]);
     expect(chooseBatch(state, askAll(state), viewOf()).nodes).toEqual([3, 6, 9].map(nodeIdOf));
     const limited = chooseBatch(state, askAll(state, 2), viewOf());
@@ -52,15 +52,18 @@ describe("the choice of a batch", () => {
     [7, 2],
     [9, 3],
     [100, 49],
-  ])("of %i nodes without tables has %i", (count, size) => {
+  ])("in a cluster of %i nodes without tables has the size %i", (count, size) => {
     const state = placedCluster(inZones(count), []);
     expect(1 + chooseBatch(state, askAll(state), viewOf()).nodes.length).toBe(size);
   });
 
-  test.each([{ replicas: 1 }, { replicas: 2, minInSyncReplicas: 1 }])("has no restart that interrupts %j", (table) => {
-    const state = placedCluster(inZones(12), [{ slots: 64, ...table }]);
-    expect(chooseBatch(state, askAll(state), viewOf()).nodes).toEqual([]);
-  });
+  test.each([{ replicas: 1 }, { replicas: 2, minInSyncReplicas: 1 }])(
+    "includes no node whose restart would interrupt a table with %j",
+    (table) => {
+      const state = placedCluster(inZones(12), [{ slots: 64, ...table }]);
+      expect(chooseBatch(state, askAll(state), viewOf()).nodes).toEqual([]);
+    },
+  );
 
   test("is safe whatever is down, moving or left from earlier batches", () => {
     let batchCount = 0;
@@ -131,7 +134,7 @@ describe("a leading manager", () => {
     return restartBatchReplySchema.parse(await play.post(`/v1/nodes/${names[first]}/restart-batch`, body));
   };
 
-  test("moves the leaders off a batch, and its successor grants no second one", async () => {
+  test("moves the leaders off a restart batch, and the next manager allows no second batch", async () => {
     const play = await start();
     expect(await ask(play, 0)).toMatchObject({ nodes: [names[3]], staying: 4, members: 6 });
     await play.pass(2000);
@@ -146,13 +149,13 @@ describe("a leading manager", () => {
     expect((await ask(play, 0)).nodes).toEqual([names[3]]);
   });
 
-  test("grants only one of two batches that are asked for at once", async () => {
+  test("allows only one of two restart batches that are requested at once", async () => {
     const play = await start();
     const replies = await Promise.all([ask(play, 0), ask(play, 1)]);
     expect(replies.map(({ nodes }) => nodes)).toEqual([[names[3]], []]);
   });
 
-  test("places nothing on a batch that is about to stop, and releases one that is never restarted", async () => {
+  test("places no new table while a restart batch is reserved, and releases a batch that never restarts", async () => {
     const play = await start();
     play.stepMs = 500;
     await ask(play, 0);
@@ -167,17 +170,20 @@ describe("a leading manager", () => {
     ["a person", () => ({}), true],
     ["the stopping node", (startId: string) => ({ startId }), true],
     ["an earlier start of the node", () => ({ startId: "f".repeat(32) }), false],
-  ])("keeps an eviction that %s asks for during a reservation, if it is valid", async (_who, bodyOf, isKept) => {
-    const play = await start();
-    play.stepMs = 1500;
-    const recordOf = (number: number) => present(play.state.nodes.get(play.node(number).nodeId), "a node");
-    await ask(play, 0);
-    const reply = await play.post(`/v1/nodes/${names[3]}/hand-over`, bodyOf(recordOf(3).startId));
-    expect(reply).toHaveProperty("pending");
-    await ask(play, 0);
-    expect(play.session.restarts.isStopping).toBe(true);
-    await play.pass(RESERVED_MS + 3000);
-    expect([recordOf(0).isRelieved, recordOf(3).isRelieved === true]).toEqual([undefined, isKept]);
-    expect(play.session.restarts.isStopping).toBe(false);
-  });
+  ])(
+    "keeps a leader eviction that %s requests during a restart batch, if the request is valid",
+    async (_who, bodyOf, isKept) => {
+      const play = await start();
+      play.stepMs = 1500;
+      const recordOf = (number: number) => present(play.state.nodes.get(play.node(number).nodeId), "a node");
+      await ask(play, 0);
+      const reply = await play.post(`/v1/nodes/${names[3]}/hand-over`, bodyOf(recordOf(3).startId));
+      expect(reply).toHaveProperty("pending");
+      await ask(play, 0);
+      expect(play.session.restarts.isStopping).toBe(true);
+      await play.pass(RESERVED_MS + 3000);
+      expect([recordOf(0).isRelieved, recordOf(3).isRelieved === true]).toEqual([undefined, isKept]);
+      expect(play.session.restarts.isStopping).toBe(false);
+    },
+  );
 });

@@ -83,7 +83,7 @@ class Standby extends ScriptedBackup {
 const refusal = (code: string, path: string) => ({ error: { code, path } });
 const ACCEPTED = { epoch: expect.any(Number) };
 
-test("a standby is in no topology and holds up no gate until its source is known, and then has the source's shape", async () => {
+test("a standby stays out of the topology and blocks nothing until its source is known, then copies its layout", async () => {
   const cluster = await Standby.cluster();
   await cluster.put({}, { readOnly: true });
   await cluster.play.pass(1000);
@@ -113,15 +113,18 @@ test.each<[StandbySpec["shape"], Partial<TableSpec>, StandbySource, string]>([
   [{ splitKeys: ["g", "x"] }, {}, RANGES, 'the source has "n" at splitKeys[1]'],
   [{}, { clientRouting: "Redirect" }, RANGES, "spec.clientRouting"],
   [{}, {}, { ...SOURCE, slots: 3 }, "damaged: slots"],
-])("the shape %j and the spec %j do not take a source that contradicts them", async (shape, spec, source, text) => {
-  const cluster = await Standby.cluster();
-  await cluster.put({ shape }, spec);
-  await cluster.tell({ source });
-  const problem = { reason: "ShapeMismatch", message: expect.stringContaining(text) };
-  expect(cluster.standby).toMatchObject({ state: "Waiting", problem });
-});
+])(
+  "a standby with the layout %j and the spec %j reports ShapeMismatch for a conflicting source",
+  async (shape, spec, source, text) => {
+    const cluster = await Standby.cluster();
+    await cluster.put({ shape }, spec);
+    await cluster.tell({ source });
+    const problem = { reason: "ShapeMismatch", message: expect.stringContaining(text) };
+    expect(cluster.standby).toMatchObject({ state: "Waiting", problem });
+  },
+);
 
-test("what cannot work on a standby is refused with its field, and nothing but a report opens it", async () => {
+test("unsupported fields of a standby are refused by name, and only a replicator's report opens the table", async () => {
   const old = await Standby.cluster(3);
   expect(await old.put()).toMatchObject({ error: { path: "spec.replicaOf", neededLevel: 4 } });
   const cluster = await Standby.following();
@@ -184,12 +187,15 @@ test.each([
   [{ backup: "b", acceptsLoss: true }, undefined],
   [{ backup: "c" }, "RequestChanged"],
   [{}, "RequestChanged"],
-] as const)("slots that were sealed for a backup open under the request %j with %s", async (promote, reason) => {
-  const cluster = await Standby.following();
-  await cluster.put({ promote });
-  await cluster.tell({ promoted: { reachedMs: 7000 }, promotionTag: tagOfPromotion({ backup: "b" }) });
-  expect([cluster.standby.state, cluster.standby.shortfall?.reason]).toEqual(["Promoted", reason]);
-});
+] as const)(
+  "a promotion that finished at a backup opens the table under the request %j, with the shortfall %s",
+  async (promote, reason) => {
+    const cluster = await Standby.following();
+    await cluster.put({ promote });
+    await cluster.tell({ promoted: { reachedMs: 7000 }, promotionTag: tagOfPromotion({ backup: "b" }) });
+    expect([cluster.standby.state, cluster.standby.shortfall?.reason]).toEqual(["Promoted", reason]);
+  },
+);
 
 test.each([
   [4, undefined],
@@ -213,7 +219,7 @@ test("a standby of a read-only source has a warning until its promotion is reque
   expect(cluster.reasons).toEqual([]);
 });
 
-test("the lag grows while the replicator is silent, and a replaced replicator is not believed", async () => {
+test("a standby's lag grows while its replicator is silent, and a replaced replicator's reports are ignored", async () => {
   const cluster = await Standby.following({ delaySeconds: 60 });
   const reachedMs = cluster.nowMs;
   await cluster.tell({ claim: 2, isFilled: true, reachedMs });
@@ -241,7 +247,7 @@ test("the lag grows while the replicator is silent, and a replaced replicator is
   expect(cluster.standby.problem?.message).toContain("no replicator has reported");
 });
 
-test("pika status, the console and the metrics show the moment and the lag until the promotion", async () => {
+test("pika status, the console and the metrics show a standby's replicated time and lag until its promotion", async () => {
   const cluster = await Standby.following({ delaySeconds: 60 });
   await cluster.skip(5000);
   const { reachedMs = 0 } = cluster.standby;
@@ -279,28 +285,31 @@ test.each([
   ["Waiting", false],
   ["Waiting", true],
   ["Following", true],
-])("metadata restored from the state %s take the nodes' table, promoted: %s", async (copied, isPromoted) => {
-  const cluster = await Standby.cluster();
-  await cluster.put();
-  let restoreMetadata = await cluster.play.copyMetadata();
-  await cluster.tell({ source: SOURCE });
-  await cluster.tell({ isFilled: true });
-  const following = cluster.sent("s");
-  if (copied === "Following") restoreMetadata = await cluster.play.copyMetadata();
-  if (isPromoted) await cluster.promote();
-  await restoreMetadata();
-  expect([...cluster.play.state.tables.values()].map(({ table }) => table.name)).toEqual(["t", "s"]);
-  expect(cluster.sent("s")).toMatchObject({ id: following.id, slots: 4, hashSeed: SOURCE.hashSeed });
-  expect(cluster.standby.state).toBe(isPromoted ? "Promoted" : "Following");
-  // A node that was away reports its older topology late.
-  const record = withFoundStandby(present(findTable(cluster.play.state, "s"), "the table"), following);
-  expect(record.table.standby).toBe(isPromoted ? undefined : "following");
-  expect(await cluster.put({ promote: {} })).toMatchObject(ACCEPTED);
-});
+])(
+  "metadata restored from when a standby was %s adopts the nodes' version of it (promoted: %s)",
+  async (copied, isPromoted) => {
+    const cluster = await Standby.cluster();
+    await cluster.put();
+    let restoreMetadata = await cluster.play.copyMetadata();
+    await cluster.tell({ source: SOURCE });
+    await cluster.tell({ isFilled: true });
+    const following = cluster.sent("s");
+    if (copied === "Following") restoreMetadata = await cluster.play.copyMetadata();
+    if (isPromoted) await cluster.promote();
+    await restoreMetadata();
+    expect([...cluster.play.state.tables.values()].map(({ table }) => table.name)).toEqual(["t", "s"]);
+    expect(cluster.sent("s")).toMatchObject({ id: following.id, slots: 4, hashSeed: SOURCE.hashSeed });
+    expect(cluster.standby.state).toBe(isPromoted ? "Promoted" : "Following");
+    // A node that was away reports its older topology late.
+    const record = withFoundStandby(present(findTable(cluster.play.state, "s"), "the table"), following);
+    expect(record.table.standby).toBe(isPromoted ? undefined : "following");
+    expect(await cluster.put({ promote: {} })).toMatchObject(ACCEPTED);
+  },
+);
 
 const ADOPTION = { isHeard: () => true, wasDeclared: () => false, positionOf: () => undefined };
 
-test("a node that has been away since the standby waited for its source does not make the table count as deleted", async () => {
+test("a node's stale topology from before a standby found its source does not mark the table as deleted", async () => {
   const cluster = await Standby.cluster();
   await cluster.put();
   const stale = toTopology(cluster.play.state, []);
@@ -312,7 +321,7 @@ test("a node that has been away since the standby waited for its source does not
   expect(findTable(state, "s")?.table).toMatchObject({ id: cluster.sent("s").id, isPromoted: true });
 });
 
-test("a promoted table keeps its source's leaders if it is declared again before the nodes are heard", async () => {
+test("a promoted table keeps its source's spec.leaders if it is redeclared before the nodes report", async () => {
   const cluster = await Standby.cluster();
   const before = toTopology(cluster.play.state, []);
   await cluster.put();
@@ -347,7 +356,7 @@ test("metadata rebuilt from the nodes neither open a standby nor close a promote
   expect(put(promoted, { replicaOf: REPLICA_OF })).toBe("spec.replicaOf");
 });
 
-test("a new cluster rises for a standby, which the client sends in a form that older managers refuse", async () => {
+test("a standby raises a new cluster's feature level, and is sent in a form that older managers refuse", async () => {
   const play = new Playground();
   const call = vi.spyOn(ProvenCaller.prototype, "call");
   onTestFinished(() => play.stop().finally(() => call.mockRestore()));
@@ -362,7 +371,7 @@ test("a new cluster rises for a standby, which the client sends in a form that o
   await expect(client.reportStandby("other", report)).rejects.toMatchObject({ code: "NotFound" });
 });
 
-test("a question about a moment reaches the replicator while it is asked, and stores nothing", async () => {
+test("a check of a promotion target is relayed to the replicator only while it is polled, and stores nothing", async () => {
   const cluster = await Standby.following();
   const ask = (backup: string) => cluster.play.post("/v1/tables/s/standby/check", { backup });
   expect(await ask("a")).toMatchObject({ isAnswered: false });

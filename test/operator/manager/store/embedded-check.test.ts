@@ -25,14 +25,17 @@ async function written(openCount: number): Promise<string> {
 test.each([
   ["write-ahead log", 1, /\.log$/],
   ["SST file", 2, /\.ldb$/],
-])("a flipped bit in the %s is refused, with the file and the remedy", async (_, openCount, pattern) => {
-  const directory = await written(openCount);
-  const [path] = filesIn(directory, pattern) as [string];
-  flipBit(path, 30);
-  await expect(open(directory)).rejects.toThrow(new RegExp(`${path}: .*wrong checksum.*restore them from a backup`));
-});
+])(
+  "the embedded store refuses to open with a flipped bit in the %s, and names the file and the remedy",
+  async (_, openCount, pattern) => {
+    const directory = await written(openCount);
+    const [path] = filesIn(directory, pattern) as [string];
+    flipBit(path, 30);
+    await expect(open(directory)).rejects.toThrow(new RegExp(`${path}: .*wrong checksum.*restore them from a backup`));
+  },
+);
 
-test("damage under a running manager is logged", async () => {
+test("damage to the embedded store's files is logged while the manager runs", async () => {
   const directory = await written(2);
   const logged = Promise.withResolvers<unknown>();
   const timer = watchMetadataFiles(directory, new HastyClock(100_000), { error: logged.resolve });

@@ -22,7 +22,7 @@ const freshPath = () => join(directory, String(count++));
 testMetadataStore("embedded", () => EmbeddedMetadataStore.open(freshPath(), clock));
 
 describe("the embedded store", () => {
-  test("keeps what was committed, and drops what was under a lease, when it is opened again", async () => {
+  test("keeps committed keys and drops leased keys when it is reopened", async () => {
     const path = freshPath();
     const store = await EmbeddedMetadataStore.open(path, clock);
     await store.commit({ compares: [], writes: [{ kind: "put", key: "/a", value: Buffer.from("1") }] });
@@ -56,7 +56,7 @@ describe("the embedded store", () => {
     await store.close();
   });
 
-  test.runIf(canMount())("goes on when a full disk has room again, without what it refused", async () => {
+  test.runIf(canMount())("recovers when a full disk has space again, without the commits that it refused", async () => {
     const disk = new SmallDisk(freshPath(), 8);
     const path = join(disk.path, "metadata");
     const put = (key: string, value: Buffer | string) => ({ kind: "put" as const, key, value: Buffer.from(value) });

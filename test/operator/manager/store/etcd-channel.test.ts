@@ -40,7 +40,7 @@ describe.runIf(hasEtcd())("an etcd whose certificate names only addresses", () =
       credentials: { tls: { ca: Buffer.from(ca), client: pair(tls.client) }, ...(user && { user }) },
     });
 
-  test("is used by its address, and only where the certificate and the authority are right", async () => {
+  test("is reachable by IP address only if its certificate lists that address and the CA is trusted", async () => {
     expect(etcd.url).toContain("https://127.0.0.1:");
     expect(await byAddress()).toBeUndefined();
     const stranger = await TestAuthority.create("stranger");
@@ -69,7 +69,7 @@ describe.runIf(hasEtcd())("an etcd whose certificate names only addresses", () =
     expect(connections).toBe(1);
   });
 
-  test("lets a user in", async () => {
+  test("authenticates a user by password", async () => {
     for (const [path, body] of [
       ["user/add", { name: "root", password: "right" }],
       ["user/grant", { user: "root", role: "root" }],
@@ -98,7 +98,7 @@ describe.runIf(hasEtcd())("with a proxy in the environment", () => {
     await etcd?.stop();
   });
 
-  test("an endpoint is asked through it only where that is wanted", async () => {
+  test("an etcd endpoint is reached through the proxy only if usesProxy says so", async () => {
     expect(await ask({ endpoints: [etcd.url] })).toBeUndefined();
     expect(proxy.asked).toEqual([]);
     expect(await ask({ endpoints: ["http://etcd.elsewhere:2379"], usesProxy: () => true })).toBeUndefined();

@@ -27,7 +27,7 @@ const none = { etcdCaFile: "", etcdCertFile: "", etcdKeyFile: "", etcdUser: "", 
 const secure = { ...none, etcd: ["https://localhost:2379"] };
 
 describe("readEtcdCredentials", () => {
-  test("nothing given is nothing shown", () => {
+  test("returns no certificate or user if none is configured", () => {
     expect(readEtcdCredentials({ ...none, etcd: ["http://127.0.0.1:2379"] })).toEqual({});
     expect(readEtcdCredentials(secure)).toEqual({ tls: {} });
   });
@@ -59,7 +59,7 @@ describe("readEtcdCredentials", () => {
     [{ etcd: ["http://a:1"], etcdCaFile: "ca" }, "--etcd http://a:1: must begin with https://"],
     [{ etcd: ["https://a:1", "http://b:1"] }, "--etcd http://b:1: must begin with https://"],
     [{ etcdCaFile: "/nowhere/ca.crt" }, "cannot read a credential for etcd: ENOENT"],
-  ])("refuses what makes no sense: %j", (given, message) => {
+  ])("refuses the invalid options %j", (given, message) => {
     expect(() => readEtcdCredentials({ ...secure, ...given })).toThrow(message);
   });
 
@@ -68,7 +68,7 @@ describe("readEtcdCredentials", () => {
   });
 });
 
-test("files that change are taken up, files that are wrong are waited for", async () => {
+test("changed etcd credential files are reloaded, and invalid ones are ignored until they are fixed", async () => {
   const clock = new VirtualClock();
   const stop = new AbortController();
   const seen: EtcdCredentials[] = [];

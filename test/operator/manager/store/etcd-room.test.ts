@@ -43,7 +43,7 @@ describe.runIf(hasEtcd())("an etcd that has used up its quota", () => {
     return undefined;
   }
 
-  test("by history takes writes again, with one member away too", async () => {
+  test("accepts writes again after its history is compacted, even with one member down", async () => {
     expect(await members.isFull()).toBe(false);
     const refusal = await fill(() => "/same");
     expect(refusal).toMatchObject({ code: "StoreUnavailable", message: expect.stringMatching(/out of space/) });
@@ -57,7 +57,7 @@ describe.runIf(hasEtcd())("an etcd that has used up its quota", () => {
 
   // The member m-0 is the one that is asked first, and m-1 is one of the others.
   test.each([0, 1])(
-    "gets room in every member while m-%i lags behind",
+    "frees space in every member while m-%i lags behind",
     async (late) => {
       await store.close();
       store = new EtcdMetadataStore({ endpoints: ground.endpoints.toSpliced(late, 1) }, clock);
@@ -79,7 +79,7 @@ describe.runIf(hasEtcd())("an etcd that has used up its quota", () => {
     60_000,
   );
 
-  test("by what it keeps says so again with the next write, and heals when that is less", async () => {
+  test("fills up again if it is full of live data, and recovers once keys are deleted", async () => {
     await fill((i) => `/key/${i}`);
     expect(await members.makeRoom()).toBeGreaterThan(QUOTA_BYTES / 2);
     await fill((i) => `/more/${i}`);

@@ -45,7 +45,7 @@ describe.runIf(hasEtcd())("on a real etcd", () => {
     await store.close();
   });
 
-  test("members that are away fail no read and no renewal, and no write once they were found out", async () => {
+  test("members that are down fail no read or lease renewal, and no write once they are detected", async () => {
     const silent = createServer().listen(0, "127.0.0.1");
     await once(silent, "listening");
     const away = ["http://127.0.0.1:1", `http://127.0.0.1:${(silent.address() as AddressInfo).port}`];
@@ -124,7 +124,7 @@ describe.runIf(hasEtcd())("on an etcd with TLS and users", () => {
     writes: [{ kind: "put" as const, key, value: Buffer.from("1") }],
   });
 
-  test("the right certificate and password may, within what etcd allows the user", async () => {
+  test("the right certificate and password give access to the keys that etcd allows the user", async () => {
     const store = open(credentials);
     expect(await store.commit(put("/t/x"))).toMatchObject({ isCommitted: true });
     await (await store.grantLease(5000)).keepAlive();
@@ -148,7 +148,7 @@ describe.runIf(hasEtcd())("on an etcd with TLS and users", () => {
     await right.close();
   });
 
-  test("renewed credentials are used from then on, leases stay, watches begin anew", async () => {
+  test("new credentials take effect at once, leases survive, and watches must be restarted", async () => {
     const store = open({ ...credentials, user: { name: "pika", password: "wrong" } });
     await expect(store.get("/t/x")).rejects.toMatchObject({ code: "StoreUnavailable" });
     store.useCredentials(credentials);
@@ -169,7 +169,7 @@ describe.runIf(hasEtcd())("on an etcd with TLS and users", () => {
     await store.close();
   });
 
-  test("a lease with keys is renewed again after etcd forgot who was let in", async () => {
+  test("a lease with keys can still be renewed after etcd has invalidated the auth token", async () => {
     const [store, endpoints] = [open(credentials), [etcd?.url ?? ""]];
     const lease = await store.grantLease(10_000);
     const writes = [{ kind: "put" as const, key: "/t/held", value: Buffer.from("1"), lease }];
@@ -188,7 +188,7 @@ describe.runIf(hasEtcd())("on an etcd with TLS and users", () => {
   });
 });
 
-test("an etcd that is not there is StoreUnavailable", async () => {
+test("an unreachable etcd fails with StoreUnavailable", async () => {
   const store = new EtcdMetadataStore({ endpoints: ["http://127.0.0.1:1"], timeoutMs: 500 }, clock);
   await expect(store.get("/x")).rejects.toMatchObject({ code: "StoreUnavailable" });
   await store.close();

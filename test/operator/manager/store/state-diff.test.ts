@@ -54,7 +54,7 @@ function replay(steps: readonly ClusterState[]) {
 }
 
 describe("transactions between two states", () => {
-  test("an ordinary change is one, and one epoch", () => {
+  test("an ordinary change takes one transaction and one epoch", () => {
     const nodes = clusterWith(["", ""]);
     const table = withTable(nodes, "t");
     const { current, counts } = replay([nodes, table, planState(table, planContext())]);
@@ -62,7 +62,7 @@ describe("transactions between two states", () => {
     expect(current.epoch).toBe(3);
   });
 
-  test("what nodes do not see makes no epoch, and no change makes no transaction", () => {
+  test("a change that nodes do not see keeps the epoch, and an unchanged state needs no transaction", () => {
     const nodes = clusterWith([""]);
     const desired = nodes.settings.desired;
     if (!desired) throw new Error("the cluster has settings");
@@ -71,7 +71,7 @@ describe("transactions between two states", () => {
     expect(replay([nodes, more]).current.epoch).toBe(1);
   });
 
-  test("numbers that were lifted are stored with their gaps, and the next epoch is the one behind them", () => {
+  test("skipped epochs and table ids are stored as gaps, and numbering continues after them", () => {
     const nodes = replay([clusterWith(["", ""])]).current;
     const begun = beginNumbers(nodes, NUMBERS_BEGIN_MS + 5000);
     expect(begun.gaps).toEqual({ epochs: [[2, 4999]], tables: [[1, 4]] });
@@ -81,7 +81,7 @@ describe("transactions between two states", () => {
     expect([...current.tables.keys()]).toEqual([5]);
   });
 
-  test("metadata of 0.1.0 have no gaps, and its managers read no key that keeps them", () => {
+  test("metadata of 0.1.0 has no gaps, and 0.1.0 managers do not read the key that stores them", () => {
     const { gaps, ...known } = { gaps: keys.gaps, cluster: keys.cluster, epoch: keys.epoch, counters: keys.counters };
     expect(Object.values(known)).not.toContain(gaps);
     // What they list, and take all of for theirs.
@@ -99,7 +99,7 @@ describe("transactions between two states", () => {
     expect(decodeState(keys, entries)).toEqual(state);
   });
 
-  test("options of nodes and passwords are news to nodes, in the epoch that they were told", () => {
+  test("a change of node options and passwords reaches the nodes in a new epoch, which is recorded", () => {
     const nodes = replay([clusterWith([""])]).current;
     const spec = { nodes: 1, adminPasswordHashes: ["a".repeat(64)], nodeConfig: { maxClients: "5" } };
     const put = putCluster(nodes, { owner: "o", generation: 2, spec });
@@ -126,7 +126,7 @@ describe("transactions between two states", () => {
       expect(transactionBytes({ compares: [], writes })).toBeLessThan(MAX_TRANSACTION_BYTES);
   });
 
-  test("a deleted table goes with its assignment", () => {
+  test("deleting a table also deletes its assignment", () => {
     const state = planState(withTable(clusterWith([""]), "t"), planContext());
     const gone = deleteTable(state, "t", { owner: "o", generation: 1 });
     if (!gone.ok) throw new Error("must be accepted");
@@ -171,7 +171,7 @@ describe("changes appended to an assignment", () => {
     return steps;
   }
 
-  test("the store holds each state, and nothing of a table that is deleted", () => {
+  test("round-trip through the store, and are deleted with their table", () => {
     const runs = fc.array(fc.tuple(fc.nat(255), fc.nat(200)), { maxLength: 8 });
     const first = placed(256);
     const deleted = { ...first, tables: new Map(), assignments: new Map() };
@@ -181,20 +181,20 @@ describe("changes appended to an assignment", () => {
     );
   });
 
-  test("one slot of the largest table costs a few bytes", () => {
+  test("take under 400 bytes for one slot of the largest table", () => {
     const first = placed(16384);
     const [draft] = diffStates(first, changing(first, [[9000, 1]])[1] ?? first, keys);
     expect(draft && transactionBytes({ compares: [], writes: draft.writes })).toBeLessThan(400);
   });
 
-  test("they are folded in when they are many or as large as the table, and level 1 has none", () => {
+  test("are compacted when they are many or as large as the table, and are not used at feature level 1", () => {
     expect(changeKeys(changing(placed(256), Array(103).fill([7, 1])))).toHaveLength(2);
     expect(changeKeys(changing(placed(256), Array(4).fill([0, 100])))).toHaveLength(1);
     expect(changeKeys(changing(placed(256, 1), [[7, 1]]))).toEqual([]);
   });
 });
 
-test.each([2, 3])("external addresses make epochs only from feature level 3 on: level %i", (level) => {
+test.each([2, 3])("a change of external addresses raises the epoch only from feature level 3 (level %i)", (level) => {
   const at = (port: number) => ({ port: 9224, addresses: { n: { host: "lb", port } } });
   let { current } = replay([withLevel(clusterWith([""]), level)]);
   for (const external of [at(1), at(2), undefined]) {

@@ -10,7 +10,7 @@ async function startFilled(): Promise<ScriptedNodes> {
   return play;
 }
 
-test("a dead node's slots count once, before and after their failover", async () => {
+test("the keys in a dead node's slots are counted once, before and after the failover", async () => {
   const play = await startFilled();
   play.node(0).pulse = "gone";
   const seen = new Set<number | undefined>();
@@ -21,7 +21,7 @@ test("a dead node's slots count once, before and after their failover", async ()
   expect([play.leads[0], ...seen]).toEqual([0, 160]);
 });
 
-test("the figures stay while slots are between two leaders, and fall once all are led", async () => {
+test("a table's key count does not drop during a hand-over, but does once all slots have a leader", async () => {
   const play = await startFilled();
   play.node(0).stepsDown = false;
   await play.post("/v1/nodes/demo-nodes-0/hand-over");

@@ -18,7 +18,7 @@ function writerLosing(lostIterator: number): PieceWriter {
   } as unknown as PieceWriter;
 }
 
-test("a filter is complete only if the target gives all its chunks back", async () => {
+test("building a Bloom filter fails unless the target returns all its chunks", async () => {
   await expect(buildFilter(writerLosing(0), CHUNKS)).resolves.toBeUndefined();
   for (const { iterator } of CHUNKS) await expect(buildFilter(writerLosing(iterator), CHUNKS)).rejects.toThrow();
 });

@@ -52,7 +52,7 @@ describe.each(["shared", "confirming"])("over a %s channel", (kind) => {
     expect(await redis.ask("TTL", "d")).toBeCloseTo(1e6, -4);
   });
 
-  test("a large value is invisible until it is whole, and yields to a key that a client creates meanwhile", async () => {
+  test("a large value is invisible until it is complete, and does not overwrite a key that is created meanwhile", async () => {
     const { redis, writer } = await start(kind);
     const list: PiecewiseValue = {
       type: "list",
@@ -69,7 +69,7 @@ describe.each(["shared", "confirming"])("over a %s channel", (kind) => {
   });
 });
 
-test("a key that was kept does not hide a lost one from a confirming channel", async () => {
+test("a confirming channel detects a lost write even if another key of the batch already existed", async () => {
   const { writer } = await start("confirming", (command) => (command.join() === "SET,c,new,NX" ? ["PING"] : command));
   await expect(writer.writeBatch([string("a"), string("c")], false)).rejects.toThrow("has lost keys");
 });

@@ -17,7 +17,7 @@ function watch(first: ProgressSample): (change: Partial<ProgressSample>) => stri
   };
 }
 
-test("the rate is that of this run and this pass, and gives the time left", () => {
+test("progress shows the rate of the current run and phase, and estimates the time left from it", () => {
   const after = watch({ phase: "copying", unit: "keys", done: 100_000, total: 1_000_000, bytes: 0 });
   expect(after({ done: 102_000, bytes: 2_500_000 })).toBe(
     "copying: 102,000 of 1,000,000 keys (10 %), 2,000 keys/s, 2.4 MiB/s, 7 min left",
@@ -26,13 +26,13 @@ test("the rate is that of this run and this pass, and gives the time left", () =
   expect(after({ done: 100 })).toMatch(/, 100 keys\/s, 2 h 47 min left$/);
 });
 
-test("without a total there is no time left", () => {
+test("progress without a total shows no estimate of the time left", () => {
   expect(watch({ phase: "copying", unit: "keys", done: 0, total: 0 })({ done: 10 })).toBe(
     "copying: 10 keys, 10 keys/s",
   );
 });
 
-test("work that is counted in bytes has its details before the rate", () => {
+test("progress in bytes shows its details before the rate", () => {
   const after = watch({ phase: "restoring", unit: "bytes", done: 0, total: 1000, details: ["1 of 4 slots"] });
   expect(after({ done: 250 })).toBe("restoring: 250 B of 1 KiB (25 %), 1 of 4 slots, 250 B/s, 3 s left");
 });

@@ -76,7 +76,7 @@ async function readContents({ ask }: TestEnd): Promise<unknown[]> {
   return contents;
 }
 
-test("from a server and from a file, with the pending entries that the stream no longer has", async () => {
+test("streams are imported from a server and from a file, including pending entries that were deleted", async () => {
   const [source, table, redis] = await Promise.all([startSource(), startTable(), startRedis()]);
   const runs = [await importBetween(source.url, table.url), await importFile(await saveFrom(source), redis.url)];
   expect(runs.map(({ result }) => result)).toEqual([true, true]);
@@ -84,7 +84,7 @@ test("from a server and from a file, with the pending entries that the stream no
   expect([await readAll(table), await readAll(redis)]).toEqual([expected, expected]);
 });
 
-test("from an archive", async () => {
+test("streams that are too large for one RESTORE are rebuilt from an archive", async () => {
   const bench = await RestoreBench.start();
   onTestFinished(() => bench.stop());
   // Consumers with long names make a stream too large for one RESTORE, also if it has no entries.
@@ -105,21 +105,26 @@ test("from an archive", async () => {
   expect(await readTable(bench.client)).toEqual(await readTable(bench.source.client));
 });
 
-test("into a Redis without counters", async () => {
+test("streams are imported into a Redis 5, which has no stream counters", async () => {
   const [source, old] = await Promise.all([startSource(), startRedis()]);
   expect((await importBetween(source.url, await startProxy(old, asRedis5))).result).toBe(true);
   expect(await readContents(old)).toEqual(await readContents(source));
 });
 
-test.runIf(hasNewerServers)("into Redis 8, which limits a group's counter to that of its stream", async () => {
-  const [source, newer] = await Promise.all([startSource(), startNewer(NEWER_SERVERS.redis8)]);
-  expect((await importBetween(source.url, newer.url)).result).toBe(true);
-  expect(await readContents(newer)).toEqual(await readContents(source));
-  expect(await newer.ask("XINFO", "GROUPS", "counted")).toEqual(await source.ask("XINFO", "GROUPS", "counted"));
-});
+test.runIf(hasNewerServers)(
+  "streams are imported into Redis 8, which limits a group's counter to that of its stream",
+  async () => {
+    const [source, newer] = await Promise.all([startSource(), startNewer(NEWER_SERVERS.redis8)]);
+    expect((await importBetween(source.url, newer.url)).result).toBe(true);
+    expect(await readContents(newer)).toEqual(await readContents(source));
+    expect(await newer.ask("XINFO", "GROUPS", "counted")).toEqual(await source.ask("XINFO", "GROUPS", "counted"));
+  },
+);
 
 describe.runIf(hasKvrocks)("Kvrocks", () => {
-  test("takes them, and gives them to an import and to an export", { timeout: 600_000 }, async () => {
+  test("works as the target of a stream import, and as the source of an import and an export", {
+    timeout: 600_000,
+  }, async () => {
     installCondaProgram(KVROCKS, "kvrocks");
     const started = [startSource(), startProgram(kvrocksProgram, ["--workers", "1"]), startTable()] as const;
     const [source, kvrocks, table] = await Promise.all(started);
@@ -132,14 +137,14 @@ describe.runIf(hasKvrocks)("Kvrocks", () => {
   });
 });
 
-test("a file's stream goes into a Pika, which has no XSETID", async () => {
+test("a stream from an RDB file is imported into Pika 3.5, which has no XSETID", async () => {
   const [source, pika] = await Promise.all([startSource([["XADD", "plain", "1-1", "f", "v"]]), startRedis()]);
   expect((await importFile(await saveFrom(source), await startProxy(pika, asPika("3.5.5")))).result).toBe(true);
   expect(await readAll(pika)).toEqual(await readAll(source));
 });
 
 test.each(["XADD", "XSETID", "XCLAIM", "XTRIM", "XDEL"])(
-  "a file's stream is built again if an %s is lost",
+  "a stream from an RDB file is rebuilt if an %s command is lost",
   async (name) => {
     const lines = [...READ, "XACK @ two 5-1", "XDEL @ 1-1 3-1 5-1"];
     const [source, redis] = await Promise.all([startSource(lines.map((line) => line.split(" "))), startRedis()]);

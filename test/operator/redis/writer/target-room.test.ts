@@ -7,7 +7,7 @@ import { ErrorReply } from "../../../../operator/redis/reply-parser.ts";
 import { RoomWatch } from "../../../../operator/redis/writer/target-room.ts";
 import { startRedis } from "../../../support/backup/import-bench.ts";
 
-test("a full target is blamed only for an OOM reply, whatever words the message has", async () => {
+test("the target is reported as full only for an OOM reply, not for a message that merely contains OOM", async () => {
   const address = readAddress("target", await startRedis("--maxmemory", "1"));
   const room = new RoomWatch(address, new SystemClock());
   onTestFinished(() => room.close(new Error("the test has ended")));

@@ -9,7 +9,7 @@ import { budget } from "../../../support/random-budget.ts";
 const anyKey = fc.string({ unit: fc.constantFrom("\0", "\x01", "p", "{", "}", "\xff"), maxLength: 4 });
 const bytesOf = (key: string) => Buffer.from(key, "latin1");
 
-test("a work key lies in its key's range, unless that range ends at its first key with zero bytes added", () => {
+test("a work key lies in its key's range, unless the range's end is just its first key plus zero bytes", () => {
   const property = fc.property(fc.array(anyKey, { maxLength: 30 }), anyKey, (bounds, other) => {
     const firstKeys = [...new Set([...bounds, ""])];
     const ranges = new KeyRanges(firstKeys.map(bytesOf));
@@ -34,6 +34,6 @@ test("without ranges a work key has its key's Redis slot", () => {
   }
 });
 
-test("a user's key that only mentions the import is no work key", () => {
+test("a user's key that merely contains pika-import is not a work key", () => {
   expect(["log:pika-import:{1}", "a\0pika-import:{1}short"].filter(isWorkKey)).toEqual([]);
 });

@@ -5,8 +5,8 @@ import { type Priority, WorkQueue } from "../../../../operator/runtime/core/work
 const queue = () => new WorkQueue({ initialMs: 100, maxMs: 10_000 });
 const edit = { priority: "edit" } as const;
 
-describe("a key", () => {
-  test("is there once, however often it is added", () => {
+describe("a key in the work queue", () => {
+  test("is queued once, however often it is added", () => {
     const keys = queue();
     for (let i = 0; i < 3; i++) keys.add("a", edit, 0);
     expect(keys.count).toBe(1);
@@ -14,7 +14,7 @@ describe("a key", () => {
     expect(keys.take(5)).toBeUndefined();
   });
 
-  test("added while it is worked on comes again afterwards, not before", () => {
+  test("that is added during its reconcile is handed out again only after that reconcile", () => {
     const keys = queue();
     keys.add("a", edit, 0);
     keys.take(0);
@@ -24,7 +24,7 @@ describe("a key", () => {
     expect(keys.take(3)?.key).toBe("a");
   });
 
-  test("that is delayed comes at its time; the earlier time counts", () => {
+  test("that is added with several delays becomes due after the shortest", () => {
     const keys = queue();
     keys.add("a", { priority: "change", delayMs: 500 }, 0);
     keys.add("a", { priority: "change", delayMs: 100 }, 0);
@@ -35,8 +35,8 @@ describe("a key", () => {
   });
 });
 
-describe("a failure", () => {
-  test("comes again later each time, until it succeeds", () => {
+describe("a failed key", () => {
+  test("is retried with a growing backoff, which a success resets", () => {
     const keys = queue();
     const waits: number[] = [];
     let nowMs = 0;
@@ -55,7 +55,7 @@ describe("a failure", () => {
     expect(keys.fail("a", nowMs, { random: 0 })).toBe(50);
   });
 
-  test("is not hurried by what it changed itself, but by an edit, during the work or after it", () => {
+  test("keeps its backoff after a change that it caused itself, but skips it after an edit", () => {
     const keys = queue();
     keys.add("a", edit, 0);
     keys.take(0);
@@ -69,7 +69,7 @@ describe("a failure", () => {
     expect(keys.take(22)?.key).toBe("a");
   });
 
-  test("is hurried by an edit also where another change came before it", () => {
+  test("skips its backoff after an edit, even if another change came first", () => {
     const keys = queue();
     keys.add("a", edit, 0);
     keys.take(0);
@@ -80,8 +80,8 @@ describe("a failure", () => {
   });
 });
 
-describe("order", () => {
-  test("an edit is before changes before looking at everything", () => {
+describe("the order of the work queue", () => {
+  test("edits come first, then changes, then resyncs", () => {
     const keys = queue();
     keys.add("resync", { priority: "resync" }, 0);
     keys.add("change", { priority: "change" }, 0);
@@ -89,7 +89,7 @@ describe("order", () => {
     expect([keys.take(0)?.key, keys.take(0)?.key, keys.take(0)?.key]).toEqual(["edit", "change", "resync"]);
   });
 
-  test("nothing waits for ever behind more urgent ones", () => {
+  test("a low-priority key is not starved by more urgent keys", () => {
     const keys = queue();
     keys.add("resync", { priority: "resync" }, 0);
     let takenAtMs: number | undefined;
@@ -100,7 +100,7 @@ describe("order", () => {
     expect(takenAtMs).toBeLessThanOrEqual(31_000);
   });
 
-  test("a key that is added with a higher priority rises", () => {
+  test("a queued key moves up when it is added again with a higher priority", () => {
     const keys = queue();
     keys.add("a", { priority: "resync" }, 0);
     keys.add("b", { priority: "change" }, 0);
@@ -109,7 +109,7 @@ describe("order", () => {
   });
 });
 
-test("no key is lost, none is taken twice at once", () => {
+test("the work queue loses no key, and never gives a key to two workers at once", () => {
   const command = fc.oneof(
     fc.record({
       kind: fc.constant("add" as const),

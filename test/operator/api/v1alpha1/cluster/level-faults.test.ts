@@ -5,7 +5,7 @@ import { clusterSpec } from "../../../../../operator/api/v1alpha1/pika-cluster.t
 const ofCluster = (spec: object) =>
   findLevelFaults(clusterSpec.parse({ nodes: {}, ...spec })).map(({ field }) => field);
 
-test("what is left out, or said as it is anyway, is no fault", () => {
+test("omitted fields and explicit defaults need no higher feature level", () => {
   expect(ofCluster({})).toEqual([]);
   expect(ofCluster({ featureLevel: "1" })).toEqual([]);
   expect(
@@ -22,6 +22,6 @@ test.each([
   [{ featureLevel: "1", placement: { bandwidthMiBps: 100 } }, "placement"],
   [{ featureLevel: "1", failover: { mode: "Manual" } }, "failover"],
   [{ featureLevel: "1", failover: { detectionSeconds: 30 } }, "failover"],
-])("a cluster that asks for what its feature level rules out is told the field: %j", (spec, field) => {
+])("a field that the cluster's feature level does not support is reported: %j", (spec, field) => {
   expect(ofCluster(spec)).toEqual([field]);
 });

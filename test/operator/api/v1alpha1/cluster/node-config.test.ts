@@ -12,7 +12,7 @@ const faultOf = (config: Readonly<Record<string, string | number>>) => {
   return fault && `${fault.option} ${fault.message}`;
 };
 
-test("what needs a start goes to flags, the rest to running nodes, whatever the order", () => {
+test("options that need a restart become flags, and the others become sorted live config", () => {
   const config = { slowlogMicros: -1, cacheBytes: "64Mi", logLevel: "warn", maxClients: 7 };
   expect(startFlagsOf(config, nodeOptions)).toEqual({ "cache-bytes": "64Mi" });
   expect(Object.entries(liveConfigOf(config, nodeOptions))).toEqual([
@@ -23,7 +23,7 @@ test("what needs a start goes to flags, the rest to running nodes, whatever the 
   expect([startFlagsOf({}, nodeOptions), liveConfigOf({}, nodeOptions)]).toEqual([{}, {}]);
 });
 
-test("what nodes of 0.1.0 do not have says with which version it came", () => {
+test("every node option added after 0.1.0 records the version that introduced it", () => {
   const first =
     "cacheBytes copyLogBytes diskWatermarkBytes followerLogBytes fsync idleSeconds logLevel maxClients segmentBytes slowlogMicros";
   const given = Object.keys(nodeOptions).filter((option) => !faultOf({ [option]: "?" })?.includes("leave it out"));
@@ -37,13 +37,13 @@ test.each([
   [{ maxClients: 0 }, "maxClients is 0; allowed is a whole number from 1 to 1000000"],
   [{ fsync: "maybe" }, 'fsync is "maybe"; allowed are always, everysec, no'],
   [{ port: 5 }, "port is set by what starts the nodes; leave it out"],
-])("a fault names the option and what is allowed: %j", (config, expected) => {
+])("a config error names the option and its allowed values: %j", (config, expected) => {
   const fault = faultOf(config as Readonly<Record<string, string | number>>);
   if (expected === undefined) expect(fault).toBeUndefined();
   else expect(fault).toContain(expected);
 });
 
-test("nodes get sizes without fractions, which those of 0.3.0 would refuse", () => {
+test("fractional sizes are converted to whole numbers, because 0.3.0 nodes refuse fractions", () => {
   const config = { cacheBytes: "1.5Gi", memoryBytes: "4096Mi", followerLogBytes: "0.5G" };
   expect(findConfigFault(config, nodeOptions)).toBeUndefined();
   expect(startFlagsOf(config, nodeOptions)).toEqual({ "cache-bytes": "1536Mi", "memory-bytes": "4096Mi" });

@@ -4,7 +4,7 @@ import { bindingEntries } from "../../../../../operator/api/v1alpha1/table/bindi
 
 const PLACE = { host: "demo.team.svc", port: 6379, tls: undefined };
 
-test("any password comes back out of the URI", () => {
+test("any password round-trips through the URI", () => {
   fc.assert(
     fc.property(fc.oneof(fc.string({ minLength: 1 }), fc.string({ minLength: 1, unit: "binary" })), (password) => {
       const { uri = "" } = bindingEntries({ ...PLACE, table: "orders", password });
@@ -18,23 +18,23 @@ test.each([
   ["default", "", "redis://demo.team.svc:6379"],
   ["default", "p", "redis://default:p@demo.team.svc:6379"],
   ["open", "", "redis://open:any@demo.team.svc:6379"],
-])("the table %s with the password %j is at %s", (table, password, uri) => {
+])("the table %s with the password %j has the URI %s", (table, password, uri) => {
   expect(bindingEntries({ ...PLACE, table, password }).uri).toBe(uri);
 });
 
-test("there is no empty ca.crt, which clients would fail to read", () => {
+test("a connection Secret omits an empty ca.crt, which clients would fail to read", () => {
   const entries = bindingEntries({ ...PLACE, table: "default", password: "", tls: { ca: "" } });
   expect(entries).toMatchObject({ ssl: "true", uri: "rediss://demo.team.svc:6379" });
   expect(Object.keys(entries)).not.toContain("ca.crt");
   expect(Object.keys(entries)).not.toContain("certificates");
 });
 
-test("url names the table, because Spring Cloud Bindings reads neither uri nor username", () => {
+test("a connection Secret's url includes the table, because Spring Cloud Bindings ignores uri and username", () => {
   const { url } = bindingEntries({ ...PLACE, table: "orders", password: "p@ss" });
   expect(url).toBe("redis://orders:p%40ss@demo.team.svc:6379");
 });
 
-test("the CA is also under the specification's well-known key", () => {
+test("a connection Secret also has the CA under the Service Binding key `certificates`", () => {
   const entries = bindingEntries({ ...PLACE, table: "orders", password: "p", tls: { ca: "PEM" } });
   expect(entries).toMatchObject({ "ca.crt": "PEM", certificates: "PEM" });
 });

@@ -36,11 +36,11 @@ test.each<[string, TableQuota | undefined, TableQuota | undefined, boolean]>([
   ["a narrower policy", all(20), expiring(20), false],
   ["a limit without a policy", all(9000), { maxBytes: 20 }, false],
   ["no quota", all(20), undefined, false],
-])("%s: from %j to %j waits: %s", (_, stored, wanted, waits) => {
+])("%s: a quota change from %j to %j waits for confirmation: %s", (_, stored, wanted, waits) => {
   expect(judge([stored, wanted]) !== undefined).toBe(waits);
 });
 
-test("the old limit and policy hold, and the rest of the quota applies", () => {
+test("an unconfirmed quota keeps the old size limit and eviction policy, and its other fields apply", () => {
   const wanted = { ...all(20), maxOpsPerSecond: 7 };
   expect(judge([{ maxBytes: 9000, maxOpsPerSecond: 1 }, wanted])?.quota).toStrictEqual({
     maxBytes: 9000,
@@ -49,7 +49,7 @@ test("the old limit and policy hold, and the rest of the quota applies", () => {
   expect(judge([undefined, all(20)])).toStrictEqual({ held: all(20), quota: undefined, bytes: 4096 });
 });
 
-test("only the same size confirms, in any spelling", () => {
+test("a confirmation must state the new maxBytes, in any unit", () => {
   const confirms = (confirmation: string) => judge([undefined, all(1536)], { confirmation }) === undefined;
   expect(["1536", "1.5Ki", "1Ki", "2Ki", "true", ""].filter(confirms)).toEqual(["1536", "1.5Ki"]);
 });
@@ -62,7 +62,7 @@ test.each<[string, Parameters<typeof judge>[1]]>([
     "a leader reported after the table was read",
     { table: { bytes: 0 }, nodes: [{ isAlive: true, leads: 1, load: { tables: [[tableId(1), 1, 99]] } as NodeLoad }] },
   ],
-])("a table that seems empty is protected if %s", (_, scene) => {
+])("a table that seems empty is still protected from mass eviction if %s", (_, scene) => {
   expect(judge([undefined, all(20)], scene)).toBeDefined();
   expect(judge([all(20), all(20)], scene)).toBeUndefined();
   expect(judge([undefined, all(20)], { ...scene, confirmation: "20" })).toBeUndefined();

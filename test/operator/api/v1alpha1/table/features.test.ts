@@ -19,11 +19,11 @@ test.each([
   {},
   { users: [], quota: {}, redisVersion: "7.0", priority: "Normal", modules: [] },
   { quota: { evictionPolicy: "noeviction" } },
-])("%j says nothing to the managers, so it needs no feature level", (spec) =>
+])("the spec %j sends no feature to the managers, so it needs no feature level", (spec) =>
   expect(convert(spec)).toStrictEqual({ features: {}, faults: [], passwords: new Map() }),
 );
 
-test("the managers' schema takes the result as it is, whatever the order of the users", () => {
+test("the converted features match the managers' schema, and do not depend on the order of the users", () => {
   const spec = { quota: { maxBytes: "2Gi", maxOpsPerSecond: 5, evictionPolicy: "allkeys-lru" }, redisVersion: "7.4" };
   const values = { a: "1", "a-previous": "2", b: "3" };
   const { features, passwords } = convert({ ...spec, users: [user("b"), user("a")] }, values);
@@ -47,14 +47,14 @@ test.each([
   ["7Pi", 7 * 2 ** 50],
   ["0Gi", undefined],
   ["8Pi", undefined],
-])("maxBytes %s is %s", (maxBytes, bytes) => {
+])("quota.maxBytes %s is parsed as %s", (maxBytes, bytes) => {
   const { features, faults } = convert({ quota: { maxBytes } });
   expect(features.quota?.maxBytes).toBe(bytes);
   expect(faults.map(({ path }) => path.join("."))).toEqual(bytes ? [] : ["quota.maxBytes"]);
 });
 
 test.each(["+nosuchcommand", "+@nosuchcategory", "nopass", ">hunter2", "(+get"])(
-  "the rule %s is a fault of its field, and the new user is left out",
+  "the invalid ACL rule %s is reported with its field, and the new user is left out",
   (rules) => {
     const { features, faults, passwords } = convert({ users: [user("a"), user("b", rules)] }, { a: "1", b: "2" });
     expect([features.users?.map(({ name }) => name), [...passwords.keys()]]).toEqual([["a"], ["a"]]);
@@ -85,12 +85,12 @@ test.each<[Record<string, string> | undefined, string[] | RegExp]>([
   [{ k: "new", "k-previous": "old\n" }, /^SecretInvalid the value of k-previous in Secret s has a line break/],
   [{ "k-previous": "old" }, /^SecretNotFound Secret s has no value for the key k$/],
   [undefined, /^SecretNotFound there is no Secret s$/],
-])("the passwords of %j are %s", (values, expected) => {
+])("readPasswords of the Secret data %j gives %s", (values, expected) => {
   const { passwords, fault } = readPasswords({ name: "s", key: "k" }, () => values);
   if (Array.isArray(expected)) expect(passwords).toEqual(expected);
   else expect(`${fault?.reason} ${fault?.message}`).toMatch(expected);
 });
 
-test("a key that every object inherits is no password", () => {
+test("an inherited property such as constructor is not read as a Secret's key", () => {
   expect(readPasswords({ name: "s", key: "constructor" }, () => ({})).fault?.reason).toBe("SecretNotFound");
 });

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { clusterSpec } from "../../../../../operator/api/v1alpha1/pika-cluster.ts";
 import { clusterPlacementOf, tablePlacementOf } from "../../../../../operator/api/v1alpha1/table/placement.ts";
 
-test("defaults are left out, also where a spec spells them out", () => {
+test("default placement settings are omitted, even if the spec states them", () => {
   expect(clusterPlacementOf(clusterSpec.parse({ nodes: {} }))).toStrictEqual({});
   expect(tablePlacementOf({ leaders: "Spread", placement: { zones: [], nodes: [] } })).toStrictEqual({});
   expect(tablePlacementOf({ placement: { zones: [], nodes: ["n"] } })).toStrictEqual({ placement: { nodes: ["n"] } });

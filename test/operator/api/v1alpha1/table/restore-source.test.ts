@@ -4,12 +4,12 @@ import { sourceOfRestore } from "../../../../../operator/api/v1alpha1/table/rest
 
 const DONE = sourceOfRestore({ time: "2026-12-27T09:30:00Z" }, "orders");
 
-test("another spelling, a default that is written out and another route are the same source", () => {
+test("a restore source is unchanged by another time format, an explicit default or another region", () => {
   const restore = { time: "2026-12-27 10:30 +0100", table: "orders", expiries: "Keep", region: "eu" } as const;
   expect(findSourceFault("orders", DONE, sourceOfRestore(restore, "orders"))).toBeUndefined();
 });
 
-test("the fault names only the fields that differ", () => {
+test("the error for a changed restore source names only the fields that differ", () => {
   expect(findSourceFault("orders", DONE, sourceOfRestore({ backup: "b" }, "orders"))).toContain(
     'restored with time "2026-12-27T09:30:00.000Z", no backup, and spec.restore has no time, backup "b";',
   );

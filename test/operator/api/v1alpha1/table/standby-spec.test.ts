@@ -33,11 +33,11 @@ describe("a manifest with replicaOf", () => {
     ["spec.replicaOf.promote.time", { replicaOf: { url, promote: { time: "10m ago" } } }],
     ["spec.replicaOf.volumeClaimName", { replicaOf: { url, volumeClaimName: "archive" } }],
     ["spec.replicaOf.url", { replicaOf: {} }],
-  ])("is refused at %s", (field, spec) => {
+  ])("is refused with an error for %s", (field, spec) => {
     expect(parse(spec).error?.issues.map(({ path }) => path.join("."))).toEqual([field]);
   });
 
-  test("becomes the managers' field, with only the shape that it states", () => {
+  test("is converted to the managers' replicaOf, with slots and leaders only if the manifest sets them", () => {
     expect(planOf({ replicaOf: { url } }).replicaOf).toStrictEqual({ url, table: "orders", delaySeconds: 0 });
     const promote = { time: "2026-12-27 10:30 +0100", acceptLoss: true };
     const spec = { slots: 16, leaders: "Spread", replicaOf: { url, table: "old", delaySeconds: 9, promote } };
@@ -51,7 +51,7 @@ describe("a manifest with replicaOf", () => {
     expect(planOf({ replicaOf: { url, promote: { acceptLoss: false } } }).replicaOf?.promote).toStrictEqual({});
   });
 
-  test("names itself only by its own name in its own cluster's archive", () => {
+  test("is a self-reference only if it names its own table in its own cluster's archive", () => {
     const own = { tableName: "orders", clusterId: "a".repeat(32), backup: { url: `${url}/` } };
     expect(findSelfReference({ url }, own)).toContain("the standby itself");
     expect(findSelfReference({ url: "s3://copy", clusterID: own.clusterId }, own)).toContain("the standby itself");
@@ -65,7 +65,7 @@ describe("a manifest with replicaOf", () => {
   });
 });
 
-describe("the spec that is put", () => {
+describe("the spec of a standby that is sent to the managers", () => {
   const ranges = { slots: 2, orderedKeys: true, splitKeys: ["m"] } satisfies Partial<TableSpec>;
   const promoted = { spec: { ...WANTED, ...ranges, leaders: "Together" }, standby: { state: "Promoted" } } as const;
 
@@ -75,7 +75,7 @@ describe("the spec that is put", () => {
     expect([spec.slots, spec.splitKeys, spec.replicaOf?.shape]).toEqual([0, undefined, { splitKeys: ["m"] }]);
   });
 
-  test("is consistent and has a size quota only once the promotion has finished", () => {
+  test("includes consistency: Consistent and a size quota only after the promotion", () => {
     const quota = { maxBytes: 100, evictionPolicy: "allkeys-lru", maxOpsPerSecond: 5 } as const;
     const wanted: TableSpec = { ...WANTED, consistency: "Consistent", quota };
     const plan = planOf({ consistency: "Consistent", quota: { maxBytes: "100" }, replicaOf: { url, promote: {} } });
@@ -84,7 +84,7 @@ describe("the spec that is put", () => {
     expect(declareStandby(wanted, plan, promoted)).toMatchObject({ consistency: "Consistent", quota });
   });
 
-  test("keeps the omitted shape after replicaOf is removed, and leaves a stated one to be checked", () => {
+  test("keeps the stored slots and leaders after replicaOf is removed, unless the manifest sets them", () => {
     expect(declareStandby(WANTED, planOf({}), promoted)).toEqual(promoted.spec);
     const stated = { ...WANTED, slots: 8 };
     expect(declareStandby(stated, planOf({ slots: 8, leaders: "Spread" }), promoted)).toEqual(stated);
@@ -96,12 +96,12 @@ describe("the spec that is put", () => {
     [{}, true],
     [{ replicaOf: { url }, orderedKeys: false }, undefined],
     [{ orderedKeys: false }, undefined],
-  ])("of the manifest %j has its source's orderedKeys: %s", (spec, isOrdered) => {
+  ])("with the manifest %j, inherits orderedKeys from the source: %s", (spec, isOrdered) => {
     const known = { spec: WANTED, standby: { state: "Promoted", isSourceOrdered: true } } as const;
     expect(declareStandby(WANTED, planOf(spec), known).orderedKeys).toBe(isOrdered);
   });
 
-  test("counts as stored whatever shape the managers have filled in", () => {
+  test("matches the stored spec, whatever slots and leaders the managers have filled in", () => {
     const spec = declareStandby(WANTED, planOf({ replicaOf: { url } }), undefined);
     const stored = { ...promoted.spec, replicaOf: spec.replicaOf };
     expect(isDeclared(stored, spec)).toBe(true);

@@ -27,11 +27,11 @@ function seen(said: Partial<BackupStatus>, status: ClusterStatus = {}): ClusterO
 const healthOf = (observation: ClusterObservation, facts: Partial<ArchiverFacts> = {}) =>
   backupConditions(observation, { ...FACTS, ...facts }).map(({ status, reason }) => `${status} ${reason}`);
 
-test("a cluster without spec.backup has neither a status nor a condition of it", () => {
+test("a cluster without spec.backup has no backup status and no backup condition", () => {
   expect([backupPartOf(observe()), backupConditions(observe(), undefined)]).toEqual([{}, []]);
 });
 
-test("the status has the last check and the last damage", () => {
+test("the backup status has the time and result of the last check, and the time of the last damage", () => {
   const check = { last: { timeMs: NOW_MS, result: "Failed" }, deadlineMs: NOW_MS } as const;
   expect(backupPartOf(seen({ check, lastDamageMs: NOW_MS - 1000 })).backup).toEqual({
     lastCheckTime: "2026-01-02T03:05:00Z",
@@ -40,7 +40,7 @@ test("the status has the last check and the last damage", () => {
   });
 });
 
-test("the window is rounded inwards, and written once a minute while it only grows", () => {
+test("the restorable window is rounded inwards, and is written only once a minute while it just grows", () => {
   const fromMs = NOW_MS - 3_600_000;
   const at = (untilMs: number, status: ClusterStatus, restorableFromMs = fromMs + 1) =>
     backupPartOf(seen({ restorableFromMs, restorableUntilMs: untilMs }, status));
@@ -55,7 +55,7 @@ test("the window is rounded inwards, and written once a minute while it only gro
   expect(at(NOW_MS + 900, first, NOW_MS + 100)).toEqual({});
 });
 
-test("a manager that was just elected changes nothing, and one that stays away leaves the window", () => {
+test("a newly elected manager changes no backup status, and a manager outage keeps the restorable window", () => {
   const status = { backup: { restorableUntil: "2026-01-02T03:05:00Z" }, conditions: backupConditions(seen({}), FACTS) };
   const settling = seen({ health: "unknown" }, status);
   const away = { ...settling, manager: { kind: "Unavailable", message: "none" } } as const;
@@ -63,7 +63,7 @@ test("a manager that was just elected changes nothing, and one that stays away l
   expect([backupPartOf(settling), backupPartOf(away)]).toEqual([{ backup: status.backup }, { backup: status.backup }]);
 });
 
-test("the condition names the cause that is nearest to a remedy", () => {
+test("BackupHealthy reports the most actionable cause", () => {
   const container = { name: "archiver", state: { waiting: { reason: "ImagePullBackOff" } } };
   const pods = [{ metadata: { name: "p" }, status: { containerStatuses: [container] } } as Pod];
   const deployment = { metadata: {}, status: { conditions: [{ type: "ReplicaFailure", status: "True" }] } };
@@ -82,14 +82,14 @@ test("the condition names the cause that is nearest to a remedy", () => {
   ]);
 });
 
-test("an archiver on a dead machine is named until its replacement runs", () => {
+test("an archiver on a dead machine is reported as PodUnreachable until its replacement runs", () => {
   const metadata = { name: "old", deletionTimestamp: new Date(NOW_MS - 60_000).toISOString() };
   const stuck = { metadata, status: { phase: "Running" } } as Pod;
   const healthWith = (phase: string) => healthOf(seen(SILENT), { pods: [stuck, { metadata: {}, status: { phase } }] });
   expect(["Pending", "Running"].flatMap(healthWith)).toEqual(["False PodUnreachable", "False ArchiverSilent"]);
 });
 
-test("a failure and its end are one event each", () => {
+test("a backup failure and the recovery each emit one event", () => {
   const [good, bad] = [{}, SILENT].map((said) => ({ conditions: backupConditions(seen(said), FACTS) }));
   const news = (before = {}, after = {}) =>
     eventsOfCluster(before, after).map(({ type, reason }) => `${type} ${reason}`);

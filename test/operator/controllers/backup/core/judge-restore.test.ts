@@ -74,7 +74,7 @@ test.each<[string, Pod[], RestoreStatus, RegExp]>([
   ],
   ["a dead machine's pod that was replaced", [STUCK, RUNNING], said(1), /^Retry Restoring: restoring the moment/],
   ["a pod that is cut off and goes on", [STUCK, crashing({ exitCode: 1 })], said(1), /^Retry Restoring: restoring/],
-])("%s", (_what, pods, report, expected) => {
+])("judgeRestore reports the state of a restore: %s", (_what, pods, report, expected) => {
   const { kind, reason, message } = judgeRestore(report, { job: JOB, pods }, NOW_MS);
   expect(`${kind} ${reason}: ${message}`).toMatch(expected);
 });

@@ -42,7 +42,7 @@ const reportedBackupOf = (...call: Parameters<typeof statusOf>) =>
     .conditions?.map(({ type, status, reason }) => `${type}=${status} ${reason}`)
     .at(-1);
 
-test("the list is declared to each new manager, and whenever it differs", () => {
+test("the list of held backups is sent to each new manager, and whenever it changes", () => {
   const unheld = known({ id: "9", isHeld: false });
   expect(planHolds([], cluster, { backups: [], isHeldKnown: false })).toEqual([]);
   expect(planHolds([backupOf(1)], cluster, { backups: [known(), unheld], isHeldKnown: true })).toBeUndefined();
@@ -51,12 +51,12 @@ test("the list is declared to each new manager, and whenever it differs", () => 
   ]);
 });
 
-test("a backup of an earlier cluster of the name is not taken again", () => {
+test("a PikaBackup from an earlier cluster of the same name is not taken again", () => {
   const earlier = backupOf(1, { time: "2026-01-01T00:00:00Z", clusterID: "f".repeat(32) });
   expect(planHolds([earlier], cluster, { backups: [], isHeldKnown: true })).toBeUndefined();
 });
 
-test("beyond the limit the newest wait, so no older one is released", () => {
+test("PikaBackups beyond the limit wait, so that no older backup is released", () => {
   const siblings = Array.from({ length: MAX_NAMED_BACKUPS + 1 }, (_, index) => backupOf(MAX_NAMED_BACKUPS - index));
   expect(planHolds(siblings, cluster, { backups: [], isHeldKnown: true })?.at(-1)?.id).toBe(`${MAX_NAMED_BACKUPS - 1}`);
   expect(reportedBackupOf(backupOf(MAX_NAMED_BACKUPS), { siblings })).toBe("Reconciling=True TooManyBackups");
@@ -83,7 +83,7 @@ test("a backup that waits shows the archive's failure for as long as that lasts"
   expect(statusOf(backupOf(1), withHealth("Unknown", "FirstBaseCopy"))).not.toHaveProperty("problem");
 });
 
-test("a ready backup outlives its managers and its cluster, and ends only when the archiver misses it", () => {
+test("a ready PikaBackup stays ready without managers or cluster, and fails only if the archiver cannot find it", () => {
   const ready = statusOf(backupOf(1), { known: known({ state: "ready", timeMs: NOW_MS + 250, sizeBytes: 1_234_567 }) });
   expect(ready).toMatchObject({ time: "2026-01-02T03:05:00.250Z", clusterID: CLUSTER_ID, sizeBytes: 1_234_567 });
   for (const over of [{}, { known: known() }, { cluster: undefined }])
@@ -92,7 +92,7 @@ test("a ready backup outlives its managers and its cluster, and ends only when t
   expect(reportedBackupOf(backupOf(1, failed))).toBe("Stalled=True BackupFailed");
 });
 
-test("a recorded moment shows before the backup is ready, and neither new metadata nor a new cluster replaces it", () => {
+test("recordedTime appears before the backup is ready, and neither new metadata nor a new cluster replaces it", () => {
   const status = statusOf(backupOf(1), { known: known({ timeMs: NOW_MS }) });
   expect([status.recordedTime, status.time]).toEqual([new Date(NOW_MS).toISOString(), undefined]);
   expect(planHolds([backupOf(1, status)], cluster, { backups: [], isHeldKnown: false })).toEqual([
@@ -101,7 +101,7 @@ test("a recorded moment shows before the backup is ready, and neither new metada
   expect(reportedBackupOf(backupOf(1, { ...status, clusterID: "f".repeat(32) }))).toBe("Stalled=True BackupFailed");
 });
 
-test("a backup whose moment is later than its creation says so", () => {
+test("a PikaBackup reports it if its backup time is later than its creation", () => {
   const { conditions } = statusOf(backupOf(1), { known: known({ state: "ready", timeMs: NOW_MS + 61_000 }) });
   expect(conditions?.[0]?.message).toContain("it is 60 s after the creation of this PikaBackup");
 });

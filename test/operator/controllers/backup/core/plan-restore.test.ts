@@ -124,7 +124,7 @@ test.each<[string, Scene, string]>([
   ["a table that rebuilt managers found", { known: tableOf("") }, "Immutable"],
   ["the same after its restore began", { known: tableOf(""), status: { restore: { phase: "Running" } } }, "closed"],
   ["a completed restore in a new cluster, whose archive is gone", { restore: {}, status: COMPLETED }, "open"],
-])("what the managers get for %s", (_what, scene, expected) => {
+])("a restore plans its table as closed, open or blocked for %s", (_what, scene, expected) => {
   const { desired, blocker } = planTable(seen(scene), hashPassword);
   expect(desired ? (desired.spec.restore ? "closed" : "open") : blocker?.reason).toBe(expected);
 });
@@ -132,7 +132,7 @@ test.each<[string, Scene, string]>([
 test.each([
   ["0.3.0", "InvalidSpec"],
   ["0.4.0", undefined],
-])("a restore with an addressing style in a cluster of %s is refused as %s", (version, reason) => {
+])("a restore with an addressing style on version %s has the refusal reason %s", (version, reason) => {
   const observation = seen({ restore: { url: "s3://bucket", addressingStyle: "Path" } });
   const cluster = observation.cluster && { ...observation.cluster, status: { ...observation.cluster.status, version } };
   expect(findRestoreFault({ ...observation, cluster }, undefined)?.reason).toBe(reason);
@@ -142,13 +142,13 @@ test.each([
   ["Shift", "0.3.0", "InvalidSpec"],
   ["Keep", "0.3.0", undefined],
   ["Shift", "0.4.0", undefined],
-])("a restore with expiries %s in a cluster of %s is refused as %s", (expiries, version, reason) => {
+])("a restore with expiries %s on version %s has the refusal reason %s", (expiries, version, reason) => {
   const observation = seen({ restore: { url: "s3://bucket", expiries } });
   const cluster = observation.cluster && { ...observation.cluster, status: { ...observation.cluster.status, version } };
   expect(findRestoreFault({ ...observation, cluster }, undefined)?.reason).toBe(reason);
 });
 
-test("the managers or the status alone keep a restore from running again, and its Job stays for a while", () => {
+test("a restore that the managers or the status show as complete does not rerun, and its Job stays for a while", () => {
   const restoring = tableOf("new", { state: "restoring" });
   expect(isRestoreDue(seen(), restoring)).toBe(true);
   expect(isRestoreDue(seen(), tableOf("new", restored(1)))).toBe(false);
@@ -198,7 +198,7 @@ test("a failure shows until the restore reports progress again", () => {
   expect(judge(undefined)).toMatch(/^Retry PodsRefused/);
 });
 
-test("the status follows the reports, and keeps what it had through a change of manager", () => {
+test("the restore status follows the progress reports, and survives a change of the leading manager", () => {
   const running = restorePartOf(seen(), tableOf("new", { state: "restoring", progress: PROGRESS }), undefined);
   const kept = { time: "2026-01-01T00:00:00.000Z", percent: 25, keys: 7 };
   expect(running.restore).toEqual({ phase: "Running", ...kept, bytesPerSecond: 50, secondsLeft: 15 });

@@ -86,7 +86,7 @@ describe("members of the cluster's etcd", () => {
     ["sfr", "Wait", "EtcdUnavailable", /0 of 3/],
     ["lx+", "Wait", "EtcdMemberLost", /demo-etcd-0/],
     ["l", "Fail", "EtcdQuorumLost", /1 of 1 .*keep data-demo-nodes-\*/],
-  ])("%s: %s %s", (states, kind, reason, message) => {
+  ])("the member states %s give the result %s %s", (states, kind, reason, message) => {
     expect(chooseBlocker(plan(states).outcomes)).toMatchObject({
       kind,
       reason,
@@ -117,7 +117,7 @@ describe("members of the cluster's etcd", () => {
       /are gone, but cluster a{32}/,
     ],
     ["has no room", { manager: leads(3, { storeFault: "etcd's room is used up" }) }, "Retry", "EtcdNoSpace", /used up/],
-  ])("a store that %s", (_what, over, kind, reason, message) => {
+  ])("the plan reports a metadata store that %s", (_what, over, kind, reason, message) => {
     expect(chooseBlocker(plan("+++", over).outcomes)).toMatchObject({
       kind,
       reason,
@@ -125,7 +125,7 @@ describe("members of the cluster's etcd", () => {
     });
   });
 
-  test("a manager that runs again says nothing of how it ended before", () => {
+  test("a manager's earlier exit message is ignored once it runs again", () => {
     const ended = endedManager(metadataLostText("/p", "a".repeat(32)));
     const [status] = ended.status?.containerStatuses ?? [];
     const runs = { ...ended, status: { containerStatuses: [{ ...status, state: { running: {} } }] } } as unknown as Pod;
@@ -134,13 +134,13 @@ describe("members of the cluster's etcd", () => {
     });
   });
 
-  test("one that crashes on its volume is made again, and looks again", () => {
+  test("the pod of a member that crashes on its volume is recreated, so that it checks the volume again", () => {
     expect(plan("+c+").recreate).toMatchObject({ pod: { metadata: { name: "demo-etcd-1" } }, isBroken: true });
     expect(plan("+l+").recreate).toBeUndefined();
     expect(plan("+++").recreate).toBeUndefined();
   });
 
-  test("the metadata count as there once a manager has answered, whoever deletes the ConfigMap", () => {
+  test("managers expect existing metadata once any manager has answered, even if the ConfigMap is deleted", () => {
     const { live } = observe();
     const config = (status: object) =>
       plan("+++", { live: { ...live, status: { ...live.status, ...status } } }).children.find(

@@ -75,7 +75,7 @@ function look(spec: object, over: Partial<ClusterObservation> = {}, programVersi
 const announcing = (announce: object, more: object = {}) => ({ service: { announce }, ...more });
 
 describe("Services", () => {
-  test("each node has one, which selects its pod alone, ready or not", () => {
+  test("each node has a Service that selects only its pod, ready or not", () => {
     const annotations = { dns: "{pod}.{namespace}.example.com", json: '{"n": "{ordinal}"}' };
     const passed = {
       externalTrafficPolicy: "Local",
@@ -96,7 +96,7 @@ describe("Services", () => {
     });
   });
 
-  test("the field changes no StatefulSet, and without it nothing is added", () => {
+  test("service.announce changes no StatefulSet, and nothing is added without it", () => {
     const [plain, announced] = [look({}), look(announcing(PORTED), { services: NODE_PORTS })];
     expect(announced.ofKind("StatefulSet")).toHaveLength(3);
     expect(announced.ofKind("StatefulSet")).toEqual(plain.ofKind("StatefulSet"));
@@ -110,7 +110,7 @@ describe("Services", () => {
     expect(look(announcing(PORTED, { suspend: true }), { pods: [] }).nodeServices).toHaveLength(3);
   });
 
-  test("the cluster's own leads to the external port once it faces outside and all nodes listen there", () => {
+  test("the cluster's Service targets the external port once it is exposed and all nodes listen on that port", () => {
     const targetOf = (type: string, over: Partial<ClusterObservation>) => {
       const [own] = look({ service: { type, announce: BALANCED } }, over).ofKind("Service");
       return (own?.spec as { ports: [{ targetPort: number }] } | undefined)?.ports[0].targetPort;
@@ -177,7 +177,7 @@ describe("a node's address", () => {
     expect(address && `${address.host}:${address.port}`).toBe(expected);
   });
 
-  test("is withdrawn with the field, and is not sent to a manager that would drop it", () => {
+  test("is withdrawn when service.announce is removed, and is not sent to a manager that is too old for it", () => {
     const { desired } = look({}, { manager: managerWith(OF_BALANCERS) }).plan;
     expect(desired?.spec).not.toHaveProperty("external");
     const older = managerWith(undefined, { featureLevel: 2, maxFeatureLevel: 2 });
@@ -200,7 +200,7 @@ describe("the status", () => {
     expect(status.externalAddresses).toEqual([{ node: "demo-nodes-0", host: "203.0.113.0", port: 6379 }]);
   });
 
-  test("warns of tables without a password, and stays while no manager leads", () => {
+  test("warns of tables without a password, and keeps its values while no manager leads", () => {
     const over = { services: BALANCERS, manager: managerWith(OF_BALANCERS) };
     expect(look(announcing(BALANCED), { ...over, openTables: [] }).condition("AccessAtRisk")).toBeUndefined();
     const first = look(announcing(BALANCED), { ...over, openTables: ["default"] });
@@ -213,7 +213,7 @@ describe("the status", () => {
   });
 });
 
-describe("refusals", () => {
+describe("validation of service.announce", () => {
   const template = (hostTemplate: string) => ({ ...BALANCED, hostTemplate });
   test.each([
     [{}, {}, /\.type is missing/],
@@ -228,21 +228,21 @@ describe("refusals", () => {
     [template("{machine}.com"), {}, /\.hostTemplate has \{machine\}, but/],
     [{ ...PORTED, annotations: { a: "{machine}" } }, {}, /\.annotations: the value of a has/],
     [{ ...PORTED, loadBalancerClass: "c" }, {}, /\.loadBalancerClass needs the type LoadBalancer/],
-  ])("%j with the nodes %j", (announce, nodes, message) => {
+  ])("refuses %j with the nodes %j", (announce, nodes, message) => {
     const { blocker, plan } = look(announcing(announce, { nodes }));
     expect(blocker).toMatchObject({ kind: "Fail", reason: "InvalidSpec", message: expect.stringMatching(message) });
     expect(blocker?.message).toMatch(/^spec\.service\.announce\./);
     expect(plan.children).toEqual([]);
   });
 
-  test("zone and ordinal together tell the nodes apart", () => {
+  test("accepts a hostTemplate that combines {zone} and {ordinal}", () => {
     const spec = announcing(template("{ordinal}.{zone}.com"), { nodes: ZONES });
     const { observation, nodeServices } = look(spec, { pods: [], manager: managerWith(undefined, { members: [] }) });
     expect(nodeServices).toHaveLength(2);
     expect(listCertifiedHosts(observation)).toEqual(["0.a.com", "0.b.com"]);
   });
 
-  test("a cluster of 0.2.0, and one that is held below feature level 3", () => {
+  test("refuses the field on version 0.2.0, and if the feature level is pinned below 3", () => {
     const refusals = [look(announcing(PORTED), {}, "0.2.0"), look(announcing(PORTED, { featureLevel: "2" }))];
     expect(refusals.map(({ blocker }) => `${blocker?.reason}: ${blocker?.message}`)).toEqual([
       expect.stringMatching(/^NotSupported: spec.service.announce came with version 0.3.0/),
@@ -254,7 +254,7 @@ describe("refusals", () => {
     [{ type: "Ingress" }, "spec.service.announce.type: "],
     [{ ...PORTED, hostTemplate: 5 }, "spec.service.announce.hostTemplate: "],
     [{ ...PORTED, mode: "x" }, 'spec.service.announce: Unrecognized key: "mode"'],
-  ])("the stored map %j of an earlier release is refused, and the rest of the spec can be read", (announce, words) => {
+  ])("refuses the value %j that an earlier release stored, and still reads the rest of the spec", (announce, words) => {
     const stored = announcing(announce, { nodes: { replicas: 5 } });
     const spec = storedClusterSpec.parse(stored);
     expect(spec.nodes.replicas).toBe(5);
@@ -264,7 +264,7 @@ describe("refusals", () => {
 });
 
 describe("TLS", () => {
-  test("cert-manager is asked for a template's names at once, and for addresses when they are announced", () => {
+  test("the Certificate lists hostTemplate names at once, and IP addresses once they are announced", () => {
     const specOf = (announce: object, over: Partial<ClusterObservation>) => {
       const hosts = listCertifiedHosts(look(announcing(announce), over).observation);
       const issuerRef = { name: "ca", kind: "Issuer", group: "cert-manager.io" } as const;

@@ -48,18 +48,21 @@ test.each<[string, object, readonly Claim[], RegExp]>([
   ["no zones", {}, [inZone("a")], /data-demo-nodes-of-a-0 has zone "a", but spec.nodes.zones is empty: .* its zones$/],
   ["another class of nodes", ofClass("fast"), kept(3), /data-demo-nodes-0 has StorageClass "slow", .* is "fast": /],
   ["another class of etcd", etcd(3, { storageClassName: "fast" }), kept(3), /data-demo-etcd-0 has StorageClass "slow"/],
-])("a cluster that is made again with %s is told so, and gets no identity", (_, spec, claims, message) => {
-  expect(identifyAgain(spec, claims)).toEqual({
-    clusterId: undefined,
-    result: { kind: "Wait", reason: "AdoptionMismatch", message: expect.stringMatching(message) },
-  });
-});
+])(
+  "a cluster that is recreated with %s reports AdoptionMismatch and gets no cluster id",
+  (_, spec, claims, message) => {
+    expect(identifyAgain(spec, claims)).toEqual({
+      clusterId: undefined,
+      result: { kind: "Wait", reason: "AdoptionMismatch", message: expect.stringMatching(message) },
+    });
+  },
+);
 
 test.each<[string, object, readonly Claim[]]>([
   ["as many members of etcd, of which one is lost,", etcd(3), kept(3).slice(0, -1)],
   ["another zone", zones("b"), [inZone("a")]],
   ["the class that they have", ofClass("slow"), kept(3)],
   ["another etcd", { etcd: { external: { endpoints: ["https://etcd.example:2379"] } } }, kept(5)],
-])("one that is made again with %s is the same", (_, spec, claims) => {
+])("a cluster that is recreated with %s keeps its cluster id", (_, spec, claims) => {
   expect(identifyAgain(spec, claims)).toEqual({ clusterId: OLD, result: { kind: "Complete" } });
 });

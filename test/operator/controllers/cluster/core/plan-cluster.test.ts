@@ -86,7 +86,7 @@ describe("a new cluster", () => {
     expect(made?.object.data).toEqual({ secret: base64("new secret") });
   });
 
-  test("writes its Secrets over what it has read of them alone: a password that was changed since is not put back", () => {
+  test("writes its Secrets at the resourceVersion that it read, so a newer password is not overwritten", () => {
     const versions = (over: Partial<ClusterObservation>) =>
       plan(observe({}, over))
         .children.filter(({ resource }) => resource.kind === "Secret")
@@ -101,7 +101,7 @@ describe("a new cluster", () => {
     ]);
   });
 
-  test("may lose a node to an eviction while every slot has another replica in sync, and none else", () => {
+  test("allows the eviction of a node only while every slot has another replica in sync", () => {
     const budget = (over: Partial<ClusterObservation>) => {
       const children = plan(observe({}, { pods: pods(3), nowMs: NOW_MS + 60_000, ...over })).children;
       const found = children.filter(({ resource }) => resource.kind === "PodDisruptionBudget");
@@ -128,7 +128,7 @@ describe("a new cluster", () => {
     expect(saidLast(0)).toEqual({ ...others, "demo-nodes": 1 });
   });
 
-  test("in zones is one StatefulSet a zone, whatever their order", () => {
+  test("gets one StatefulSet per zone, whatever the order of the zones", () => {
     const spec = (zones: string[]) => ({ nodes: { replicas: 4, zones: zones.map((name) => ({ name })) } });
     const replicas = (zones: string[]) =>
       setsOf(observe(spec(zones), { manager: leads(4, { members: [] }) }))
@@ -156,14 +156,14 @@ describe("the nodes' memory", () => {
     ] as unknown as ClusterObservation["sets"],
   });
 
-  test("follows from their cache in new clusters, and stays so", () => {
+  test("is derived from the cache size in new clusters, also in later reconciles", () => {
     const limited = { requests: { memory: expect.any(String) }, limits: { memory: expect.any(String) } };
     expect(memory({})).toEqual(limited);
     expect(memory(made({ "pika.io/memory-limited": "true" }))).toEqual(memory({}));
     expect(memory({}, { config: { cacheBytes: "2Gi" } })).not.toEqual(memory({}));
   });
 
-  test("has no limit in clusters that earlier operators made, whatever comes after them", () => {
+  test("stays unlimited in clusters that an earlier operator version created", () => {
     expect(memory(made({}))).toBeUndefined();
   });
 });
@@ -173,7 +173,7 @@ const PEM = "-----BEGIN CERTIFICATE-----\nMAA=\n-----END CERTIFICATE-----\n";
 const tlsSecret = (texts: Readonly<Record<string, string>>): ClusterObservation["userSecrets"] =>
   new Map([["tls", Object.fromEntries(Object.entries(texts).map(([key, text]) => [key, base64(text)]))]]);
 
-describe("what is in the way", () => {
+describe("blockers of a cluster", () => {
   test.each<[string, object, Partial<ClusterObservation>, string[]]>([
     ["TLS for clients of 0.1.0", { tls: { mode: "Preferred" } }, {}, ["Fail", "NotSupported"]],
     ["an unknown option", { nodes: { config: { cashBytes: 1 } } }, {}, ["Fail", "InvalidSpec"]],
@@ -215,11 +215,11 @@ describe("what is in the way", () => {
       { pods: pods(3), manager: leads(3, { slots: { total: 8, withLeader: 7, underReplicated: 0, lost: 0 } }) },
       ["Retry", "SlotsWithoutLeader"],
     ],
-  ])("%s", (_, spec, over, expected) => {
+  ])("the plan reports %s", (_, spec, over, expected) => {
     expect(reasonOf(observe(spec, over))).toEqual(expected);
   });
 
-  test("nothing: it is ready, and the manager is not told again what it knows", () => {
+  test("without a blocker the cluster is Ready, and an unchanged spec is not sent to the manager again", () => {
     expect(reasonOf(running())).toBeUndefined();
     expect(plan(running()).desired).toBeUndefined();
     expect(statusOf(running())).toMatchObject({
@@ -230,7 +230,7 @@ describe("what is in the way", () => {
     });
   });
 
-  test("for longer than the deadline: it is stalled until something gets further", () => {
+  test("a blocker that outlasts the deadline makes the cluster Stalled until there is progress", () => {
     const waiting = observe({}, { pods: [] });
     const since = (time: string, type: string) => ({
       ...waiting.live,
@@ -258,8 +258,8 @@ describe("what is in the way", () => {
   });
 });
 
-describe("fewer nodes", () => {
-  test("stay while the last one holds something, and say so", () => {
+describe("scaling in", () => {
+  test("keeps the last node while it holds replicas, and reports why", () => {
     const last = (over: object) => {
       const members = [...leads(2).nodes, memberReply("demo-nodes-2", over)];
       return running({ nodes: { replicas: 2 } }, { manager: leads(2, { members }) });
@@ -274,7 +274,7 @@ describe("fewer nodes", () => {
     expect(setsOf(free).find(({ metadata }) => metadata.name === "demo-nodes")?.spec?.replicas).toBe(2);
   });
 
-  test("by a hand on the StatefulSet, and suspension, change no membership", () => {
+  test("manual scaling of the StatefulSet and a suspension do not change the membership", () => {
     const sets = setsOf(running()).map((set) => ({ ...set, spec: { ...set.spec, replicas: 1 } })) as never;
     const again = setsOf(running({}, { sets }));
     expect(again.map(({ spec }) => spec?.replicas)).toEqual([3, 3, 3]);
@@ -285,7 +285,7 @@ describe("fewer nodes", () => {
   });
 });
 
-test("volumes of an earlier cluster are adopted by their id, and no empty store is taken for theirs", () => {
+test("an earlier cluster's volumes are adopted with their cluster id, and an empty metadata store is not accepted", () => {
   const claim = (id: string, created: string) => ({
     metadata: {
       name: "data-demo-nodes-3",
@@ -335,7 +335,7 @@ describe("etcd's quota", () => {
     return { quotaGiB: Number(quota) / 2 ** 30 / 0.6, outdated: plan(observation).update?.outdatedCount };
   };
 
-  test("follows the smallest volume: where volumes do not grow no pod is renewed for a larger one", () => {
+  test("follows the smallest volume, so no pod restarts until all volumes have grown", () => {
     const small = { quotaGiB: expect.closeTo(2), outdated: 0 };
     expect(etcdOf(running(LARGER, volumes("2Gi", "2Gi", "2Gi")))).toEqual(small);
     expect(etcdOf(running(LARGER, volumes("4Gi", "2Gi", "4Gi")))).toEqual(small);
@@ -345,21 +345,21 @@ describe("etcd's quota", () => {
     });
   });
 
-  test("is not lowered with another change, while a volume is smaller than the spec says", () => {
+  test("is not lowered by an unrelated change while a volume is smaller than the spec says", () => {
     const sets = setsOf(running(LARGER));
     const other = { etcd: { managed: { ...LARGER.etcd.managed, image: "etcd:other" } } };
     const changed = running(other, { sets, pods: podsOfSets(sets), ...volumes("2Gi", "2Gi", "2Gi") });
     expect(etcdOf(changed)).toEqual({ quotaGiB: expect.closeTo(4), outdated: 3 });
   });
 
-  test("stays while the volume of a member that was exchanged grows", () => {
+  test("is unchanged while the volume of a replaced member grows", () => {
     const sets = setsOf(running(LARGER));
     const grown = running(LARGER, { sets, pods: podsOfSets(sets), ...volumes("4Gi", "4Gi", "2Gi") });
     expect(etcdOf(grown)).toEqual({ quotaGiB: expect.closeTo(4), outdated: 0 });
   });
 });
 
-describe("volumes that an earlier cluster takes along when it goes", () => {
+describe("volumes that are being deleted with an earlier cluster", () => {
   const gone = { apiVersion: "pika.io/v1alpha1", kind: "PikaCluster", name: "demo", uid: "uid-0" };
   const claim = (over: object) => ({
     metadata: {
@@ -374,7 +374,7 @@ describe("volumes that an earlier cluster takes along when it goes", () => {
   test.each([
     ["are its own, and not marked yet", { ownerReferences: [gone] }],
     ["are marked", { deletionTimestamp: "2026-01-02T03:04:06Z" }],
-  ])("are waited for and not adopted: they %s", (_, over) => {
+  ])("are awaited instead of adopted if they %s", (_, over) => {
     const observation = observe({}, { claims: [claim(over)] as never });
     const unnamed = { ...observation, live: { ...observation.live, status: {} } };
     expect(plan(unnamed).clusterId).toBeUndefined();
@@ -385,7 +385,7 @@ describe("volumes that an earlier cluster takes along when it goes", () => {
     expect(config?.object.data).toEqual({ PIKA_NEW_CLUSTER_ID: "a".repeat(32) });
   });
 
-  test("those of this one are its own", () => {
+  test("do not include the volumes that the current PikaCluster owns", () => {
     const own = claim({ ownerReferences: [{ ...gone, uid: "uid-1" }] });
     const observation = observe({}, { claims: [own] as never });
     expect(plan({ ...observation, live: { ...observation.live, status: {} } }).clusterId).toBe("a".repeat(32));
@@ -395,7 +395,7 @@ describe("volumes that an earlier cluster takes along when it goes", () => {
 test.each([
   ["", "is empty"],
   ["secret\n", "has a line break"],
-])("an administrator's password that a hand made %j is refused, and not told to anybody", (password, fault) => {
+])("an admin password that was edited to %j is refused and not sent to the managers", (password, fault) => {
   const now = running({}, { adminSecret: base64(password) });
   expect(chooseBlocker(plan(now).outcomes)).toMatchObject({ kind: "Wait", reason: "SecretInvalid" });
   expect(JSON.stringify(chooseBlocker(plan(now).outcomes))).toContain(`password in Secret demo-admin`);
@@ -403,7 +403,7 @@ test.each([
   expect(plan(now).desired).toBeUndefined();
 });
 
-test("a spec that cannot be done leaves what runs alone, but for certificates that end and budgets that follow slots", () => {
+test("with a refused spec, a running cluster gets only certificate renewals and PodDisruptionBudget updates", () => {
   const now = running(
     { featureLevel: "9" },
     { manager: leads(3, { slots: { total: 8, withLeader: 8, underReplicated: 1, lost: 0 } }) },
@@ -418,7 +418,7 @@ test("a spec that cannot be done leaves what runs alone, but for certificates th
   expect(made).toMatchObject({ desired: undefined, spread: undefined, update: undefined, claims: [], removals: [] });
 });
 
-test("another cluster's volume beside it leaves what runs alone, too, but for certificates and budgets", () => {
+test("with another cluster's volume present, only certificates and PodDisruptionBudgets are updated", () => {
   const metadata = { name: "data-demo-nodes-7", annotations: { "pika.io/cluster-id": "a".repeat(32) } };
   const now = running({}, { claims: [{ metadata }] as never });
   const made = plan({ ...now, nowMs: now.nowMs + 60 * 86_400_000 });
@@ -428,7 +428,7 @@ test("another cluster's volume beside it leaves what runs alone, too, but for ce
   expect(made).toMatchObject({ desired: undefined, spread: undefined, update: undefined, claims: [], removals: [] });
 });
 
-test("a spec that cannot be done of a cluster of which nothing runs makes nothing", () => {
+test("a new cluster with a refused spec gets no child objects", () => {
   for (const over of [{ clusterSecret: undefined, adminSecret: undefined }, {}]) {
     const made = plan(observe({ featureLevel: "9" }, over));
     expect(made).toMatchObject({ blueprint: undefined, certificates: undefined, children: [] });
@@ -436,7 +436,7 @@ test("a spec that cannot be done of a cluster of which nothing runs makes nothin
   }
 });
 
-test("an operator that sees an older spec than the managers were told of makes nothing of it, but certificates", () => {
+test("an operator whose cached spec is older than the managers' only renews certificates", () => {
   const now = running();
   const { manager, live } = now;
   if (manager.kind === "Unavailable") throw new Error("a manager leads");
@@ -451,7 +451,7 @@ test("an operator that sees an older spec than the managers were told of makes n
   expect(plan({ ...late, nowMs: late.nowMs + 60 * 86_400_000 }).certificates?.steps).toHaveLength(4);
 });
 
-test("managers are told of the feature level that the spec holds, and again where they do not have it", () => {
+test("a pinned feature level is sent to managers that lack it, unless their version would drop the field", () => {
   expect(plan(running()).desired).toBeUndefined();
   const levelOf = (version: string) => {
     const observation = running({ featureLevel: "1", version });
@@ -463,7 +463,7 @@ test("managers are told of the feature level that the spec holds, and again wher
   expect(levelOf("0.1.0")).toBeUndefined();
 });
 
-test("an option that the cluster's version does not know is refused: its nodes would end at their start", () => {
+test("an option that the cluster's version does not know is refused, because its nodes would not start", () => {
   const newer = { ...settings, programVersion: "0.2.0" };
   const planOf = (version: string) => {
     const observation = running({ version, nodes: { replicas: 3, config: { memoryBytes: "2Gi" } } });

@@ -25,18 +25,18 @@ function patchedBy(spec: object): unknown[] {
   return changes.map(({ object, patch }) => [object.metadata.name, patch.labels]);
 }
 
-test("only the cluster's own pods and claims are patched", () => {
+test("inheritedMetadata is patched only onto the cluster's own pods and claims", () => {
   expect(patchedBy({ inheritedMetadata })).toEqual([
     ["own", { team: "shop" }],
     ["data-own", { team: "shop" }],
   ]);
 });
 
-test("a pod keeps the value of its podTemplate", () => {
+test("a label in podTemplate takes precedence over inheritedMetadata", () => {
   const nodes = { podTemplate: { labels: { team: "nodes" } } };
   expect(patchedBy({ inheritedMetadata, nodes })).toEqual([["data-own", { team: "shop" }]]);
 });
 
-test("nothing is patched without the field, so the operator needs no right to patch pods", () => {
+test("nothing is patched without inheritedMetadata, so the operator needs no permission to patch pods", () => {
   expect(patchedBy({})).toEqual([]);
 });

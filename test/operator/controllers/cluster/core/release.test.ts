@@ -35,14 +35,14 @@ function clusterOf(spec: object, status: object) {
 }
 
 describe("the release of a cluster", () => {
-  test("is the operator's where it is new, and stays what it was under a newer operator, images too", () => {
+  test("starts as the operator's own, and keeps its version and images when the operator is upgraded", () => {
     expect(releaseOf(clusterOf({}, {}), settings)).toEqual({ version: "0.1.0", images: IMAGES });
     const runs = clusterOf({}, { version: "0.1.0", images: IMAGES, epoch: 3 });
     expect(releaseOf(runs, NEWER)).toEqual({ version: "0.1.0", images: IMAGES });
     expect(releaseOf(runs, { ...settings, image: "other", etcdImage: "other" }).images).toEqual(IMAGES);
   });
 
-  test("is what the operator says while no manager ever led: a wrong image is put right there", () => {
+  test("follows the operator's settings until a manager has led, so that a wrong image can be fixed", () => {
     const begun = clusterOf({}, { version: "0.1.0", images: { pika: "typo", etcd: "typo" } });
     expect(releaseOf(begun, settings).images).toEqual(IMAGES);
     // Whoever upgrades has the images of that version, and maybe no others.
@@ -50,7 +50,7 @@ describe("the release of a cluster", () => {
     expect(releaseOf(begun, NEWER)).toEqual({ version: "0.2.0", images });
   });
 
-  test("is another one where the spec says so", () => {
+  test("follows spec.version", () => {
     const runs = clusterOf({ version: "0.2.0" }, { version: "0.1.0", images: IMAGES, epoch: 3 });
     const images = { pika: NEWER.image, etcd: NEWER.etcdImage };
     expect(releaseOf(runs, NEWER)).toEqual({ version: "0.2.0", images });
@@ -64,14 +64,14 @@ describe("the release of a cluster", () => {
     ["quay.io/etcd:v3.5.30", "quay.io/etcd:v3.6.16", "quay.io/etcd:v3.6.16"],
     ["mirror:5000/etcd:3.6.5-0@sha256:11", "mirror:5000/etcd:3.6.4-0", "mirror:5000/etcd:3.6.5-0@sha256:11"],
     ["mirror:5000/etcd@sha256:11", "mirror:5000/etcd:v3.5.30", "mirror:5000/etcd:v3.5.30"],
-  ])("takes no older etcd than %s: of an operator with %s it gets %s", (had, etcdImage, expected) => {
+  ])("never downgrades etcd: %s with the operator's default %s gives %s", (had, etcdImage, expected) => {
     const images = { pika: "pika:0.2.0", etcd: had };
     const back = clusterOf({ version: "0.1.0" }, { version: "0.2.0", images, epoch: 3 });
     expect(releaseOf(back, { ...settings, etcdImage }).images.etcd).toBe(expected);
   });
 });
 
-test("a newer operator renews no pod of a cluster that 0.1.0 made, and gives none another image, size or limit", () => {
+test("a newer operator restarts no pod of a 0.1.0 cluster, and changes no image, size or limit", () => {
   const file = join(import.meta.dirname, "../../../resources/golden/stateful-sets-0.1.0.yaml");
   const sets: StatefulSet[] = parseAllDocuments(readFileSync(file, "utf8")).map((document) => {
     const { metadata, ...set } = document.toJS();
@@ -107,21 +107,24 @@ describe("a version that is too old for the feature level", () => {
   };
   const levels = Array.from({ length: MAX_FEATURE_LEVEL }, (_, i) => i + 1);
 
-  test.each(levels)("is refused at level %i, and the level's own release and later ones are not", (level) => {
-    for (const other of levels) {
-      const version = present(releaseOfLevel(other), `the release of level ${other}`);
-      if (other >= level) expect(faultAt(level, version)).toBeUndefined();
-      else expect(faultAt(level, version)).toContain(`${version} cannot run a cluster at feature level ${level}`);
-    }
-  });
+  test.each(levels)(
+    "is refused at level %i, while the release that introduced the level and later ones are accepted",
+    (level) => {
+      for (const other of levels) {
+        const version = present(releaseOfLevel(other), `the release of level ${other}`);
+        if (other >= level) expect(faultAt(level, version)).toBeUndefined();
+        else expect(faultAt(level, version)).toContain(`${version} cannot run a cluster at feature level ${level}`);
+      }
+    },
+  );
 
-  test("is any version up to the operator's, at a level that the operator does not know", () => {
+  test("includes every version up to the operator's if the operator does not know the level", () => {
     expect(faultAt(MAX_FEATURE_LEVEL + 1, "98.0.0")).toContain("cannot be lowered");
   });
 });
 
 describe("a version that is newer than the operator", () => {
-  test("is refused with what to do, and one that runs already is not", () => {
+  test("is refused with a remedy, unless the cluster already runs it", () => {
     expect(findVersionFault(clusterOf({ version: "0.2.0" }, { version: "0.1.0" }), settings)).toMatch(
       /^spec.version: 0.2.0 is newer than this operator, which is 0.1.0.*: upgrade the operator first/,
     );
@@ -132,7 +135,7 @@ describe("a version that is newer than the operator", () => {
     }
   });
 
-  test("changes nothing, in the status neither", () => {
+  test("changes no child object and no version in the status", () => {
     const observation = clusterOf({ version: "0.2.0" }, { version: "0.1.0", images: IMAGES, epoch: 3 });
     const fresh = { clusterId: "f".repeat(32), clusterSecret: "c", adminSecret: "a" };
     const plan: ClusterPlan = planCluster({ observation, settings, fresh, hashPassword });
@@ -147,7 +150,7 @@ describe("a version that is newer than the operator", () => {
   });
 });
 
-test("a spec that is refused for something else goes to no version: who takes it back has what there was", () => {
+test("a spec that is refused for another field does not change the version in the status", () => {
   const observation = clusterOf(
     { version: "0.2.0", featureLevel: "9" },
     { version: "0.1.0", images: IMAGES, epoch: 3 },
@@ -170,7 +173,7 @@ test.each([
   ["0.1.0-rc.1", "0.1.0-9"],
   ["0.1.0-rc.1", "0.1.0-rc"],
   ["0.1.1-alpha", "0.1.0"],
-])("%s is newer than %s, and not the other way round", (newer, older) => {
+])("version %s counts as newer than %s, and not the other way round", (newer, older) => {
   const isRefused = (version: string, programVersion: string): boolean =>
     findVersionFault(clusterOf({ version }, {}), { ...settings, programVersion }) !== undefined;
   expect(isRefused(newer, older)).toBe(true);

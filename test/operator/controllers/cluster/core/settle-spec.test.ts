@@ -52,19 +52,22 @@ test.each<[string, string, object]>([
   ["spec.featureLevel", "NotSupported", { featureLevel: "02", version: "0.3.0" }],
   ["spec.tls.mode", "InvalidSpec", { tls: { mode: "Preferred" }, service: { type: "LoadBalancer" } }],
   ["spec.service.announce.type", "InvalidSpec", { service: { announce: {} } }],
-])("%s keeps its accepted value with the fields that depend on it, and the cluster scales", (field, reason, edit) => {
-  const { plan, status, condition } = look(settle({ ...SCALED, ...edit }, GOOD));
-  expect(plan.desired?.spec.nodes).toBe(5);
-  const { service = {}, ...accepted } = JSON.parse(status.acceptedSpec ?? "");
-  expect([accepted, service]).toEqual([SCALED, {}]);
-  expect(condition("Stalled")).toMatchObject({ reason, message: expect.stringMatching(`^${field}`) });
-  expect(condition("Stalled")?.message).not.toContain("CRD");
-  expect(condition("BackupHealthy")?.reason === "InvalidSpec").toBe(field.includes("backup"));
-  // The next reconcile starts from what this one has recorded.
-  expect(look(settle({ ...SCALED, ...edit }, JSON.parse(status.acceptedSpec ?? ""))).status).toEqual(status);
-});
+])(
+  "a refused %s falls back to its accepted value with its dependent fields, and the cluster still scales",
+  (field, reason, edit) => {
+    const { plan, status, condition } = look(settle({ ...SCALED, ...edit }, GOOD));
+    expect(plan.desired?.spec.nodes).toBe(5);
+    const { service = {}, ...accepted } = JSON.parse(status.acceptedSpec ?? "");
+    expect([accepted, service]).toEqual([SCALED, {}]);
+    expect(condition("Stalled")).toMatchObject({ reason, message: expect.stringMatching(`^${field}`) });
+    expect(condition("Stalled")?.message).not.toContain("CRD");
+    expect(condition("BackupHealthy")?.reason === "InvalidSpec").toBe(field.includes("backup"));
+    // The next reconcile starts from what this one has recorded.
+    expect(look(settle({ ...SCALED, ...edit }, JSON.parse(status.acceptedSpec ?? ""))).status).toEqual(status);
+  },
+);
 
-test("several mistakes are all named", () => {
+test("the Stalled condition lists all refused fields", () => {
   const spec = {
     nodes: { config: { nosuch: 1 } },
     version: "9.0.0",
@@ -80,13 +83,13 @@ test("a version that lacks a feature in use is refused, and the feature stays", 
   expect(settle({ ...accepted, version: "0.2.0" }, accepted).live.spec).toEqual(accepted);
 });
 
-test("without an accepted spec, only the schedule falls back, to its default", () => {
+test("without a previously accepted spec, only an invalid backup schedule falls back to its default", () => {
   const backup = { url: "s3://b", schedule: "0 25 * * *" };
   expect(settle({ nodes: {}, backup }, undefined).spec.backup).toEqual({ url: "s3://b" });
   expect(look(settle({ nodes: { config: { nosuch: 1 } } }, undefined)).plan.blueprint).toBeUndefined();
 });
 
-test("an edit that names a missing Secret is refused by itself", () => {
+test("a field that names a missing Secret is refused, and the rest of the edit applies", () => {
   const settled = settle({ ...SCALED, tls: { mode: "Required", secretRef: { name: "typo" } } }, GOOD);
   const fault = findSecretFault(look(settled).observation);
   const next = fault && settleWithout(settled, fault, settings);
@@ -99,7 +102,7 @@ test("an edit that names a missing Secret is refused by itself", () => {
   ]);
 });
 
-test("without the administrator's Secret, the managers keep the password and get the rest", () => {
+test("without the admin Secret, the managers keep the old password and get the other changes", () => {
   const spec = { ...SCALED, auth: { adminSecretRef: { name: "deleted", key: "k" } } };
   const { plan, condition } = look(settle(spec, spec));
   expect(plan.desired?.spec).toMatchObject({ nodes: 5, adminPasswordHashes: ["hash of password of admin"] });
@@ -118,7 +121,7 @@ test("a field of a newer CRD stops the cluster's changes, but not its tables", (
   expect(specInForce(cluster(spec, spec))?.nodes.replicas).toBe(5);
 });
 
-test("tables go by the accepted spec once the operator has judged the edit", () => {
+test("tables use the cluster's accepted spec once the operator has validated the edit", () => {
   const live = cluster({ ...GOOD, image: "refused" }, GOOD);
   const edited = { ...live, metadata: { ...live.metadata, generation: 2 } };
   expect([live, edited].map((each) => specInForce(each)?.image)).toEqual(["", "refused"]);
@@ -139,7 +142,7 @@ test("a cluster whose first spec was refused starts like any new one", () => {
   });
 });
 
-test("a bug report does not have the variables of the accepted spec", () => {
+test("a bug report redacts the environment variables in the accepted spec", () => {
   const spec = { nodes: { podTemplate: { env: [{ name: "TOKEN", value: "hunter2" }] } } };
   expect(JSON.stringify(redactData(cluster(spec, spec)))).not.toContain("hunter2");
 });

@@ -13,7 +13,7 @@ function withSecond(load: Partial<NodeLoad>) {
 
 const wrong = (offsetMs: number, machines = 3) => withSecond({ clock: { offsetMs, machines, isWrong: true } });
 
-test("a wrong clock is named once, whatever its offset does, and the cluster stays ready", () => {
+test("a wrong clock is reported once, even as its offset changes, and the cluster stays ready", () => {
   const cluster = new Reconciles();
   cluster.next(withSecond({ clock: { offsetMs: 20, machines: 3, isWrong: false } }));
   expect(cluster.states("ClockSkewed")).toEqual([undefined]);
@@ -31,7 +31,7 @@ test("a wrong clock is named once, whatever its offset does, and the cluster sta
   expect(cluster.states("ClockSkewed")).toEqual([undefined]);
 });
 
-test("slots whose time is ahead are named", () => {
+test("ClockSkewed lists the slots whose time is ahead", () => {
   const cluster = new Reconciles();
   cluster.next(withSecond({ slotsAhead: [{ table: "locks", count: 9, slots: [0, 2, 4, 6, 8], aheadMs: 600_000 }] }));
   expect(cluster.states("ClockSkewed")).toEqual(["True SlotTimeAhead"]);

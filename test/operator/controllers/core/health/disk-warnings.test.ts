@@ -20,7 +20,7 @@ function withSecond(second: NodeReply, status: Partial<StatusReply> = {}): Parti
   return { manager: leads(3, { members: [node(0, {}), second, node(2, {})], ...status }) };
 }
 
-test("low space warns, a full disk takes Ready and Available away, and both clear", () => {
+test("low disk space warns, a full disk sets Ready and Available to False, and both recover", () => {
   const cluster = new Reconciles();
   cluster.next(withSecond(node(1, disk("Ok"))));
   expect(cluster.states("Ready", "Available", "DiskSpaceLow")).toEqual(["True Ready", "True AllSlotsLed", undefined]);
@@ -45,7 +45,7 @@ test("a full node that leads nothing leaves the cluster ready", () => {
   expect(cluster.states("Ready", "DiskSpaceLow")).toEqual(["True Ready", "True DiskFull"]);
 });
 
-test("the warning outlasts a restart of its node and an absence of the managers", () => {
+test("the disk warning is not repeated after a node restart or a manager outage", () => {
   const cluster = new Reconciles();
   cluster.next(withSecond(node(1, disk("Low"))));
   const events = [
@@ -57,7 +57,7 @@ test("the warning outlasts a restart of its node and an absence of the managers"
   expect(events.filter((event) => event.includes("Disk"))).toEqual([]);
 });
 
-test("a cluster of 0.2.0 is judged by the room that its nodes report, without flapping", () => {
+test("disk warnings of a 0.2.0 cluster use the free space that its nodes report, without flapping", () => {
   const cluster = new Reconciles();
   const reasons = [3, 1.9, 2.1, 0, 0.1, 0, 1, 2.5, 3.1].map((room) => {
     cluster.next(withSecond(node(1, { diskBytes: 8 * GB, roomBytes: room * GB })));
@@ -76,7 +76,7 @@ test("an I/O error and an unreachable leader are reported with their own reasons
   expect(cluster.next(withSecond(node(1, {}), { writeFaults }))).toEqual(["Warning PeerUnreachable"]);
 });
 
-test("a full disk does not hold back more nodes", () => {
+test("a full disk does not block a scale-out", () => {
   const cluster = new Reconciles({ nodes: { replicas: 5 } });
   cluster.next(withSecond(node(1, disk("Full"))));
   expect(cluster.plan?.spread?.spread).toEqual(new Map([["", 5]]));
@@ -90,7 +90,7 @@ test.each<[string, (number: number) => NodeReply]>([
     "DiskFillingUp",
     (number) => node(number, disk("Ok"), { diskForecast: { bytesPerDay: GB, fullInSeconds: 600, basisSeconds: 60 } }),
   ],
-])("%s has one event while its nodes change, and another when it returns", (reason, troubled) => {
+])("%s emits one event while the affected nodes change, and another if it recurs", (reason, troubled) => {
   const cluster = new Reconciles();
   const counts = [[], [1], [1, 2], [2], [0, 1, 2], [], [0]].map((numbers) => {
     const members = [0, 1, 2].map((number) => (numbers.includes(number) ? troubled(number) : node(number, disk("Ok"))));

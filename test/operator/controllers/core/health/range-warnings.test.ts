@@ -9,7 +9,7 @@ import { describeUneven } from "../../../../../operator/manager/insight/core/une
 import { tableReply } from "../../../../console/server/core/snapshots.ts";
 import { leads } from "../../../../support/operator/cluster-observations.ts";
 
-test("an uneven range is one warning, also over an outage and an election of the managers", () => {
+test("an uneven range causes one warning, even across a manager outage and an election", () => {
   const uneven = (["RangeTooLarge", "RangeTooHot"] as const).map((kind) => ({
     kind,
     slot: 3,

@@ -43,13 +43,13 @@ describe("a cluster that was ready", () => {
     ["an etcd member is down", podsWith(2, 3, 3), "SlotsWithoutLeader"],
     ["a manager is down", podsWith(3, 2, 3), "SlotsWithoutLeader"],
     ["an etcd member and the nodes' pods are down", podsWith(2, 3, 0), "WaitingForNodes"],
-  ])("names its unserved slots first while %s", (_, pods, reason) => {
+  ])("reports its leaderless slots first while %s", (_, pods, reason) => {
     const cluster = reconcile({ pods, manager: unled });
     expect(cluster.message("Ready")).toMatch(/^table orders: 256 of 256 slots have no leader\. Bring demo-nodes-0, /);
     expect(cluster.states("Ready")).toEqual([`False ${reason}`]);
   });
 
-  test("names them before an error of the operator, which keeps its reason", () => {
+  test("reports leaderless slots before an operator error, but keeps that error's reason", () => {
     const { plan } = reconcile({ manager: unled });
     expect(chooseBlocker(plan?.outcomes ?? [], retry("Forbidden", "may not patch"))).toMatchObject({
       reason: "Forbidden",
@@ -57,7 +57,7 @@ describe("a cluster that was ready", () => {
     });
   });
 
-  test("names a dead node before a spare etcd member", () => {
+  test("reports a dead node before an etcd member that the quorum can spare", () => {
     const cluster = reconcile({
       pods: podsWith(2, 3, 2),
       manager: leads(3, { slots: BEHIND, members: membersWith(1) }),
@@ -71,7 +71,7 @@ describe("a cluster that was ready", () => {
     expect(cluster.message("Ready")).toMatch(/^demo-nodes-0 is down/);
   });
 
-  test("names etcd while no manager can lead without it", () => {
+  test("reports EtcdUnavailable while no manager can lead without etcd", () => {
     expect(reconcile({ pods: podsWith(1, 0, 3) }).states("Ready")).toEqual(["False EtcdUnavailable"]);
   });
 });
@@ -111,7 +111,7 @@ describe("a table that was ready", () => {
     expect(judge({ slots: BEHIND, behind }, 1)).toMatch(/^ReplicasBehind: 100 of 256 slots/);
   });
 
-  test("names them before a Secret that is missing", () => {
+  test("reports its leaderless slots before a missing Secret", () => {
     expect(judge({ slots: UNLED }, 3, { passwordSecretRef: { name: "s", key: "k" } })).toMatch(
       /^SlotsWithoutLeader: 256 of 256 .*; spec\.passwordSecretRef: /,
     );

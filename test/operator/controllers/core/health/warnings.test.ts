@@ -18,7 +18,7 @@ function later(over: Partial<Finding> = {}): Finding {
   return { reason: "NodeTooHot", severity: "warning", ...text, nodes: ["a"], tables: [], ...over };
 }
 
-test("a reason that this operator does not know is a condition, and one event for each new node", () => {
+test("a finding with an unknown reason sets Degraded, and emits one event for each newly affected node", () => {
   const cluster = new Reconciles();
   cluster.next(serving());
   expect(cluster.next(serving(later()))).toEqual(["Warning NodeTooHot"]);
@@ -35,7 +35,7 @@ test("a reason that this operator does not know is a condition, and one event fo
   expect([cluster.states("Degraded"), cluster.status.reported]).toEqual([[undefined], undefined]);
 });
 
-test("a warning of an operator that kept no record is not repeated", () => {
+test("a warning is not repeated after an upgrade from an operator that did not write status.reported", () => {
   const cluster = new Reconciles();
   const low = serving(makeFinding("DiskSpaceLow", { title: "Low", text: "low", nodes: ["a"] }));
   expect(cluster.next(low)).toContain("Warning DiskSpaceLow");
@@ -57,12 +57,12 @@ test("each further loss of slots is an event", () => {
   ]);
 });
 
-test("a table shows only the further findings that name it", () => {
+test("a finding with an unknown reason affects a PikaTable only if it names a table", () => {
   expect(routeFinding(later(), "PikaTable").condition).toBeUndefined();
   expect(routeFinding(later({ tables: ["t"] }), "PikaTable").condition).toBe("Degraded");
 });
 
-test("a load near the threshold is one event and one write", () => {
+test("a node load that hovers near the threshold causes one event and one status write", () => {
   const cluster = new Reconciles();
   const busy = (busyPercent: number) => {
     const load = { tables: [], thread: { busyPercent } } as unknown as NodeLoad;

@@ -59,26 +59,26 @@ function diagnose({
     ?.reason;
 }
 
-describe("pods that are not made", () => {
+describe("missing pods", () => {
   const two = [pod("demo-nodes-0"), pod("demo-nodes-1")];
 
-  test("are refused where that lasts, all of them or some", () => {
+  test("are reported as PodsRefused if some or all of them stay missing", () => {
     expect(diagnose({ pods: [] })).toBe("PodsRefused");
     expect(diagnose({ pods: two })).toBe("PodsRefused");
     expect(diagnose({ pods: [...two, pod("demo-nodes-2")] })).toBeUndefined();
   });
 
-  test("are so after an edit too: what it changes may be the cure, and is not to wait", () => {
+  test("are reported as PodsRefused even right after an edit, so that a fixing edit is not delayed", () => {
     expect(diagnose({ pods: two, edited: "2026-01-01T00:00:59Z" })).toBe("PodsRefused");
   });
 
-  test("are refused too where their volume waits for them; of a pod that is there it is the volume", () => {
+  test("are PodsRefused even with a pending claim, while an existing pod with one is WaitingForVolumes", () => {
     expect(diagnose({ pods: two, pending: ["data-demo-nodes-2"] })).toBe("PodsRefused");
     const waiting = pod("demo-nodes-2", { status: { phase: "Pending" } });
     expect(diagnose({ pods: [...two, waiting], pending: ["data-demo-nodes-2"] })).toBe("WaitingForVolumes");
   });
 
-  test("are on their way at first, and where one is renewed or ends", () => {
+  test("are not reported at first, during a restart, or while another pod terminates", () => {
     expect(diagnose({ pods: two, since: "2026-01-01T00:00:55Z" })).toBeUndefined();
     expect(diagnose({ pods: two, since: "" })).toBeUndefined();
     expect(diagnose({ pods: two, made: "2026-01-01T00:00:55Z" })).toBeUndefined();
@@ -89,7 +89,7 @@ describe("pods that are not made", () => {
   });
 });
 
-test("that Kubernetes makes no pods is told while the cluster is stalled, too, and in Kubernetes' words where they are known", () => {
+test("PodsRefused is also reported while the cluster is stalled, with Kubernetes' message if it is known", () => {
   const { live, ...rest } = observe();
   const since = { status: "False", reason: "", message: "", lastTransitionTime: OLD } as const;
   const conditions = [
@@ -122,12 +122,12 @@ test.each([
   [{ conditions: [notReady, containersReady] }, "PodUnreachable"],
   [{ conditions: [{ ...notReady, reason: "ReadinessGatesNotReady" }, containersReady] }, undefined],
   [{ conditions: [notReady] }, undefined],
-])("a pod with the status %j: %s", (status, reason) => {
+])("a pod with the status %j is diagnosed as %s", (status, reason) => {
   const others = [pod("demo-nodes-0"), pod("demo-nodes-1")];
   expect(diagnose({ pods: [...others, pod("demo-nodes-2", { status })] })).toBe(reason);
 });
 
-test("a pod that has had half a minute more than its time to end is out of reach", () => {
+test("a pod that is still terminating 30 seconds after its grace period is PodUnreachable", () => {
   const others = [pod("demo-nodes-0"), pod("demo-nodes-1")];
   const ending = (deletionTimestamp: string) =>
     diagnose({ pods: [...others, pod("demo-nodes-2", { deletionTimestamp })] });

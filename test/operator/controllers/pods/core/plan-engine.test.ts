@@ -55,8 +55,8 @@ function setWithout(): StatefulSet {
   return nodeSetOf(cluster);
 }
 
-describe("the flag", () => {
-  test("of RocksDB waits for level 3, and then stays through the conversion and an absence of the managers", () => {
+describe("the nodes' engine flag", () => {
+  test("is set to RocksDB only at level 3, and then stays through the conversion and a manager outage", () => {
     const cluster = clusterWith("RocksDB");
     const before = setWithout();
     cluster.next({ sets: [before], manager: managerOf(2, LEVEL, LEVEL, LEVEL) });
@@ -81,7 +81,7 @@ describe("the flag", () => {
     expect(nodeSetOf(cluster).spec?.template).toEqual(before.spec?.template);
   });
 
-  test("of RocksDB never restarts a new cluster", () => {
+  test("does not restart a new cluster that asks for RocksDB", () => {
     const cluster = clusterWith("RocksDB");
     const set = setWithout();
     for (const manager of [
@@ -96,7 +96,7 @@ describe("the flag", () => {
     expect(cluster.states("EngineApplied")).toEqual(["True Applied"]);
   });
 
-  test("of LevelDB needs no level, and is replaced only when RocksDB is possible", () => {
+  test("is set to LevelDB at any level, and changes to RocksDB only once that is possible", () => {
     const cluster = clusterWith("LevelDB");
     cluster.next({ manager: managerOf(1) });
     expect(flagOf(cluster)).toBe("leveldb");
@@ -117,7 +117,7 @@ describe("the flag", () => {
   });
 });
 
-describe("a node that converts", () => {
+describe("a node that converts its storage engine", () => {
   /** demo-nodes-2 runs the new template and is not ready. The other nodes are outdated. */
   function converting(over: { readonly restartCount?: number; readonly unready?: readonly number[] } = {}) {
     const cluster = clusterWith("RocksDB");
@@ -142,7 +142,7 @@ describe("a node that converts", () => {
     return { cluster, next };
   }
 
-  test("is awaited for hours, also under a manager that never heard it, and the deadline begins afterwards", () => {
+  test("may take hours, even across a manager change, and the progress deadline starts only afterwards", () => {
     const { cluster, next } = converting();
     next(0);
     next(5);
@@ -161,7 +161,7 @@ describe("a node that converts", () => {
     expect(cluster.states("Stalled")).toEqual(["True WaitingForNodes"]);
   });
 
-  test("is remembered whatever the messages say, and also while no manager answers", () => {
+  test("is tracked in the status independently of condition messages, even while no manager answers", () => {
     const { cluster, next } = converting();
     next(0);
     expect(cluster.status.nodes?.converting).toEqual(["demo-nodes-2"]);
@@ -172,7 +172,7 @@ describe("a node that converts", () => {
     expect(cluster.states("Reconciling")).toEqual(["True ConvertingEngine"]);
   });
 
-  test("is taken over from an operator that did not record its name", () => {
+  test("is still recognised after an upgrade from an operator that did not record its name", () => {
     const { cluster, next } = converting();
     next(0);
     cluster.status = { ...cluster.status, nodes: { ...cluster.status.nodes, converting: undefined } };
@@ -194,7 +194,7 @@ describe("a node that converts", () => {
   });
 });
 
-test("each blocker is a line of the condition and one Warning event", () => {
+test("each blocker of an engine conversion adds a line to EngineApplied and one Warning event", () => {
   const cluster = clusterWith("RocksDB");
   const full = { ...LEVEL, blocker: "The volume lacks 2 GB: enlarge it." };
   const warnings = (manager: ClusterObservation["manager"]): string[] =>

@@ -66,13 +66,13 @@ const five = (over: Partial<NodeReply> = {}) =>
 
 const leaving = (ordinal: number) => `demo-nodes-${ordinal} holds nothing and leaves its StatefulSet`;
 
-describe("fewer nodes, step by step", () => {
-  test("the manager is told of the number first", () => {
+describe("scaling in", () => {
+  test("first sends the new node count to the manager", () => {
     const told = scene({ replicas: 3, members: five(), over: { manager: { ...leads(5, { members: five() }) } } });
     expect(planOf(told)).toEqual({ nodes: 5, steps: [], progress: "telling the managers to remove demo-nodes-4" });
   });
 
-  test("all that have to go are drained at once", () => {
+  test("drains all surplus nodes at once", () => {
     expect(planOf(scene({ replicas: 3, members: five() }))).toEqual({
       nodes: 5,
       steps: ["drain demo-nodes-4", "drain demo-nodes-3"],
@@ -80,7 +80,7 @@ describe("fewer nodes, step by step", () => {
     });
   });
 
-  test("drained and empty, the StatefulSet gets smaller", () => {
+  test("shrinks the StatefulSet once the draining nodes are empty", () => {
     // Until it is smaller they are not gone: nobody may take the cluster for ready.
     expect(planOf(scene({ replicas: 3, members: five(DRAINING) }))).toEqual({
       nodes: 3,
@@ -89,7 +89,7 @@ describe("fewer nodes, step by step", () => {
     });
   });
 
-  test("out of the StatefulSet they are retired, once the pod is gone and the manager hears nothing", () => {
+  test("retires a node once its pod is gone and the manager sees it as down", () => {
     const out = (over: Partial<NodeReply>, pods: number) =>
       planOf(
         scene({
@@ -108,7 +108,7 @@ describe("fewer nodes, step by step", () => {
     expect(planOf(scene({ replicas: 3, size: 3, members: retired }))).toEqual({ nodes: 3, steps: [] });
   });
 
-  test("what a node holds blocks it and those behind it, named by table with what to do", () => {
+  test("is blocked by a node's replicas, also for lower ordinals, and reports the tables and the remedy", () => {
     const tables = [
       { table: "orders", replicas: 21, leads: 10, only: 3 },
       { table: "carts", replicas: 2, leads: 0, only: 0 },
@@ -125,7 +125,7 @@ describe("fewer nodes, step by step", () => {
     expect(planOf(scene({ replicas: 3, members: lower }))).toMatchObject({ nodes: 4, blocked: expect.anything() });
   });
 
-  test("where replicas move, only an obstacle that keeps some on a node that goes blocks it", () => {
+  test("is blocked only by a move blocker that keeps replicas on a leaving node, once replicas can move", () => {
     const members = five({ ...DRAINING, replicas: 2 });
     const keeping = (name: string) => {
       const moves = moveSummary({
@@ -148,15 +148,12 @@ describe("fewer nodes, step by step", () => {
     [3, 0, 2],
     [9, 0, 6],
     [9, 2, 6],
-  ])(
-    "so few nodes stop at once that the rest can grant and promise: of %i with %i out, %i stay",
-    (count, out, nodes) => {
-      const members = Array.from({ length: count }, (_, i) => member(i, i === 0 ? { replicas: 4 } : DRAINING));
-      const over = { manager: leads(1, { members, featureLevel: 2 }) };
-      const plan = planOf(scene({ replicas: 1, size: count - out, members, over }));
-      expect(plan).toMatchObject({ nodes, progress: expect.any(String) });
-    },
-  );
+  ])("keeps enough nodes running for lease votes: of %i members with %i removed, %i stay", (count, out, nodes) => {
+    const members = Array.from({ length: count }, (_, i) => member(i, i === 0 ? { replicas: 4 } : DRAINING));
+    const over = { manager: leads(1, { members, featureLevel: 2 }) };
+    const plan = planOf(scene({ replicas: 1, size: count - out, members, over }));
+    expect(plan).toMatchObject({ nodes, progress: expect.any(String) });
+  });
 
   test.each([
     // update.maxUnavailable, the pods that are down, and the StatefulSet's next size.
@@ -164,19 +161,19 @@ describe("fewer nodes, step by step", () => {
     [3, 2, 8],
     [3, 1, 6],
     [1, 2, 6],
-  ])("with batches of %i and %i of nine nodes down, %i stay", (maxUnavailable, down, nodes) => {
+  ])("with maxUnavailable %i and %i of nine nodes down, keeps %i nodes", (maxUnavailable, down, nodes) => {
     const members = Array.from({ length: 9 }, (_, i) => member(i, i < 6 ? { replicas: 4 } : DRAINING));
     const over = { manager: leads(6, { members, featureLevel: 2 }), pods: readyPods("node", 9).slice(down) };
     expect(planOf(scene({ replicas: 6, members, spec: { update: { maxUnavailable } }, over })).nodes).toBe(nodes);
   });
 
-  test("a node that is dead already waits for nobody's retirement", () => {
+  test("removes dead nodes without waiting for other nodes to be retired", () => {
     const members = five({ ...DRAINING, isAlive: false });
     const over = { manager: leads(3, { members, featureLevel: 2 }) };
     expect(planOf(scene({ replicas: 3, members, over })).nodes).toBe(3);
   });
 
-  test("a node that never registered goes at once; one that registers late is drained and retired", () => {
+  test("removes an unregistered node at once, and drains and retires a node that registers late", () => {
     const progress = leaving(4);
     expect(planOf(scene({ replicas: 3, size: 5, members: five().slice(0, 3) }))).toEqual({
       nodes: 3,
@@ -190,7 +187,7 @@ describe("fewer nodes, step by step", () => {
     });
   });
 
-  test("with Delete the volume is marked before the StatefulSet gets smaller", () => {
+  test("with onScaleIn Delete, marks the volume before it shrinks the StatefulSet", () => {
     const storage = { onScaleIn: "Delete" };
     const claims = (mark?: string) => ({ claims: [claim("data-demo-nodes-4", mark)] });
     const members = [...five(DRAINING).slice(0, 3), member(3, { replicas: 4 }), member(4, DRAINING)];
@@ -216,13 +213,13 @@ describe("fewer nodes, step by step", () => {
   });
 });
 
-describe("the number raised again", () => {
-  test("cancels what the operator drained, and no draining of others", () => {
+describe("raising the node count during a scale-in", () => {
+  test("cancels the operator's drains, but not those that others started", () => {
     const members = [...five(DRAINING).slice(0, 4), member(4, { state: "draining", drainedBy: "cli" })];
     expect(planOf(scene({ replicas: 5, members }))).toEqual({ nodes: 5, steps: ["undrain demo-nodes-3"] });
   });
 
-  test("before a node was retired brings it back as it was", () => {
+  test("brings back a stopped node that is not retired yet", () => {
     const members = five({ ...DRAINING, isAlive: false });
     const back = scene({ replicas: 5, size: 3, members });
     expect(planOf(back)).toEqual({ nodes: 5, steps: ["undrain demo-nodes-3", "undrain demo-nodes-4"] });
@@ -243,7 +240,7 @@ describe("nothing is drained or retired", () => {
     expect(planOf(scene({ replicas: 5, size: 5, members: [], over }))).toEqual({ nodes: 5, steps: [] });
   });
 
-  test("because a hand made a StatefulSet smaller, or deleted it", () => {
+  test("if a StatefulSet was manually scaled in or deleted", () => {
     const smaller = { ...set(5), spec: { replicas: 1 } };
     const members = five({ isAlive: false });
     expect(planOf(scene({ replicas: 5, members, over: { sets: [smaller], pods: [] } }))).toEqual({
@@ -256,7 +253,7 @@ describe("nothing is drained or retired", () => {
     expect(planOf(scene({ replicas: 3, members: holding, over: { sets: [] } }))).toMatchObject({ nodes: 5, steps: [] });
   });
 
-  test("and what holds replicas without a place gets its place back", () => {
+  test("if a node outside the StatefulSet still holds replicas, and the StatefulSet grows back to include it", () => {
     const members = five({ ...DRAINING, isAlive: false, replicas: 2 });
     expect(planOf(scene({ replicas: 3, size: 3, members }))).toMatchObject({
       nodes: 5,
@@ -275,7 +272,7 @@ describe("zones", () => {
   const inZone = (zone: string, ordinal: number, over: Partial<NodeReply> = {}) =>
     memberReply(`${nodeSetName("demo", zone)}-${ordinal}`, { zone, replicas: 1, ...over });
 
-  test("the highest of the zone with the most goes", () => {
+  test("a scale-in removes the highest ordinal of the largest zone", () => {
     const all = (over: Partial<NodeReply> = {}) => [inZone("a", 0), inZone("a", 1, over), inZone("b", 0)];
     const going = zoned(2, { a: 2, b: 1 }, all());
     expect(planSpread(going).steps.map(({ node }) => node.name)).toEqual([`${nodeSetName("demo", "a")}-1`]);
@@ -300,7 +297,7 @@ describe("zones", () => {
     expect(planOf(putBack).steps).toEqual([`undrain ${b0.name}`, `drain ${a1.name}`]);
   });
 
-  test("a StatefulSet that is gone has as many nodes as the manager knows there", () => {
+  test("a deleted StatefulSet gets as many nodes as the manager knows in its zone", () => {
     const observation = zoned(2, { a: 2, b: 2 }, [inZone("a", 0), inZone("a", 1), inZone("b", 0), inZone("b", 1)]);
     const [first] = observation.sets;
     expect([...currentSpread({ ...observation, sets: first ? [first] : [] })]).toEqual([
@@ -310,7 +307,7 @@ describe("zones", () => {
   });
 });
 
-test("before a manager leads, a cluster that is made again has the nodes that its volumes are of", () => {
+test("until a manager leads, a recreated cluster derives its node count from its volumes", () => {
   const old = { creationTimestamp: "2025-01-01T00:00:00Z", labels: { "app.kubernetes.io/component": "node" } };
   const claims = [0, 3].map((i) => ({ metadata: { ...old, name: `data-demo-nodes-${i}` } }));
   const observation = observe({}, { claims: claims as never });

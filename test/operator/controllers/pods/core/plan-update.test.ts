@@ -124,11 +124,11 @@ function plan({
 const NODES = ["demo-nodes-0", "demo-nodes-1", "demo-nodes-2"];
 
 describe("a rolling update", () => {
-  test("is over where every pod has the wanted inputs", () => {
+  test("is complete when every pod has the desired inputs", () => {
     expect(plan({})).toEqual({ reason: "", open: [], next: undefined, isBroken: undefined });
   });
 
-  test("opens the StatefulSet first, evicts once its controller has seen that, and closes it when the pod is there", () => {
+  test("unlocks the StatefulSet, evicts once its controller has seen that, and locks it when the new pod exists", () => {
     expect(plan({ old: NODES })).toMatchObject({ reason: "Updating", open: ["demo-nodes"], next: undefined });
     expect(plan({ old: NODES, open: ["demo-nodes"] })).toMatchObject({ next: "demo-nodes-2", isBroken: false });
     const gone = { old: NODES.slice(0, 2), missing: ["demo-nodes-2"], open: ["demo-nodes"] };
@@ -137,13 +137,13 @@ describe("a rolling update", () => {
     expect(plan(made)).toMatchObject({ open: [], next: undefined });
   });
 
-  test("renews a draining node last", () => {
+  test("restarts a draining node last", () => {
     const manager = leads(3, { members: [memberReply("demo-nodes-2", { state: "draining" })] });
     const next = (old: readonly string[]) => plan({ old, open: ["demo-nodes"], over: { manager } }).next;
     expect([next(NODES), next(["demo-nodes-2"])]).toEqual(["demo-nodes-1", "demo-nodes-2"]);
   });
 
-  test("keeps the StatefulSet closed, or closes it, while the pod whose turn it is may not go", () => {
+  test("keeps the StatefulSet locked while the next pod's restart is blocked", () => {
     const restartBlocker = retry("RestartUnsafe", "4 slots would have no leader");
     for (const open of [[], ["demo-nodes"]]) {
       expect(plan({ old: NODES, open, restartBlocker })).toMatchObject({
@@ -156,7 +156,7 @@ describe("a rolling update", () => {
     expect(plan(isGone)).toMatchObject({ reason: "Updating", open: ["demo-nodes"] });
   });
 
-  test("takes no pod whose volume was deleted and lives only as long as it does, whole or broken", () => {
+  test("never evicts a pod whose claim is being deleted, whether the pod is healthy or broken", () => {
     const open = ["demo-nodes"];
     const dying = { metadata: { name: "data-demo-nodes-2", deletionTimestamp: "2026-01-02T03:04:06Z" } };
     const over = { claims: [dying] as never };
@@ -165,7 +165,7 @@ describe("a rolling update", () => {
     expect(plan({ old: NODES, unready: ["demo-nodes-1"], open, over })).toMatchObject({ next: "demo-nodes-1" });
   });
 
-  test("takes a broken pod first, and no whole one while another is not ready", () => {
+  test("restarts a broken pod first, and no healthy pod while another is not ready", () => {
     const open = ["demo-nodes"];
     const failed = { old: NODES.slice(0, 2), failed: ["demo-nodes-2"], open };
     expect(plan({ ...failed, unready: ["demo-nodes-2"] })).toMatchObject({ next: "demo-nodes-2", isBroken: true });
@@ -177,7 +177,7 @@ describe("a rolling update", () => {
     expect(plan({ old: NODES, unready: ["demo-manager-1"], open })).toMatchObject({ next: undefined });
   });
 
-  test("renews managers while nodes are broken that their turn comes to later: a release that breaks nodes is taken back", () => {
+  test("restarts managers even while nodes are broken, so that a release that breaks nodes can be rolled back", () => {
     const managers = ["demo-manager-0", "demo-manager-1", "demo-manager-2"];
     const open = ["demo-manager"];
     const broken = { failed: ["demo-nodes-2"], open };
@@ -187,7 +187,7 @@ describe("a rolling update", () => {
     expect(plan({ ...broken, open: ["demo-nodes"], unready: ["demo-nodes-2"] }).next).toBe("demo-nodes-2");
   });
 
-  test("takes a pod that was just started for no broken one: what it serves may wait for it", () => {
+  test("does not treat a pod that has just started as broken", () => {
     const { nowMs } = observe();
     const restarted = (agoMs: number) => {
       const made = new Date(nowMs - agoMs).toISOString();
@@ -197,7 +197,7 @@ describe("a rolling update", () => {
     expect(restarted(70_000)).toMatchObject({ next: "demo-nodes-0", isBroken: true });
   });
 
-  test("stops at a pod that does not get ready: one that is made again meanwhile keeps what it runs", () => {
+  test("stops at an updated pod that does not get ready, and pods recreated meanwhile keep their old revision", () => {
     const open = ["demo-nodes"];
     const stopped = { old: NODES.slice(0, 2), unschedulable: ["demo-nodes-2"], open };
     expect(plan({ ...stopped, unready: ["demo-nodes-0"] })).toMatchObject({ reason: "Updating", next: undefined });
@@ -207,13 +207,13 @@ describe("a rolling update", () => {
     expect(plan({ ...stopped, unready: NODES.slice(0, 2) })).toMatchObject({ next: undefined, open: [] });
   });
 
-  test("goes on where the renewed pod waits for others that are broken, as a member of etcd for its quorum", () => {
+  test("continues if the updated pod waits for broken peers, as an etcd member waits for its quorum", () => {
     const all = ["demo-etcd-0", "demo-etcd-1", "demo-etcd-2"];
     const open = ["demo-etcd"];
     expect(plan({ old: all.slice(1), unready: all, open })).toMatchObject({ next: "demo-etcd-1", isBroken: true });
   });
 
-  test("renews what cannot run and has a newer template, also where its inputs are as they should be", () => {
+  test("restarts an unschedulable pod that has a newer template, even if its inputs are up to date", () => {
     const behind = ["demo-etcd-0", "demo-etcd-1"];
     expect(plan({ behind })).toMatchObject({ reason: "", next: undefined });
     const unschedulable = ["demo-etcd-0"];
@@ -221,7 +221,7 @@ describe("a rolling update", () => {
     expect(plan({ unschedulable, open: ["demo-etcd"] })).toMatchObject({ reason: "", next: undefined });
   });
 
-  test("makes pods that were refused from the newest template", () => {
+  test("lets rejected pods be created from the newest template", () => {
     const since = { reason: "", message: "", lastTransitionTime: "2026-01-02T03:04:06Z" };
     const conditions = [
       { type: "Ready", status: "False", ...since },
@@ -235,13 +235,13 @@ describe("a rolling update", () => {
     expect(plan({ ...refused, spec: { update: { paused: true } } }).open).toEqual([]);
   });
 
-  test("does etcd before managers before nodes", () => {
+  test("restarts etcd first, then the managers, then the nodes", () => {
     const open = Object.values(SETS);
     expect(plan({ old: [...NODES, "demo-manager-0", "demo-etcd-1"], open }).next).toBe("demo-etcd-1");
     expect(plan({ old: [...NODES, "demo-manager-0"], open }).next).toBe("demo-manager-0");
   });
 
-  test("waits for slots in sync, for managers, and while it is paused", () => {
+  test("waits while replicas are behind, no manager leads, or updates are paused", () => {
     const open = ["demo-nodes"];
     const behind = leads(3, { slots: { total: 8, withLeader: 8, underReplicated: 1, lost: 0 } });
     expect(plan({ old: NODES, open, over: { manager: behind } }).next).toBeUndefined();
@@ -257,7 +257,7 @@ describe("kubectl rollout restart", () => {
   const [at, since] = ["2026-01-02T03:04:00Z", "never"];
   const all = ROLES.flatMap((role) => [0, 1, 2].map((i) => `${SETS[role]}-${i}`));
 
-  test("renews one pod after another, each once", () => {
+  test("restarts the pods one at a time, each once", () => {
     const open = Object.values(SETS);
     expect(plan({ restart: { at, since } })).toMatchObject({ open: ["demo-etcd"], next: undefined });
     expect(plan({ restart: { at, since }, open })).toMatchObject({ next: "demo-etcd-2" });
@@ -266,12 +266,12 @@ describe("kubectl rollout restart", () => {
     expect(plan({ restart: { at, since }, restarted: all })).toMatchObject({ reason: "", open: [] });
   });
 
-  test("that earlier operators did nothing for renews no pod when a newer one comes", () => {
+  test("restarts no pod after an operator upgrade if the earlier operator ignored the request", () => {
     expect(plan({ restart: { at } })).toMatchObject({ reason: "", open: [] });
     expect(plan({ restart: { at, since: at } })).toMatchObject({ reason: "", open: [] });
   });
 
-  test("also makes pods again of which several do not work, and stops at one that does not get ready", () => {
+  test("restarts pods even if several are broken, and stops at a restarted pod that does not get ready", () => {
     const changes = {
       restart: { at, since },
       open: ["demo-nodes"],
@@ -292,7 +292,7 @@ describe("update.maxUnavailable", () => {
   const members = NODES.map((name, i) => memberReply(name, i < 2 ? { replicas: 4 } : { state: "draining" }));
   const scalingIn = { spec: { ...spec, nodes: { replicas: 2 } }, over: { manager: leads(3, { members }) } };
 
-  test("offers the other outdated nodes once a new one is ready", () => {
+  test("makes the other outdated nodes batch candidates once one updated node is ready", () => {
     expect(plan({ spec, old, open })).toMatchObject({ next: "demo-nodes-1", batch: ["demo-nodes-0"] });
   });
 
@@ -302,7 +302,7 @@ describe("update.maxUnavailable", () => {
     ["if it is broken", { spec, old, unready: ["demo-nodes-1"] }],
     ["while a scale-in stops an empty node", { ...scalingIn, old }],
     ["if it is a manager", { spec, old: ["demo-manager-0", "demo-manager-1"] }],
-  ])("a pod goes alone %s", (_, changes) => {
+  ])("a pod restarts alone %s", (_, changes) => {
     expect(plan({ ...changes, open })).toMatchObject({ next: expect.any(String), batch: undefined });
   });
 });

@@ -21,7 +21,7 @@ function pod(
 const lastEnd = (pods: readonly Pod[], nowMs: number) => reportLastEnd(pods, nowMs).conditions[0];
 const ended = (exitCode: number, reason = "Error", finishedAt = AT) => ({ exitCode, reason, finishedAt });
 
-test("a node that needed more than its limit says which, and what to change", () => {
+test("an OOM-killed node is reported with its memory limit and the remedy", () => {
   expect(lastEnd([pod(ended(137, "OOMKilled"), { limit: "200Mi" })], NOW_MS)).toEqual({
     type: "ProcessEnded",
     status: "True",
@@ -41,11 +41,11 @@ test.each([
   [0, undefined],
   [1, undefined],
   [143, undefined],
-])("exit code %d: %s", (exitCode, reason) => {
+])("exit code %d is reported as %s", (exitCode, reason) => {
   expect(lastEnd([pod(ended(exitCode))], NOW_MS)?.reason).toBe(reason);
 });
 
-test("the last end of all pods is told, for a day, and none of a sidecar", () => {
+test("the latest crash of any pod is reported for a day, and sidecar crashes are ignored", () => {
   const later = ended(135, "Error", "2026-01-01T00:30:00Z");
   expect(lastEnd([pod(ended(139)), pod(later, { name: "demo-nodes-2" })], NOW_MS)?.message).toMatch(/^demo-nodes-2 /);
   expect(lastEnd([pod(ended(139))], Date.parse(AT) + 25 * 3_600_000)).toBeUndefined();

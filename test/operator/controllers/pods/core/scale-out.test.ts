@@ -182,7 +182,7 @@ const fill = (cluster: Growing, usedPercent = 75): Growing =>
   Object.assign(cluster, { usedPercent: () => usedPercent });
 const FORECAST = { diskForecast: { bytesPerDay: 9 * GIB, fullInSeconds: 3600, basisSeconds: 60 } };
 
-describe("one reconcile of three nodes", () => {
+describe("one reconcile of three nodes decides on a scale-out", () => {
   const CASES: [name: string, change: (cluster: Growing) => unknown, desired: number, says: string][] = [
     ["disks at 69 %", (c) => fill(c, 69), 3, ""],
     ["disks at 70 %", (c) => fill(c, 70), 4, "DisksFilling"],
@@ -285,7 +285,7 @@ describe("one reconcile of three nodes", () => {
   });
 });
 
-test("a step adds one node to each zone, and the next waits for its pods and its moves", () => {
+test("a scale-out step adds one node to each zone, and the next step waits for the new pods and their moves", () => {
   const cluster = fill(new Growing(3, 9, "abc"));
   for (let i = 0; i < 5; i++) cluster.reconcile();
   expect([...cluster.pods.values()].sort().join("")).toBe("aabbcc");
@@ -296,14 +296,14 @@ test("a step adds one node to each zone, and the next waits for its pods and its
   expect([cluster.settle(), cluster.says, cluster.events.length]).toEqual([9, "MaxReplicasReached", 2]);
 });
 
-test("a part of a step is not taken if it leaves a full zone out", () => {
+test("a partial scale-out step is skipped if a full zone would get no node", () => {
   const cluster = fill(new Growing(2, 3, "ab"));
   expect([cluster.settle(), cluster.says]).toEqual([2, "MaxReplicasReached"]);
   cluster.usedPercent = (node) => (cluster.pods.get(node) === "a" ? 75 : 30);
   expect(cluster.settle()).toBe(3);
 });
 
-test("disk space that the old nodes have not returned yet adds no further node", () => {
+test("no further node is added while the old nodes have not yet freed the space of moved replicas", () => {
   const cluster = new Growing(3, 8);
   cluster.usedPercent = (node) => (node < "demo-nodes-3" ? 75 : 56);
   cluster.moves = { ...moveSummary(), progressedMs: NOW_MS - 29 * 60_000 };
@@ -319,15 +319,18 @@ test.each([
   [85, 10, 5, "DisksFilling"],
   [100, 1, 4, "RecentMoves"],
   [100, 2, 5, "DisksFilling"],
-])("one of four disks at %i %%, %i minutes after a move, gives %i nodes", (percent, minutes, desired, says) => {
-  const cluster = new Growing(4, 8);
-  cluster.usedPercent = (node) => (node === "demo-nodes-1" ? percent : 30);
-  cluster.moves = { ...moveSummary(), progressedMs: NOW_MS - minutes * 60_000 };
-  cluster.reconcile();
-  expect([cluster.status.nodes?.desired, cluster.says]).toEqual([desired, says]);
-});
+])(
+  "with one of four disks at %i %% and the last move %i minutes ago, %i nodes are desired",
+  (percent, minutes, desired, says) => {
+    const cluster = new Growing(4, 8);
+    cluster.usedPercent = (node) => (node === "demo-nodes-1" ? percent : 30);
+    cluster.moves = { ...moveSummary(), progressedMs: NOW_MS - minutes * 60_000 };
+    cluster.reconcile();
+    expect([cluster.status.nodes?.desired, cluster.says]).toEqual([desired, says]);
+  },
+);
 
-test("the condition of a full disk that waits for moves ends when the disk has room", () => {
+test("the NotSettled reason of a full disk clears when the disk has free space again", () => {
   const cluster = Object.assign(fill(new Growing(3, 8), 100), { moves: moveSummary({ running: 1 }) });
   cluster.reconcile();
   expect(cluster.says).toBe("NotSettled");
@@ -361,7 +364,7 @@ describe("while a volume may still grow", () => {
   test.each([
     ["a step that was refused earlier", { maxSize: "20Gi" }, REFUSED],
     ["a larger size", { size: "20Gi" }, {}],
-  ])("%s adds a node only if it is refused now", (_, storage, annotations) => {
+  ])("%s adds a node only if the expansion is still refused", (_, storage, annotations) => {
     const cluster = fill(new Growing(3, 8));
     cluster.nodes.storage = storage;
     setClaims(cluster, { annotations });
@@ -373,22 +376,25 @@ describe("while a volume may still grow", () => {
   test.each([
     ["a late step", { maxSize: "20Gi" }, LATE],
     ["a person's expansion", {}, {}],
-  ])("%s adds a node only when space is low and it has stalled", (_, storage, annotations) => {
-    const cluster = fill(new Growing(3, 8));
-    cluster.nodes.storage = storage;
-    setClaims(cluster, { request: "15Gi", annotations });
-    const pending = [3, "ExpansionPending"];
-    expect([reconcileAfter(cluster, 0), reconcileAfter(cluster, 60)]).toEqual([pending, pending]);
-    // The provider has finished, and the nodes have not reported the new size yet.
-    setClaims(fill(cluster, 85), { request: "15Gi", capacity: "15Gi", annotations });
-    expect([reconcileAfter(cluster, 0), reconcileAfter(cluster, 10), reconcileAfter(cluster, 1)]).toEqual([
-      pending,
-      pending,
-      [4, "DisksFilling"],
-    ]);
-  });
+  ])(
+    "with %s pending, a node is added only once space is low and the expansion has stalled",
+    (_, storage, annotations) => {
+      const cluster = fill(new Growing(3, 8));
+      cluster.nodes.storage = storage;
+      setClaims(cluster, { request: "15Gi", annotations });
+      const pending = [3, "ExpansionPending"];
+      expect([reconcileAfter(cluster, 0), reconcileAfter(cluster, 60)]).toEqual([pending, pending]);
+      // The provider has finished, and the nodes have not reported the new size yet.
+      setClaims(fill(cluster, 85), { request: "15Gi", capacity: "15Gi", annotations });
+      expect([reconcileAfter(cluster, 0), reconcileAfter(cluster, 10), reconcileAfter(cluster, 1)]).toEqual([
+        pending,
+        pending,
+        [4, "DisksFilling"],
+      ]);
+    },
+  );
 
-  test("an expansion that the provider has given up adds a node at once", () => {
+  test("a node is added at once if the storage provider reports the expansion as infeasible", () => {
     const cluster = fill(new Growing(3, 8));
     const status = { allocatedResourceStatuses: { storage: "ControllerResizeInfeasible" } };
     setClaims(cluster, { request: "15Gi", status });
@@ -396,14 +402,14 @@ describe("while a volume may still grow", () => {
   });
 });
 
-test("a replaced node that has just got its share back adds no node", () => {
+test("no node is added right after a replaced node has got its replicas back", () => {
   const cluster = new Growing(4, 8);
   cluster.usedPercent = (node) => (node === "demo-nodes-1" ? 56 : 75);
   cluster.moves = { ...moveSummary(), progressedMs: NOW_MS - 60_000 };
   expect(cluster.settle()).toBe(4);
 });
 
-describe("three nodes that have become five", () => {
+describe("a cluster that scaled out automatically from three to five nodes", () => {
   test.each<[object[], number]>([
     [[{ replicas: 2 }], 5],
     [[{ replicas: 7 }], 7],
@@ -416,7 +422,7 @@ describe("three nodes that have become five", () => {
     [[{ maxReplicas: undefined }, { maxReplicas: 8 }], 5],
     [[{ maxReplicas: undefined }, { replicas: 4 }], 4],
     [[{ maxReplicas: undefined }, { replicas: 4 }, { replicas: 3 }], 3],
-  ])("after %j are %i", (edits, count) => {
+  ])("after the edits %j, has %i nodes", (edits, count) => {
     const cluster = grownCluster();
     for (const edit of edits) {
       Object.assign(cluster.nodes, edit);
@@ -429,7 +435,7 @@ describe("three nodes that have become five", () => {
   test.each<[string, (cluster: Growing) => unknown]>([
     ["the status is lost", (c) => Object.assign(c, { status: { clusterID: CLUSTER_ID } })],
     ["older metadata are restored", (c) => Object.assign(c, { told: 3 })],
-  ])("stay five if %s", (_, change) => {
+  ])("keeps five nodes if %s", (_, change) => {
     const cluster = grownCluster();
     change(cluster);
     cluster.hasManager = false;
@@ -441,7 +447,7 @@ describe("three nodes that have become five", () => {
   });
 });
 
-test("nodes that a person adds while the managers are down are not reported as the last step", () => {
+test("nodes that a user adds while the managers are down are not reported as an automatic scale-out", () => {
   const cluster = fill(new Growing(3, 8));
   cluster.reconcile();
   expect([cluster.says, cluster.events.length]).toEqual(["DisksFilling", 1]);
@@ -451,14 +457,14 @@ test("nodes that a person adds while the managers are down are not reported as t
   expect([cluster.status.nodes?.desired, cluster.says, cluster.events.length]).toEqual([6, "", 1]);
 });
 
-test("the spare nodes of a change of zones do not count as added", () => {
+test("temporary extra nodes during a change of zones do not count as a scale-out", () => {
   const cluster = new Growing(4, 12, "ab");
   cluster.nodes.zones = [{ name: "a" }, { name: "c" }];
   expect([cluster.settle(), [...cluster.pods.values()].sort().join("")]).toEqual([4, "aacc"]);
 });
 
 test.each(seeds({ first: 4, count: 6 }))(
-  "seed %i: only edits remove nodes, and only steps and edits add them",
+  "seed %i: only edits remove nodes, and only edits and automatic scale-outs add them",
   (seed) => {
     const random = new Prng(seed);
     const zones = ["", "ab", "abc"][random.nextBelow(3)] ?? "";

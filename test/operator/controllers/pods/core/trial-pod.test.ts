@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import type { StatefulSet } from "../../../../../operator/controllers/core/cluster-observation.ts";
 import { fitsOnceGone, trialPod } from "../../../../../operator/controllers/pods/core/trial-pod.ts";
 
-test("a trial is the pod that the StatefulSet would make", () => {
+test("the dry-run pod equals the pod that the StatefulSet would create", () => {
   const set = {
     metadata: { namespace: "team", name: "demo-nodes", uid: "s" },
     spec: {
@@ -65,11 +65,14 @@ test.each([
   ["two resources, of which one lacks", "memory=1Gi,pods=1", "memory=3Gi,pods=9", "memory=2Gi,pods=9", false],
   ["processors", "requests.cpu=150m", "requests.cpu=300m", "requests.cpu=350m", true],
   ["too many processors", "requests.cpu=151m", "requests.cpu=300m", "requests.cpu=350m", false],
-])("a pod that takes another one's place in a quota: %s", (_, requested, used, limited, fits) => {
-  expect(fitsOnceGone(exceeded(requested, used, limited), { containers: [container("1Gi")] })).toBe(fits);
-});
+])(
+  "checks whether a replacement pod fits the ResourceQuota once the old pod is gone: %s",
+  (_, requested, used, limited, fits) => {
+    expect(fitsOnceGone(exceeded(requested, used, limited), { containers: [container("1Gi")] })).toBe(fits);
+  },
+);
 
-test("of containers that run one after another the greatest counts, of others the sum", () => {
+test("a pod's quota usage is the larger of its containers' sum and its largest init container", () => {
   const fits = (spec: Parameters<typeof fitsOnceGone>[1]) =>
     fitsOnceGone(exceeded("limits.memory=4Gi", "limits.memory=4Gi", "limits.memory=4Gi"), spec);
   expect(fits({ containers: [container("2Gi"), container("2Gi")] })).toBe(true);
@@ -77,7 +80,7 @@ test("of containers that run one after another the greatest counts, of others th
   expect(fits({ containers: [container("1Gi")], initContainers: [container("4Gi")] })).toBe(true);
 });
 
-test("what is no quota's refusal fits never", () => {
+test("a rejection that is not from a ResourceQuota still applies once the old pod is gone", () => {
   const message = 'pods "p" is forbidden: violates PodSecurity "restricted:latest": runAsNonRoot != true';
   expect(fitsOnceGone(message, { containers: [container("1Gi")] })).toBe(false);
 });

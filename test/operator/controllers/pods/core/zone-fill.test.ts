@@ -62,7 +62,7 @@ class Zoned {
 
 const EMPTY = { state: "draining", drainedBy: "operator", replicas: 0 } as const;
 
-test("an added zone gets its share first, and the fullest zones are drained when all of it has joined", () => {
+test("a new zone gets its nodes first, and the largest zones are drained once all new nodes have joined", () => {
   const cluster = new Zoned("ab", 6);
   expect(cluster.reconcile("abc", 6)).toBe("a=3 b=3 c=2*");
   cluster.set("c0");
@@ -73,14 +73,14 @@ test("an added zone gets its share first, and the fullest zones are drained when
   expect(cluster.reconcile("abc", 6)).toBe("a=2 b=2 c=2");
 });
 
-test("a zone whose nodes never come is taken back without a drain, and filled when it is added again", () => {
+test("a zone whose nodes never join can be removed without a drain, and is filled when it is added again", () => {
   const cluster = new Zoned("a", 2);
   expect(cluster.reconcile("ab", 2)).toBe("a=2 b=1*");
   expect(cluster.reconcile("a", 2)).toBe("a=2 b=0*");
   expect(cluster.reconcile("ab", 2)).toBe("a=2 b=1*");
 });
 
-test("the share follows a number that changes meanwhile", () => {
+test("a new zone's node count follows changes of nodes.replicas while the zone is being filled", () => {
   const cluster = new Zoned("a", 4);
   expect(cluster.reconcile("ab", 4)).toBe("a=4 b=2*");
   expect(cluster.reconcile("ab", 7)).toBe("a=4 b=3*");
@@ -91,11 +91,11 @@ test("the share follows a number that changes meanwhile", () => {
 test.each([
   ["growth gives it its share", "abc", 6, "a=2 b=2 c=2"],
   ["it takes the place of another", "ac", 4, "a=2 b=2* c=2"],
-])("an added zone gets no more nodes where %s", (_what, zones, replicas, sets) => {
+])("an added zone needs no extra nodes if %s", (_what, zones, replicas, sets) => {
   expect(new Zoned("ab", 4).reconcile(zones, replicas)).toBe(sets);
 });
 
-test("no node is exchanged where there are fewer nodes than zones", () => {
+test("no node moves to a new zone if there are fewer nodes than zones", () => {
   expect(new Zoned("ab", 2).reconcile("abc", 2)).toBe("a=1 b=1 c=0");
 });
 

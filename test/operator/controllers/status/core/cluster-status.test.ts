@@ -38,7 +38,7 @@ function look(observation: ClusterObservation) {
 const behind = (config: string[], credentials: string[]): Partial<StatusReply> => ({ behind: { config, credentials } });
 
 describe("live options", () => {
-  test("are updating until the managers know them and every node has them; pods are not renewed for them", () => {
+  test("keep the cluster Updating until the managers and all nodes have them, and restart no pod", () => {
     const edited = { nodes: { config: { maxClients: 5, fsync: "always" } } };
     const told = look(observe(edited, { manager: leads(3) }));
     expect(told.plan.desired?.spec.nodeConfig).toEqual({ maxClients: "5", fsync: "always" });
@@ -50,7 +50,7 @@ describe("live options", () => {
     expect(look(observe({}, { manager: leads(3, behind([], [])) })).condition("Updating")).toBeUndefined();
   });
 
-  test("that were told already are not told again, and those taken out are", () => {
+  test("are not sent again when unchanged, but their removal is sent", () => {
     const knows = (nodeConfig: Readonly<Record<string, string>>) => {
       const manager = leads(3);
       const spec = { nodes: 3, adminPasswordHashes: ["hash of password of admin"], nodeConfig };
@@ -61,7 +61,7 @@ describe("live options", () => {
     expect(look(observe({}, { manager: knows({ maxClients: "5" }) })).plan.desired?.spec.nodeConfig).toEqual({});
   });
 
-  test("while nodes lack them the cluster is not ready", () => {
+  test("keep the cluster from being Ready until all nodes have applied them", () => {
     const pods = [...readyPods("etcd", 3), ...readyPods("manager", 3), ...readyPods("node", 3)];
     const { condition } = look(
       observe({ update: { paused: true } }, { pods, manager: leads(3, behind(["demo-nodes-1"], [])) }),
@@ -70,7 +70,7 @@ describe("live options", () => {
   });
 });
 
-describe("what is missing", () => {
+describe("a component that is not running", () => {
   const ready = (status: "True" | "False" | "Unknown", reason: string) => {
     const conditions = [{ type: "Ready", status, reason, message: "", observedGeneration: 1 }];
     const { live } = observe();
@@ -88,7 +88,7 @@ describe("what is missing", () => {
     ["etcd", {}, "WaitingForEtcd"],
     ["managers", etcd, "WaitingForManagers"],
     ["leaders of slots", all, "WaitingForLeaders"],
-  ])("is awaited, and no failure, while a cluster starts the first time, or again: %s", (_, over, reason) => {
+  ])("is reported as a wait, not a failure, while a cluster starts or resumes: %s", (_, over, reason) => {
     for (const before of [{}, ready("Unknown", "WaitingForEtcd"), ready("True", "Suspended")]) {
       const told = words({ ...before, ...over });
       expect(told).toEqual(expect.arrayContaining([`Ready Unknown ${reason}`, `Reconciling True ${reason}`]));
@@ -96,7 +96,7 @@ describe("what is missing", () => {
     }
   });
 
-  test("is a failure where the cluster was ready, and of an etcd that somebody else runs", () => {
+  test("is reported as a failure if the cluster was ready, or if it is an external etcd", () => {
     expect(words(ready("True", "Ready"))).toContain("Ready False EtcdUnavailable");
     const manager = { kind: "Unavailable", code: "StoreUnavailable", message: "refused" } as const;
     const external = { etcd: { external: { endpoints: ["https://etcd.example:2379"] } } };
@@ -109,7 +109,7 @@ describe("what is missing", () => {
   });
 });
 
-test("a cache that does not fit into the memory of its container is told by name, and refused nowhere", () => {
+test("a cache that exceeds the container's memory limit sets MemoryAtRisk, but is not refused", () => {
   const resources = (memory: string) => ({ podTemplate: { resources: { limits: { memory } } } });
   const warned = (nodes: object) => look(observe({ nodes })).condition("MemoryAtRisk");
   expect(warned({ config: { cacheBytes: "1Gi" }, ...resources("1Gi") })).toMatch(
@@ -121,7 +121,7 @@ test("a cache that does not fit into the memory of its container is told by name
   expect(warned(resources("100Mi"))).toBeUndefined();
 });
 
-test("Balanced is only true where nodes lead alike", () => {
+test("Balanced is True only if leaders are spread evenly over the nodes", () => {
   const balanced = (leading: readonly number[], tables = 1) => {
     const members = leading.map((count, i) => memberReply(`n${i}`, { replicas: 8, leads: count }));
     return look(observe({}, { manager: leads(3, { members, tables: { total: tables, ready: tables } }) })).condition(
@@ -137,7 +137,7 @@ test("Balanced is only true where nodes lead alike", () => {
   expect(balanced([4, 0, 4])).toMatch(/^False LeadersUneven: n1 leads 0 slots, n\d 4/);
 });
 
-test("an empty zone that was taken away is not told: the status has room for as many as the spec", () => {
+test("an empty removed zone is omitted from the status, which holds no more zones than the spec may", () => {
   const zones = Array.from({ length: 16 }, (_, i) => ({ name: `zone-${i}` }));
   const metadata = {
     name: nodeSetName("demo", "old"),
@@ -167,11 +167,11 @@ describe("CredentialsApplied", () => {
       "False SecretMalformed: the cluster secret has 3 lines",
     ],
     ["nobody can say", {}, "Unknown WaitingForManagers"],
-  ])("%s", (_, over, expected) => {
+  ])("has the expected value when %s", (_, over, expected) => {
     expect(look(observe({}, over)).condition("CredentialsApplied")).toContain(expected);
   });
 
-  test("the secret between processes is that of now in all that say theirs", () => {
+  test("is True only if every process that reports its cluster secret uses the current one", () => {
     const told = (ids: readonly (readonly string[] | undefined)[], leader: readonly string[]) => {
       const manager = leads(2, { secretIds: [...leader] });
       const nodes = manager.nodes.map((node, i) => ({ ...node, ...(ids[i] ? { secretIds: [...ids[i]] } : {}) }));
@@ -185,7 +185,7 @@ describe("CredentialsApplied", () => {
     );
   });
 
-  test("is no matter while no pods run", () => {
+  test("is absent while the cluster is suspended", () => {
     expect(look(observe({ suspend: true }, {})).condition("CredentialsApplied")).toBeUndefined();
   });
 });
@@ -209,14 +209,14 @@ describe("DataAtRisk", () => {
   test.each<[string, object, Partial<ClusterObservation>]>([
     ["no manager answers", {}, {}],
     ["the cluster is suspended", { suspend: true }, {}],
-  ])("stays as it was told while %s, and is no news", (_, spec, over) => {
+  ])("keeps its last value and emits no event while %s", (_, spec, over) => {
     const { before, after } = knowing(spec, over);
     expect(after.conditions).toContainEqual(told);
     expect(eventsOfCluster(before, after).map(({ reason }) => reason)).not.toContain("SlotsLost");
     expect(look(observe(spec, over)).condition("DataAtRisk")).toBeUndefined();
   });
 
-  test("is what the managers say where one leads", () => {
+  test("follows the leading manager's report of lost slots", () => {
     const typesOf = (count: number) => knowing({}, { manager: lost(count) }).after.conditions?.map(({ type }) => type);
     expect(typesOf(0)).not.toContain("DataAtRisk");
     expect(typesOf(2)).toContain("DataAtRisk");
@@ -226,7 +226,7 @@ describe("DataAtRisk", () => {
   });
 });
 
-describe("an update that was begun is not told as done", () => {
+describe("an unfinished update is not reported as done", () => {
   const updating = (reason: string) => ({
     type: "Updating",
     status: "True" as const,
@@ -252,12 +252,12 @@ describe("an update that was begun is not told as done", () => {
     expect(begun("RollingUpdate", observation).nodes?.updated).toBe(1);
   });
 
-  test("while no manager says who lacks options", () => {
+  test("while no manager reports which nodes lack the options", () => {
     begun("ApplyingOptions", observe());
   });
 });
 
-test("StorageResized is about the volumes that are there", () => {
+test("StorageResized reflects the existing volumes, and is absent without any", () => {
   const claim = (storage: string): Claim => ({
     metadata: {
       name: "data-demo-nodes-0",
@@ -282,12 +282,12 @@ describe("storageBytes", () => {
     return { live: { ...live, status: { ...live.status, ...status } } };
   };
 
-  test("is the sum of all nodes to two digits, with its time", () => {
+  test("is the sum over all nodes, rounded to two significant digits, with a timestamp", () => {
     const { status } = look(observe({}, { manager: manager([1234, 1111]) }));
     expect(status).toMatchObject({ storageBytes: 2300, storageSize: "2.2KiB", usageTime: "2026-01-02T03:05:00Z" });
   });
 
-  test("is told first when all nodes have come, and then whoever is missing", () => {
+  test("is first reported once all nodes have joined, and afterwards even if some are missing", () => {
     const two = manager([1000, 1000]);
     if (two.kind === "Unavailable") throw new Error("it leads");
     const status = { ...two.status, nodes: { ...two.status.nodes, desired: 3 } };
@@ -297,7 +297,7 @@ describe("storageBytes", () => {
     expect(look(observe({}, { ...known, manager: waiting })).status.storageBytes).toBe(2000);
   });
 
-  test("stays for twenty seconds, and while a node or all managers say nothing", () => {
+  test("keeps its value for 20 seconds, and while a node or the managers do not report", () => {
     const known = { storageBytes: 100, usageTime: "2026-01-02T03:04:45Z" };
     expect(look(observe({}, { ...over(known), manager: manager([5000]) })).status).toMatchObject(known);
     const old = { ...known, usageTime: "2026-01-01T00:00:00Z" };
@@ -315,7 +315,7 @@ describe("a suspended cluster", () => {
     return look({ ...observation, live: { ...observation.live, status } }).status;
   };
 
-  test("has no slot that is led once nothing runs, whatever its managers said last", () => {
+  test("reports no slot with a leader once all pods are gone, whatever the managers last reported", () => {
     expect(suspended([])).toMatchObject({
       epoch: 3,
       slots: { total: 4, withLeader: 0, underReplicated: 4, summary: "0/4" },
@@ -325,7 +325,7 @@ describe("a suspended cluster", () => {
   });
 });
 
-test("an administrator's password that may not be what its writer meant is named, with its Secret", () => {
+test("an admin password with a trailing blank or a BOM sets PasswordDoubtful, which names the Secret", () => {
   const own = look(observe({}, { adminSecret: base64("p ") }));
   expect(own.condition("PasswordDoubtful")).toMatch(
     /^True .*: the value of \w+ in Secret demo-admin ends with a blank/,
@@ -360,7 +360,7 @@ function lookAgain(first: ClusterObservation, next: ClusterObservation) {
 }
 
 describe("failover", () => {
-  test("is told only to managers that keep it, and waits for its level", () => {
+  test("spec.failover is sent only to managers that support it, and waits for its feature level", () => {
     const failover = { mode: "Manual", detectionSeconds: 2 };
     const old = look(at({ featureLevel: 1 }, { failover }));
     expect(old.plan.desired).toBeUndefined();
@@ -371,7 +371,7 @@ describe("failover", () => {
     expect(look(at({ maxFeatureLevel: 2 })).plan.desired).toBeUndefined();
   });
 
-  test("has no way back", () => {
+  test("a raised feature level is reported as irreversible, and a version downgrade is refused", () => {
     const slots = { total: 8, withLeader: 8, underReplicated: 0, lost: 0 };
     expect(lookAgain(at({ featureLevel: 1, slots }), at({ slots })).news.join()).toMatch(
       /^FeatureLevelRaised: .*no way back/,
@@ -384,7 +384,7 @@ describe("failover", () => {
     expect(look({ ...back, live }).condition("Stalled")).toMatch(/UnsupportedVersion: .*cannot be lowered/);
   });
 
-  test("says why slots take no writes", () => {
+  test("the Available condition says why slots refuse writes", () => {
     expect(look(at({ failoverObstacles: ["run it"] })).condition("Available")).toBe(
       "False NoFailoverCandidate: run it",
     );
@@ -392,7 +392,7 @@ describe("failover", () => {
     expect(look(at({ slots })).condition("Available")).toMatch(/^False TooFewInSync: table orders: 3 of 8 slots/);
   });
 
-  test("tells each incident once, and keeps it while no manager leads", () => {
+  test("each incident emits one event, and its condition stays while no manager leads", () => {
     const incidents = ["Failover", "Failover", "LostWrites"].map((kind, atMs) => ({ kind, atMs, text: `no. ${atMs}` }));
     const first = at({ incidents: incidents.slice(0, 1) });
     expect(lookAgain(first, at({ incidents })).news).toEqual(["FailedOver: no. 1", "WritesSetAside: no. 2"]);
@@ -406,7 +406,7 @@ describe("moves", () => {
     return at({ epoch, slots, moves: moveSummary({ running: migrating, pending: 20 - epoch, percent }) });
   };
 
-  test("their limits are told once, and only to managers that keep them", () => {
+  test("spec.placement is sent once, and only to managers that support it", () => {
     const spec = { placement: { bandwidthMiBps: 5 } };
     const old = look(at({ featureLevel: 1 }, spec)).plan;
     expect(old.desired).toBeUndefined();
@@ -418,7 +418,7 @@ describe("moves", () => {
     expect(look(observe(spec, { manager: knowing })).plan.desired).toBeUndefined();
   });
 
-  test("are written at each step of their progress, and the epoch is exact at any other time", () => {
+  test("during moves the status is written only when the percentage changes, and otherwise for every epoch", () => {
     const first = moving(5, 2);
     for (const count of [0, 3]) expect(lookAgain(first, moving(7, count)).status).toEqual(look(first).status);
     const further = { epoch: 7, slots: { migrating: 3 }, move: { percent: 15 } };
@@ -426,7 +426,7 @@ describe("moves", () => {
     expect(lookAgain(at({ epoch: 5 }), at({ epoch: 7 })).status.epoch).toBe(7);
   });
 
-  test("are told at their begin, end and failure; a manager that is away ends none", () => {
+  test("emit events when they start, end or fail, and a manager outage does not count as their end", () => {
     const failed = at({ moves: moveSummary({ obstacles: [{ reason: "MoveFailed", text: "mend it", nodes: [] }] }) });
     expect(lookAgain(at({}), moving(5, 2)).news).toEqual([expect.stringMatching(/^MovesStarted/)]);
     expect(lookAgain(moving(5, 2), at({})).news).toEqual([expect.stringMatching(/^MovesEnded/)]);
@@ -436,7 +436,7 @@ describe("moves", () => {
       expect(lookAgain(moving(5, 2), silent).news).toEqual([]);
   });
 
-  test("a copy that gets further is not stalled, however long it takes", () => {
+  test("a copy that makes progress is not Stalled, however long it takes", () => {
     const nowMs = NOW_MS + 3_600_000;
     const stalled = (progressedMs: number) =>
       lookAgain(moving(5, 1), { ...at({ moves: moveSummary({ running: 1, progressedMs }) }), nowMs }).condition(
@@ -454,7 +454,7 @@ test("a node that the managers have lost is not counted as ready, though Kuberne
   expect(look(observe({}, { pods })).status.nodes?.summary).toBe("3/3");
 });
 
-test("each killed process is one event", () => {
+test("each killed process emits one event", () => {
   const killedAt = (finishedAt: string): ClusterObservation => {
     const containerStatuses = [{ name: "node", lastState: { terminated: { exitCode: 137, finishedAt } } }];
     const pods = readyPods("node", 1).map((pod) => ({ ...pod, status: { ...pod.status, containerStatuses } }));

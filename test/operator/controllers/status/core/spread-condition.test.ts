@@ -24,25 +24,25 @@ test.each([
   [0, "AcrossMachines", "rbac.readNodes"],
   [1, "AcrossMachines", "only one known zone"],
   [2, "AcrossZones", "several zones"],
-])("with %i known zones, replicas that are apart are %s", (zones, reason, text) => {
+])("with %i known zones, replicas on separate machines give ReplicasSpread the reason %s", (zones, reason, text) => {
   expect(conditionsOf({ machines: 3, zones, colocations: [] })).toMatchObject([
     { status: "True", reason, message: expect.stringContaining(text) },
   ]);
 });
 
-test("a machine with a majority of the nodes is named, although the replicas are apart", () => {
+test("ReplicasSpread reports a machine with a majority of the nodes, even if no replicas share a machine", () => {
   expect(conditionsOf({ machines: 2, zones: 2, majorityMachine: "m1", colocations: [] })).toMatchObject([
     { status: "False", reason: "MajorityOnOneMachine", message: expect.stringContaining("m1") },
   ]);
 });
 
-test("nothing is judged before the managers know how many nodes will join", () => {
+test("ReplicasSpread is absent until the managers know how many nodes will join", () => {
   const manager = leads(3, { spread: { machines: 2, zones: 0, majorityMachine: "m1", colocations: [] } });
   const observation = observe({}, { manager: { ...manager, cluster: { ...manager.cluster, spec: null } } });
   expect(spreadConditions(observation, healthOfCluster(observation))).toEqual([]);
 });
 
-test("a zone with a majority of the nodes is named", () => {
+test("ReplicasSpread reports a zone with a majority of the nodes", () => {
   expect(conditionsOf({ machines: 3, zones: 2, majorityZone: "a", colocations: [] })).toMatchObject([
     {
       status: "False",
@@ -52,11 +52,11 @@ test("a zone with a majority of the nodes is named", () => {
   ]);
 });
 
-test("there is no condition while no node reports a machine", () => {
+test("ReplicasSpread is absent while no node reports a machine", () => {
   expect(conditionsOf()).toEqual([]);
 });
 
-test("shared machines give one warning, and a message that each move leaves alone", () => {
+test("replicas that share machines cause one warning, whose message does not change with each move", () => {
   const [first, later] = [8, 7].map((slots) => ({
     conditions: conditionsOf({
       machines: 3,
@@ -75,7 +75,7 @@ test("shared machines give one warning, and a message that each move leaves alon
 test.each([
   ["0.2.0", false],
   ["0.3.0", true],
-])("pods of a cluster at %s get their machine: %s", (version, isTold) => {
+])("node pods of version %s are given their machine's name: %s", (version, isTold) => {
   const observation = observe({ version }, { manager: leads(3), pods: readyPods("manager", 3) });
   const { children } = planCluster({
     observation,

@@ -15,7 +15,7 @@ const status = (...conditions: Condition[]) => ({ clusterID: "c1", conditions })
 const told = (news: readonly { type: string; reason: string; message: string }[]) =>
   news.map(({ type, reason, message }) => `${type} ${reason}: ${message}`);
 
-describe("progress", () => {
+describe("the events for a table whose reconciliation", () => {
   test.each<[string, Condition[] | undefined, Condition[], string[]]>([
     ["begins: no news", undefined, starts("Creating"), []],
     [
@@ -56,15 +56,15 @@ describe("progress", () => {
   });
 });
 
-describe("of a cluster", () => {
-  test("its creation is told with its identity, once", () => {
+describe("the events of a cluster", () => {
+  test("report its creation once, with the cluster id", () => {
     expect(told(eventsOfCluster(undefined, status(...starts("Creating"))))).toEqual([
       "Normal Created: created the cluster c1",
     ]);
     expect(eventsOfCluster(status(...starts("Creating")), status(...starts("Creating")))).toEqual([]);
   });
 
-  test("an update is told when it begins and when it is done, an edit of live options as what it is", () => {
+  test("report the start and end of an update, and distinguish live options from a rolling update", () => {
     const rolling = is("Updating", "True", "RollingUpdate");
     const begun = eventsOfCluster(status(ready()), status(...waits("Updating"), rolling));
     expect(told(begun)).toEqual([
@@ -81,7 +81,7 @@ describe("of a cluster", () => {
     ]);
   });
 
-  test("new numbers of nodes and new passwords are events", () => {
+  test("report a new node count and new passwords", () => {
     const nodes = (current: number) => ({ ...status(ready()), nodes: { current } });
     expect(told(eventsOfCluster(nodes(3), nodes(5)))).toEqual(["Normal Scaled: 3 → 5 nodes"]);
     expect(eventsOfCluster(nodes(0), nodes(3))).toEqual([]);

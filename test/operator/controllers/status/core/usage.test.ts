@@ -24,11 +24,11 @@ test.each([
   [995, 1000],
   [123_456_789, 120_000_000],
   [1_950_000_000_000, 2_000_000_000_000],
-])("%d is told as %d", (exact, told) => {
+])("a usage of %d is rounded to %d", (exact, told) => {
   expect(roundUsage(exact)).toBe(told);
 });
 
-test("what is told is within a twentieth of the truth, and told again it is the same", () => {
+test("rounded usage is within a twentieth of the exact value, and rounding is idempotent", () => {
   fc.assert(
     fc.property(fc.maxSafeNat(), (exact) => {
       const told = roundUsage(exact);
@@ -56,14 +56,14 @@ test.each<[string, ReturnType<typeof at> | undefined, number | undefined, number
   ["what rounds to the same is no change", at(120, 60), 123, 120],
   ["while nobody can say, the last word stays", at(120, 60), undefined, 120],
   ["of a clock that was ahead nothing is waited for", at(120, -60), 999, 1000],
-])("%s", (_, before, keys, told) => {
+])("reported usage: %s", (_, before, keys, told) => {
   const next = settleUsage(before, keys === undefined ? undefined : { keys }, NOW_MS);
   expect(next?.values.keys).toBe(told);
   if (before && told === before.values.keys) expect(next).toBe(before);
   else expect(next?.time).toBe(told === undefined ? undefined : "2026-01-02T03:05:00Z");
 });
 
-test("bytes are reported as soon as keys are", () => {
+test("bytes are reported at the same interval as keys", () => {
   const told = (minutesAgo: number, keys: number) => {
     const before = { ...at(120, minutesAgo), values: { keys: 120, bytes: 5000 } };
     return settleUsage(before, { keys, bytes: 9000 }, NOW_MS)?.values;
@@ -73,7 +73,7 @@ test("bytes are reported as soon as keys are", () => {
   expect(told(0.5, 200)).toEqual({ keys: 200, bytes: 9000 });
 });
 
-test("under any load a status changes at most every twenty seconds, first data aside", () => {
+test("under any load, reported usage changes at most every 20 seconds, except when it rises from zero", () => {
   const load = fc.array(fc.tuple(fc.nat(MINUTE / 10), fc.oneof(fc.constant(0), fc.nat(1_000_000))), {
     minLength: 50,
     maxLength: 200,
@@ -99,7 +99,7 @@ test("under any load a status changes at most every twenty seconds, first data a
 
 const node = (over: object) => ({ state: "active", leads: 1, load: { diskBytes: 5 }, ...over }) as unknown as NodeReply;
 
-test("the disks' use is known when every member has measured its own", () => {
+test("the cluster's disk usage is known only once every node has reported its own", () => {
   expect(diskBytesOf([node({}), node({ load: { diskBytes: 7 } })])).toBe(12);
   expect(diskBytesOf([node({}), node({ state: "retired", load: null })])).toBe(5);
   expect(diskBytesOf([node({}), node({ load: null })])).toBeUndefined();
@@ -107,7 +107,7 @@ test("the disks' use is known when every member has measured its own", () => {
   expect(diskBytesOf([])).toBeUndefined();
 });
 
-test("a table's are known when every leader has told its own", () => {
+test("a table's usage is known only once every leader has reported", () => {
   const table = (withLeader: number) =>
     ({ keys: 3, bytes: 4, slots: { withLeader, total: 8 } }) as unknown as TableReply;
   expect(tableUsageOf(table(8), [node({})])).toEqual({ keys: 3, bytes: 4 });
@@ -117,6 +117,6 @@ test("a table's are known when every leader has told its own", () => {
   expect(tableUsageOf(undefined, [node({})])).toBeUndefined();
 });
 
-test("a size is one short word", () => {
+test("sizeText formats a size compactly, without a space", () => {
   expect([0, 940, 12_000, 1_200_000_000, 3e12].map(sizeText)).toEqual(["0B", "940B", "11.7KiB", "1.1GiB", "2.7TiB"]);
 });

@@ -58,7 +58,7 @@ function store(spec: object, percent?: number): TableReply {
   return { ...rest, ...desired, ...index } as unknown as TableReply;
 }
 
-test("a Range table is sent with its real slots, and comes to rest", () => {
+test("a Range table is sent to the managers once, with one slot per range", () => {
   expect(plan(see(RANGES)).desired?.spec).toMatchObject({ slots: 3, orderedKeys: true, splitKeys: ["g", "n"] });
   const settled = see({ ...RANGES, slots: 8 }, { known: store(RANGES, 100) });
   expect(plan(settled)).toMatchObject({ desired: undefined, blocker: undefined });
@@ -89,7 +89,7 @@ test.each([
   });
 });
 
-test("an orphaned table's condition has the fields that adopt it", () => {
+test("the condition for an orphaned table lists the spec fields needed to adopt it", () => {
   const describe = (spec: object) =>
     reportOrphans({ ...observe({ nodes: {} }), orphanedTables: [store(spec)] }).conditions[0]?.message;
   expect(describe(RANGES)).toContain('{tableName: orders, distribution: Range, splitKeys: ["g","n"]}');
@@ -97,7 +97,7 @@ test("an orphaned table's condition has the fields that adopt it", () => {
   expect(describe({ ...RANGES, splitKeys: ["g".repeat(200)] })).toContain("status --table orders -o json");
 });
 
-test("a build has a percentage, a condition and two events, and the table stays Ready", () => {
+test("an ordered index build shows a percentage, a condition and two events, and the table stays Ready", () => {
   let status = statusOf(see({}, { known: store({}) }));
   const step = (percent: number | undefined) => {
     const [before, spec] = [status, percent === undefined ? {} : ORDERED];
@@ -117,14 +117,14 @@ test("a build has a percentage, a condition and two events, and the table stays 
   ]);
 });
 
-test("while no manager answers, the last report stays", () => {
+test("the ordered index status keeps its last value while no manager answers", () => {
   const status = statusOf(see(RANGES, { known: store(RANGES, 40) }));
   const away = statusOf({ ...see(RANGES, { status }), manager: { kind: "Unavailable", message: "down" } });
   expect(away).toMatchObject({ distribution: "Range", orderedKeys: { percent: 40 } });
   expect(conditionOf(away, "OrderedKeysReady")).toEqual(conditionOf(status, "OrderedKeysReady"));
 });
 
-test("a build that waits for disk space says so", () => {
+test("OrderedKeysReady reports an index build that waits for disk space", () => {
   const orderedKeys = { isReady: false, percent: 5, readyReplicas: 0, replicas: 2, fullNodes: ["demo-nodes-1"] };
   const status = statusOf(see(ORDERED, { known: { ...store(ORDERED), orderedKeys } }));
   expect(conditionOf(status, "OrderedKeysReady")?.message).toContain("waits for disk space on demo-nodes-1");

@@ -106,12 +106,12 @@ test.each<[string, object, Partial<TableObservation>, string, string]>([
     "Fail",
     "Conflict",
   ],
-])("what is in the way: %s", (_, spec, over, kind, reason) => {
+])("a blocked table reports the blocker and is not sent to the managers: %s", (_, spec, over, kind, reason) => {
   expect(plan(observeTable(spec, over)).blocker).toMatchObject({ kind, reason });
   expect(plan(observeTable(spec, over)).desired).toBeUndefined();
 });
 
-test("what is awaited is stalled after the cluster's deadline, from the last edit on", () => {
+test("a waiting table becomes Stalled after the cluster's progress deadline, counted from the last edit", () => {
   const typesAfter = (progressDeadlineSeconds: number, observedGeneration = 2, lastSyncMs = 0) => {
     const observation = observeTable(
       { replicas: 4 },
@@ -138,7 +138,7 @@ test("what is awaited is stalled after the cluster's deadline, from the last edi
   expect(typesAfter(30, 2, Date.parse("2026-01-02T03:04:45Z"))).toContain("Reconciling");
 });
 
-test("a suspended cluster's table is as it should be, however long and whatever was awaited before", () => {
+test("the table of a suspended cluster is Ready, however long it was waiting before", () => {
   const manager = { kind: "Unavailable", reason: "Suspended", message: "its PikaCluster is suspended" } as const;
   const observation = observeTable({}, { manager, cluster: observe({ nodes: {}, suspend: true }).live });
   const since = {
@@ -160,7 +160,7 @@ test("a suspended cluster's table is as it should be, however long and whatever 
   expect(plan(waiting).desired).toBeUndefined();
 });
 
-test("the manager is told once, with the password's hash, and takes it over from an earlier object", () => {
+test("a table is sent to the manager once, with its password hash and a request to adopt an existing table", () => {
   const spec = { slots: 16, replicas: 2, passwordSecretRef: { name: "s", key: "k" } };
   const first = plan(observeTable(spec, { password: { k: base64("p") } }));
   expect(first.desired).toEqual({
@@ -207,7 +207,7 @@ test("the manager is told once, with the password's hash, and takes it over from
   expect(plan(rotated).desired?.spec.passwordHashes).toEqual(["hash of q"]);
 });
 
-test("of a suspended cluster no slot is led once its own status says so, whatever a manager said last", () => {
+test("a table reports no slot with a leader once its suspended cluster's status reports none", () => {
   const slotsOf = (suspend: boolean, withLeader: number) => {
     const { live: cluster } = observe({ suspend });
     const slots = { total: 8, withLeader };
@@ -230,7 +230,7 @@ test("of a suspended cluster no slot is led once its own status says so, whateve
   expect(slotsOf(false, 0)).toMatchObject({ summary: "4/4" });
 });
 
-test("a password that begins with a byte-order mark or ends with a blank is taken as it is, and named", () => {
+test("a table password with a leading BOM or a trailing blank is used unchanged, and sets PasswordDoubtful", () => {
   const look = (password: string) => {
     const observation = observeTable(
       { passwordSecretRef: { name: "s", key: "k" } },
@@ -250,7 +250,7 @@ test("a password that begins with a byte-order mark or ends with a blank is take
   expect(look("p")).toEqual({ hashes: [hashPassword("p")], message: undefined });
 });
 
-test("minInSyncReplicas waits for level 2 for any time, and is not stalled then or afterwards", () => {
+test("a table with minInSyncReplicas waits for feature level 2 indefinitely without becoming Stalled", () => {
   let observation = observeTable({ minInSyncReplicas: 1 });
   const after = (ms: number, featureLevel: string) => {
     const cluster = { ...observe().live, status: { clusterID: CLUSTER_ID, featureLevel } };
@@ -265,13 +265,13 @@ test("minInSyncReplicas waits for level 2 for any time, and is not stalled then 
   expect(plan(observeTable({ minInSyncReplicas: 0 })).desired?.spec).not.toHaveProperty("minInSyncReplicas");
 });
 
-test("a table that waits for a follower asks for two replicas, so that a scale-in to one node cannot take one away", () => {
+test("minInSyncReplicas 1 implies two replicas, so that a scale-in to one node cannot remove the follower", () => {
   const cluster = { ...observe().live, status: { clusterID: CLUSTER_ID, featureLevel: "2" } };
   const specs = [{}, { minInSyncReplicas: 1 }, { minInSyncReplicas: 1, replicas: 3 }];
   expect(specs.map((spec) => plan(observeTable(spec, { cluster })).desired?.spec.replicas)).toEqual([null, 2, 3]);
 });
 
-test("a table with one replica says before any restart that its slots will pause", () => {
+test("a table with one replica reports AvailabilityAtRisk before any restart", () => {
   const riskOf = (replicas: number) => {
     const slots = { total: 64, withLeader: 64, underReplicated: 0, lost: 0 };
     const known = {
@@ -291,18 +291,21 @@ test("a table with one replica says before any restart that its slots will pause
   expect([riskOf(1), riskOf(2)]).toEqual(["SingleReplica", undefined]);
 });
 
-test.each([{ leaders: "Together" }, { placement: { zones: ["a"] } }])("%j is told from level 2 on", (spec) => {
-  const at = (featureLevel: string, held = "") => {
-    const { live: cluster } = observe({ nodes: {}, featureLevel: held });
-    return plan(observeTable(spec, { cluster: { ...cluster, status: { clusterID: CLUSTER_ID, featureLevel } } }));
-  };
-  expect(at("1")).toMatchObject({ desired: undefined, blocker: { reason: "WaitingForFeatureLevel" } });
-  expect(at("1", "1").blocker).toMatchObject({
-    kind: "Fail",
-    message: expect.stringMatching(/^spec.(leaders|placement): .* holds the cluster at 1/),
-  });
-  expect(at("2").desired?.spec).toMatchObject(spec);
-});
+test.each([{ leaders: "Together" }, { placement: { zones: ["a"] } }])(
+  "the table spec %j is sent to the managers only from feature level 2",
+  (spec) => {
+    const at = (featureLevel: string, held = "") => {
+      const { live: cluster } = observe({ nodes: {}, featureLevel: held });
+      return plan(observeTable(spec, { cluster: { ...cluster, status: { clusterID: CLUSTER_ID, featureLevel } } }));
+    };
+    expect(at("1")).toMatchObject({ desired: undefined, blocker: { reason: "WaitingForFeatureLevel" } });
+    expect(at("1", "1").blocker).toMatchObject({
+      kind: "Fail",
+      message: expect.stringMatching(/^spec.(leaders|placement): .* holds the cluster at 1/),
+    });
+    expect(at("2").desired?.spec).toMatchObject(spec);
+  },
+);
 
 function observeConsistent(featureLevel: string, held = ""): TableObservation {
   const { live: cluster } = observe({ nodes: { replicas: 3 }, featureLevel: held });
@@ -310,7 +313,7 @@ function observeConsistent(featureLevel: string, held = ""): TableObservation {
   return observeTable(spec, { cluster: { ...cluster, status: { clusterID: CLUSTER_ID, featureLevel } } });
 }
 
-test("a consistent table is sent from level 3 on, with the managers' default of replicas", () => {
+test("a consistent table is sent to the managers only from feature level 3, and they choose its replica count", () => {
   expect(plan(observeConsistent("2"))).toMatchObject({
     desired: undefined,
     blocker: {
@@ -325,7 +328,7 @@ test("a consistent table is sent from level 3 on, with the managers' default of 
   expect(plan(observeConsistent("3")).desired?.spec).toMatchObject({ consistency: "Consistent", replicas: null });
 });
 
-test("a change of mode and a lost majority are reasons of conditions, and one event each", () => {
+test("a consistency change and a lost majority each appear as a condition reason and one event", () => {
   let observation = observeConsistent("3");
   const { desired } = plan(observation);
   const slots = { total: 64, withLeader: 64, underReplicated: 0, lost: 0 };
@@ -354,7 +357,7 @@ test("a change of mode and a lost majority are reasons of conditions, and one ev
   expect(look({})).toEqual(["Ready", "AllSlotsLed", "Normal MajorityRestored", "Normal Ready"]);
 });
 
-test("another count of moving slots is no news, but the begin and the end of moves are", () => {
+test("the status updates the count of migrating slots only when moves begin or end", () => {
   let observation = observeTable();
   const { desired } = plan(observation);
   const told = [0, 2, 5, 0].map((migrating) => {
@@ -378,7 +381,7 @@ test("another count of moving slots is no news, but the begin and the end of mov
   expect(told).toEqual([0, 2, 2, 0]);
 });
 
-test("a new cluster at level 1 is told of a table that needs level 2, and an upgraded one with data is not", () => {
+test("a table that needs level 2 is sent to an empty cluster at level 1, but not to one with data", () => {
   const isTold = (maxFeatureLevel: number | undefined, replicas: number) => {
     const status = { featureLevel: 1, maxFeatureLevel } as StatusReply;
     const nodes = [{ replicas } as NodeReply];
@@ -391,7 +394,7 @@ test("a new cluster at level 1 is told of a table that needs level 2, and an upg
   expect([isTold(2, 0), isTold(2, 1), isTold(undefined, 0)]).toEqual([true, false, false]);
 });
 
-test("a table that fills its node is one event, and its words change only by steps", () => {
+test("a table that fills its node emits one event, and its message changes only in coarse steps", () => {
   let observation = observeTable({ leaders: "Together" });
   const events: string[] = [];
   const look = (load: object | undefined, table: object = {}) => {
@@ -442,7 +445,7 @@ test.each([
   ["app", "root", "InvalidSpec"],
   ["app", "own", undefined],
   ["", "root", undefined],
-])("the connection Secret %j with a password from %s: %s", (connectionSecret, name, reason) => {
+])("the connection Secret %j with a password from %s has the refusal reason %s", (connectionSecret, name, reason) => {
   const cluster = observe({ nodes: {}, auth: { adminSecretRef: { name: "root", key: "k" } } }).live;
   const observation = observeTable({ connectionSecret, passwordSecretRef: { name, key: "k" } }, { cluster });
   expect(findBindingFault(observation)?.reason).toBe(reason);
@@ -474,7 +477,7 @@ test("a table is not ready while a node that leads its slots has a full disk; ot
   expect(reasonsWithLeaderOf(2)).toEqual(["Ready", "AllSlotsLed"]);
 });
 
-test("a connection Secret does not give away the keys of the cluster's archive", () => {
+test("a connection Secret cannot expose the credentials of the cluster's archive", () => {
   const { live: cluster } = observe({
     nodes: {},
     backup: { url: "s3://bucket", credentialsSecretRef: { name: "s3" } },

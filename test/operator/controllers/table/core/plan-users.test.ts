@@ -90,7 +90,7 @@ function newsBetween(before: TableObservation, now: TableObservation) {
   return eventsOfTable(statusOf(before), status, notices);
 }
 
-test("a table with users comes to rest and is ready", () => {
+test("a table with users is Ready, and is not sent again once the managers have it", () => {
   const settled = see(SPEC, { known: store(see(SPEC)) });
   expect(plan(settled)).toMatchObject({ desired: undefined, blocker: undefined, isApplied: true });
   expect(statusOf(settled).conditions?.map(({ type }) => type)).toEqual(["Ready", "Available", "ReplicationHealthy"]);
@@ -176,7 +176,7 @@ test.each<[string, object, Scene, string]>([
   expect(listBindings(after, plan(after))[0]?.passwords?.[0]).toBe(password);
 });
 
-test("a table's password changes although the managers refuse its spec, but it is never removed then", () => {
+test("if the managers refuse a table's spec, its password can still be changed but not removed", () => {
   const base = { passwordSecretRef: SPEC.passwordSecretRef };
   const known = store(see(base));
   const { fallbacks } = plan(see({ ...base, leaders: "Together" }, { known, secrets: { table: { k: "t2" } } }));
@@ -184,7 +184,7 @@ test("a table's password changes although the managers refuse its spec, but it i
   expect(plan(see({ leaders: "Together" }, { known })).fallbacks).toEqual([]);
 });
 
-test("in case the managers refuse the spec, there are requests with the users alone, and with their removal alone", () => {
+test("the fallback requests for a refused spec carry only the user changes, and then only the user removals", () => {
   const known = store(see(SPEC));
   const spec = { ...SPEC, users: [user("ann", { rules: "off" })], leaders: "Together" };
   const { desired, fallbacks = [] } = plan(see(spec, { known }));
@@ -223,7 +223,7 @@ test("every refused field is in a condition, and in one event", () => {
   expect(newsBetween(before, now)).toMatchObject([{ type: "Warning", reason: "InvalidSpec" }]);
 });
 
-test("users of a table without a password are a risk", () => {
+test("a table with users but no password of its own reports AccessAtRisk", () => {
   expect(conditionOf(see({ users: SPEC.users }), "AccessAtRisk")?.reason).toBe("NoTablePassword");
 });
 
@@ -272,7 +272,7 @@ test.each([
   },
 );
 
-test("the status shows the use of the quota, and a condition while it holds clients back; the table stays ready", () => {
+test("the status shows quota usage, and QuotaReached while the table is throttled or full, but stays Ready", () => {
   const spec = { quota: { maxBytes: "2G", maxOpsPerSecond: 10 } };
   const seen = (over: object) => {
     const quota = { isFull: false, isThrottled: false, opsPerSecond: 0, evictedKeys: 0, ...over };
@@ -312,32 +312,35 @@ test("the Secrets of the table and of its users leave out the key ssl on request
 const CACHE = { maxBytes: "1Gi", evictionPolicy: "allkeys-lru" };
 const SLIP = { ...SPEC, users: [user("ann")], quota: { ...CACHE, maxBytes: "20", maxOpsPerSecond: 9 } };
 
-test.each(["uid", "a former owner"])("a quota that would empty a table of %s waits, and other edits apply", (owner) => {
-  const before = store(see({ ...SPEC, quota: CACHE }), { bytes: 2 ** 29, owner });
-  const { desired } = plan(see(SLIP, { known: before }));
-  expect(desired?.spec.quota).toEqual({ maxBytes: 2 ** 30, evictionPolicy: "allkeys-lru", maxOpsPerSecond: 9 });
-  expect(usersOf(desired)).toHaveLength(1);
+test.each(["uid", "a former owner"])(
+  "a quota that would empty a table owned by %s is deferred, and other edits apply",
+  (owner) => {
+    const before = store(see({ ...SPEC, quota: CACHE }), { bytes: 2 ** 29, owner });
+    const { desired } = plan(see(SLIP, { known: before }));
+    expect(desired?.spec.quota).toEqual({ maxBytes: 2 ** 30, evictionPolicy: "allkeys-lru", maxOpsPerSecond: 9 });
+    expect(usersOf(desired)).toHaveLength(1);
 
-  const waiting = see(SLIP, { known: { ...before, ...desired } });
-  const message =
-    "spec.quota: maxBytes 20 (bytes) with allkeys-lru is not applied, because it would evict about 99 % of the table's 512 MiB: " +
-    'correct spec.quota, or set the annotation pika.io/confirm-eviction: "20" on the PikaTable to delete these keys';
-  const why = { reason: "EvictionNotConfirmed", message };
-  expect([conditionOf(waiting, "Ready"), conditionOf(waiting, "FieldsRefused")]).toMatchObject([why, why]);
-  expect(newsBetween(see({ ...SPEC, quota: CACHE }, { known: before }), waiting)).toMatchObject([
-    { type: "Warning", ...why },
-  ]);
-  expect(plan(waiting)).toMatchObject({
-    desired: undefined,
-    users: { heldQuota: { report: { spec: desired?.spec, heldQuota: { maxBytes: 20 } } } },
-  });
+    const waiting = see(SLIP, { known: { ...before, ...desired } });
+    const message =
+      "spec.quota: maxBytes 20 (bytes) with allkeys-lru is not applied, because it would evict about 99 % of the table's 512 MiB: " +
+      'correct spec.quota, or set the annotation pika.io/confirm-eviction: "20" on the PikaTable to delete these keys';
+    const why = { reason: "EvictionNotConfirmed", message };
+    expect([conditionOf(waiting, "Ready"), conditionOf(waiting, "FieldsRefused")]).toMatchObject([why, why]);
+    expect(newsBetween(see({ ...SPEC, quota: CACHE }, { known: before }), waiting)).toMatchObject([
+      { type: "Warning", ...why },
+    ]);
+    expect(plan(waiting)).toMatchObject({
+      desired: undefined,
+      users: { heldQuota: { report: { spec: desired?.spec, heldQuota: { maxBytes: 20 } } } },
+    });
 
-  const annotate = (size: string) => {
-    const metadata = { ...waiting.live.metadata, annotations: { "pika.io/confirm-eviction": size } };
-    return plan({ ...waiting, live: { ...waiting.live, metadata } }).desired?.spec.quota?.maxBytes;
-  };
-  expect([annotate("1Gi"), annotate("20")]).toEqual([undefined, 20]);
-});
+    const annotate = (size: string) => {
+      const metadata = { ...waiting.live.metadata, annotations: { "pika.io/confirm-eviction": size } };
+      return plan({ ...waiting, live: { ...waiting.live, metadata } }).desired?.spec.quota?.maxBytes;
+    };
+    expect([annotate("1Gi"), annotate("20")]).toEqual([undefined, 20]);
+  },
+);
 
 test("the start of evictions is one event, also with managers that report only a count", () => {
   const seen = (over: object, findings?: []) => {

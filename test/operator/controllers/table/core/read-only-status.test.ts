@@ -50,7 +50,7 @@ function store(spec: object, state?: ReadOnlyStatus["state"]): TableReply {
   return { ...rest, ...plan(see(spec)).desired, readOnly } as unknown as TableReply;
 }
 
-test("the condition and Ready are true only once it is in force, and the condition goes before it is lifted", () => {
+test("ReadOnly and Ready turn True only once read-only is enforced, and ReadOnly clears before it is lifted", () => {
   let status = statusOf(see({}, { known: store({}) }));
   const step = (spec: object, known: TableReply): string => {
     const before = status;
@@ -79,7 +79,7 @@ test("the condition and Ready are true only once it is in force, and the conditi
   expect(eventsOfSpec(store(ON).spec, store({}).spec)).toMatchObject([{ reason: "WritesAllowed" }]);
 });
 
-test("after it was switched off and on, it waits until the managers have this generation", () => {
+test("after readOnly is toggled off and on, ReadOnly stays False until the managers have the new generation", () => {
   const known = { ...store(ON, "Enforced"), generation: 0 };
   // The request of the generation in between may still arrive and lift it.
   const off = statusOf(see({}, { known }));
@@ -89,14 +89,14 @@ test("after it was switched off and on, it waits until the managers have this ge
   expect(conditionOf(statusOf(see(ON, { known, status: on })))?.status).toBe("True");
 });
 
-test("below feature level 4 it is not sent, and the condition says why", () => {
+test("spec.readOnly is not sent below feature level 4, and the condition says why", () => {
   const observation = see(ON, { known: store({}), level: 3 });
   expect(plan(observation).desired).toBeUndefined();
   const message = expect.stringMatching(/spec.readOnly .*level 4/);
   expect(conditionOf(statusOf(observation))).toMatchObject({ status: "False", message, observedGeneration: 2 });
 });
 
-test("its wait does not hide that of a restore", () => {
+test("a pending readOnly does not hide the progress of a restore", () => {
   const known = { ...store(ON, "Applying"), restore: { state: "restoring" } } as const;
   expect(plan(see(ON, { known })).blocker).toBeUndefined();
 });
@@ -104,7 +104,7 @@ test("its wait does not hide that of a restore", () => {
 test.each([
   ["Enforced", "True"],
   ["Applying", "False"],
-] as const)("without managers, %s stays %s", (state, holds) => {
+] as const)("during a manager outage, the read-only state %s keeps the condition %s", (state, holds) => {
   const status = statusOf(see(ON, { known: store(ON, state) }));
   expect(conditionOf(statusOf({ ...see(ON, { status }), manager: NONE_READY }))?.status).toBe(holds);
 });

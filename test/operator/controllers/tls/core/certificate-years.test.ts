@@ -75,7 +75,7 @@ function live(
   return world;
 }
 
-test("over twenty years with an operator that is away and dies", () => {
+test("certificates stay trusted over twenty simulated years of operator outages and crashes", () => {
   fc.assert(
     fc.property(habits, (each) => {
       const { taken } = live(each, 20, () => {});
@@ -88,7 +88,7 @@ test("over twenty years with an operator that is away and dies", () => {
   );
 });
 
-test("also where the authority's Secret is lost now and then", () => {
+test("certificates stay trusted even if the CA's Secret is occasionally lost", () => {
   fc.assert(
     fc.property(habits, (each) => {
       // Its certificates can end 30 days later: whoever is away, or renews etcd, takes less.
@@ -106,7 +106,7 @@ test("also where the authority's Secret is lost now and then", () => {
   );
 });
 
-test("what the operator leaves alone for too long ends: the check of the world can fail", () => {
+test("the simulation's trust check detects certificates that expired while no operator ran", () => {
   const world = new CertificateWorld();
   settle(world);
   expect(world.findDistrust()).toBeUndefined();

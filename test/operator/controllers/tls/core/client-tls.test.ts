@@ -63,7 +63,7 @@ function look(observation: ClusterObservation, programVersion = NEW.programVersi
   return { plan, blocker, status, copy, condition };
 }
 
-test("a certificate is copied, and its name of the Service is told", () => {
+test("the client TLS certificate is copied for the nodes, and the status shows the Service name that it covers", () => {
   const { copy, status, condition } = look(seen({ mode: "Required", secretRef }, { given: good }));
   expect(copy).toEqual(good.data);
   expect(status.tls?.clients).toMatchObject({ mode: "Required", host: "demo.team.svc" });
@@ -78,7 +78,7 @@ test.each<[string, () => Promise<Secret | undefined>]>([
   ["tls.crt was not issued by a CA in", async () => issue({}, { "ca.crt": (await TestAuthority.create("other")).ca })],
   ["tls.crt has expired", () => issue({ fromDays: -3, untilDays: -2 })],
   ["tls.crt is not valid before", () => issue({ fromDays: 2 })],
-])("%s: nothing is made at first, and later the old certificate stays", async (words, make) => {
+])("%s: a new cluster gets no child objects, and a running one keeps its old certificate", async (words, make) => {
   const given = await make();
   const atFirst = look(seen({ mode: "Required", secretRef }, { given }));
   expect(atFirst.plan.children).toEqual([]);
@@ -92,7 +92,7 @@ test.each<[string, () => Promise<Secret | undefined>]>([
   });
 });
 
-test("a mode without a certificate is refused", () => {
+test("a TLS mode without a certificate is refused", () => {
   expect(look(seen({ mode: "Preferred" }, {})).blocker).toMatchObject({ kind: "Fail", reason: "InvalidSpec" });
 });
 
@@ -100,13 +100,13 @@ test.each<[TestLeaf, string | undefined]>([
   [{ fromDays: -80, untilDays: 10 }, "CertificateExpiring"],
   [{ fromDays: -2, untilDays: 1 }, undefined],
   [{ names: ["example.com"] }, "CertificateNameMismatch"],
-])("a certificate of %j is used, at the risk %s", async (leaf, reason) => {
+])("a certificate with %j is used, and CertificateAtRisk has the reason %s", async (leaf, reason) => {
   const given = await issue(leaf, { "ca.crt": "" });
   const { copy, condition } = look(seen({ mode: "Preferred", secretRef }, { given }));
   expect([copy, condition("CertificateAtRisk")?.reason]).toEqual([given.data, reason]);
 });
 
-test("only the presence of a certificate renews the nodes", () => {
+test("nodes restart only when a certificate is added or removed, not for another mode or Secret", () => {
   const hashOf = (tls: object) => inputHash(look(seen(tls, { given: good })).plan.blueprint as never, "node");
   const specs = [{ secretRef }, { mode: "Preferred", secretRef }, { mode: "Required", secretRef: { name: "b" } }];
   expect(new Set(specs.map(hashOf)).size).toBe(1);
@@ -125,20 +125,23 @@ test.each([
   ["Disabled", "Required", 3, "required", "required", "Required"],
   ["Required", "Required", 2, "required", "required", "Required"],
   ["Required", "Disabled", 3, "required", "disabled", "Disabled"],
-] as const)("from %s to %s with %i nodes renewed and told %s: they are told %s, and the status is %s", (...row) => {
-  const [before, mode, count, tlsMode, told, shown] = row;
-  const { cluster, ...leading } = leads(3);
-  const manager = {
-    ...leading,
-    cluster: { ...cluster, spec: { nodes: 3, adminPasswordHashes: [], nodeConfig: { tlsMode } } },
-  };
-  const base = seen({ mode, secretRef }, { given: good, kept: good }, { pods: podsWith(count), manager });
-  const status = { ...base.live.status, tls: { clients: { mode: before } } };
-  const observation = { ...base, live: { ...base.live, status } };
-  expect([tlsConfigOf(observation).tlsMode, look(observation).status.tls?.clients?.mode]).toEqual([told, shown]);
-});
+] as const)(
+  "TLS mode %s → %s with %i nodes restarted and set to %s: the nodes get %s, and the status shows %s",
+  (...row) => {
+    const [before, mode, count, tlsMode, told, shown] = row;
+    const { cluster, ...leading } = leads(3);
+    const manager = {
+      ...leading,
+      cluster: { ...cluster, spec: { nodes: 3, adminPasswordHashes: [], nodeConfig: { tlsMode } } },
+    };
+    const base = seen({ mode, secretRef }, { given: good, kept: good }, { pods: podsWith(count), manager });
+    const status = { ...base.live.status, tls: { clients: { mode: before } } };
+    const observation = { ...base, live: { ...base.live, status } };
+    expect([tlsConfigOf(observation).tlsMode, look(observation).status.tls?.clients?.mode]).toEqual([told, shown]);
+  },
+);
 
-test("the copy goes when no pod mounts it any more", () => {
+test("the copy of the certificate is deleted once no pod mounts it", () => {
   const unused = (tls: object, count: number) => findUnusedCopy(seen(tls, { kept: good }, { pods: podsWith(count) }));
   expect([unused({}, 1), unused({ secretRef }, 0), unused({}, 0)]).toEqual([undefined, undefined, good]);
 });
@@ -163,7 +166,7 @@ const clientCaOf = (copy: unknown) =>
     .toString()
     .trim();
 
-test("client certificates restart the nodes with the flag, and need version 0.3.0", () => {
+test("enabling client certificates restarts the nodes with the CA flag, and needs version 0.3.0", () => {
   const observation = seenMutual(MUTUAL, { ca: authority.ca });
   const { plan, copy, status } = look(observation, "0.3.0");
   expect(clientCaOf(copy)).toBe(authority.ca);
@@ -184,7 +187,7 @@ test("client certificates restart the nodes with the flag, and need version 0.3.
 test.each([
   [undefined, "SecretNotFound"],
   ["torn", "SecretInvalid"],
-])("with the client CAs %s no node starts to require certificates, and those that do keep their CAs", (ca, reason) => {
+])("unusable client CAs (%s) do not enable client certificates, and running nodes keep their old CAs", (ca, reason) => {
   const given = ca === undefined ? {} : { ca };
   const first = look(seenMutual(MUTUAL, given), "0.3.0");
   expect([first.blocker?.reason, first.plan.blueprint]).toEqual([reason, undefined]);
@@ -196,7 +199,7 @@ test.each([
   });
 });
 
-test("after the field is removed, the CAs stay for as long as a pod needs the file", () => {
+test("after clientCertificates is removed, the client CAs stay as long as a pod needs the file", () => {
   const plain = { mode: "Required", secretRef };
   const observation = seenMutual(plain, { kept: authority.ca });
   expect(clientCaOf(look(observation, "0.3.0").copy)).toBe(authority.ca);

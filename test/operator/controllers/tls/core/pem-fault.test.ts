@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { findPemFault } from "../../../../../operator/controllers/tls/core/pem-fault.ts";
 import { TestAuthority } from "../../../../support/network/certificates.ts";
 
-test("certificates and keys as tools write them are right, several and with text around them", async () => {
+test("findPemFault accepts common certificate and key formats, bundles, and surrounding text", async () => {
   const authority = await TestAuthority.create("a");
   const { cert, key } = await authority.issue("leaf");
   expect(findPemFault(authority.ca, "certificate")).toBeUndefined();
@@ -16,7 +16,7 @@ test("certificates and keys as tools write them are right, several and with text
   expect(findPemFault(rsa.export({ type: "pkcs1", format: "pem" }).toString(), "private key")).toBeUndefined();
 });
 
-test("what is no PEM, torn, of another kind or encrypted is named", async () => {
+test("findPemFault reports input that is not PEM, is truncated, has the wrong type or is encrypted", async () => {
   const authority = await TestAuthority.create("a");
   const { cert, key } = await authority.issue("leaf");
   expect(findPemFault("rubbish", "certificate")).toBe('has no certificate in PEM ("-----BEGIN CERTIFICATE-----")');

@@ -60,7 +60,7 @@ function plan(observation: Partial<CertificateObservation>, isBundleLoaded = tru
 const stepsOf = (observation: Partial<CertificateObservation>) =>
   plan(observation).steps.map(({ role: name, issuer, why }) => [name, issuer, why]);
 
-test("at rest nothing is due", () => {
+test("no step is planned while all certificates are valid and recent", () => {
   expect(plan({})).toEqual({
     result: { kind: "Complete" },
     authority: undefined,
@@ -70,8 +70,8 @@ test("at rest nothing is due", () => {
   });
 });
 
-describe("the authority", () => {
-  test("of a new cluster is made before anything is issued", () => {
+describe("the CA", () => {
+  test("is created before any certificate of a new cluster is issued", () => {
     const roles = ROLES.map((name) => ({ role: name, kind: "Absent" as const }));
     expect(plan({ authority: { kind: "Absent", version: undefined }, roles })).toMatchObject({
       authority: { kind: "create", version: undefined },
@@ -82,7 +82,7 @@ describe("the authority", () => {
     expect(stepsOf({ roles })).toEqual(ROLES.map((name) => [name, "current", "there was none"]));
   });
 
-  test("whose Secret was lost is followed by another, without a gap", () => {
+  test("is replaced without a gap in trust if its Secret was lost", () => {
     const lost = { kind: "Absent", version: "9" } as const;
     expect(plan({ authority: lost }).authority).toEqual({ kind: "adopt", version: "9", fingerprint: "a1" });
     expect(plan({ authority: lost }).result).toEqual({ kind: "Complete" });
@@ -92,7 +92,7 @@ describe("the authority", () => {
     expect(plan({ authority: lost, roles: strange }).authority).toEqual({ kind: "create", version: "9" });
   });
 
-  test("without its key issues nothing that can wait; the next one issues what cannot", () => {
+  test("defers renewals if its key is lost, and the next CA issues the urgent certificates", () => {
     const authority = known({ current: { ...A1, hasKey: false }, next: A2 });
     const bundle = { bundle: [A1, A2], bundleSinceMs: NOW_MS };
     expect(stepsOf({ authority })).toEqual(ROLES.map((name) => [name, undefined, "the CA bundle changed"]));
@@ -154,7 +154,7 @@ describe("the authority", () => {
     expect(plan(observation, isBundleLoaded).authority?.kind).toBe(kind);
   });
 
-  test("is given to a version, and the previous one stays for a life of certificates and a day", () => {
+  test("is switched at the observed Secret version, and the old CA stays for a certificate lifetime plus a day", () => {
     expect(plan({ authority: known({ current: aged, next: A2 }), roles: bundled(DAY_MS) }).authority).toEqual({
       kind: "switch",
       version: "7",
@@ -171,7 +171,7 @@ describe("the authority", () => {
     ],
     ["of the future", { authority: known({ current: authorityOf("a1", -1) }) }, "not valid before 2030-01-02"],
     ["not the one in use", { authority: known({ current: A2 }) }, "did not issue the certificates"],
-  ])("%s is refused and not replaced", (_, observation, message) => {
+  ])("is refused, not replaced, if it is %s", (_, observation, message) => {
     expect(plan(observation)).toMatchObject({
       authority: undefined,
       steps: [],
@@ -179,7 +179,7 @@ describe("the authority", () => {
     });
   });
 
-  test("an object of another owner is a conflict", () => {
+  test("reports FieldConflict if its Secret or a role's Secret has another owner", () => {
     const foreign = { kind: "Foreign", message: "is not of this PikaCluster" } as const;
     for (const observation of [{ authority: foreign }, { roles: [{ role: "node", ...foreign } as const] }]) {
       expect(plan(observation)).toMatchObject({ steps: [], result: { reason: "FieldConflict" } });
@@ -187,7 +187,7 @@ describe("the authority", () => {
   });
 });
 
-describe("a certificate is issued again", () => {
+describe("reissuing a certificate", () => {
   test.each<[string, Partial<KnownCertificate>, string | undefined]>([
     ["two thirds over", { certificate: certificateOf(60) }, "two thirds of its lifetime had passed"],
     ["just before", { certificate: certificateOf(59.9) }, undefined],
@@ -196,11 +196,11 @@ describe("a certificate is issued again", () => {
     ["malformed", { certificate: undefined }, "it could not be read"],
     ["of another authority", { certificate: { ...certificateOf(1), issuer: undefined } }, "another CA had issued it"],
     ["other names", { certificate: certificateOf(1, "a1", "others") }, "its names changed"],
-  ])("%s", (_, over, why) => {
+  ])("happens only when needed: %s", (_, over, why) => {
     expect(stepsOf({ roles: nodeIs(over) })).toEqual(why === undefined ? [] : [["node", "current", why]]);
   });
 
-  test("by the authority that is the present one now", () => {
+  test("uses the current CA after a rotation", () => {
     const authority = known({ current: A2, previous: A1, previousUntilMs: NOW_MS + DAY_MS });
     const roles = nodeIs({ certificate: certificateOf(1, "a2"), bundle: [A1, A2] }, { bundle: [A1, A2] });
     expect(stepsOf({ authority, roles }).map(([name, issuer]) => [name, issuer])).toEqual([
@@ -210,7 +210,7 @@ describe("a certificate is issued again", () => {
     ]);
   });
 
-  test("never past its authority's end, and not again and again before that", () => {
+  test("caps its expiry at the CA's, and is not repeated for a certificate that is already capped", () => {
     const current = authorityOf("a1", 3640);
     const authority = known({ current, next: A2 });
     const bundle = { bundle: [current, A2], bundleSinceMs: NOW_MS };
@@ -220,13 +220,13 @@ describe("a certificate is issued again", () => {
     expect(stepsOf({ authority, roles: nodeIs({ ...bundle, certificate: short }, bundle) })).toEqual([]);
   });
 
-  test("while what others trust and show is not dead, the cluster is not unready", () => {
+  test("keeps the cluster ready unless the old certificate has expired", () => {
     expect(plan({ roles: nodeIs({ certificate: certificateOf(61) }) }).result).toEqual({ kind: "Complete" });
     expect(plan({ roles: nodeIs({ certificate: certificateOf(91) }) }).result).toMatchObject({ reason: "Creating" });
   });
 });
 
-test("a bundle that somebody changed is written again, and counts from then on", () => {
+test("an edited CA bundle is rewritten, and its age is counted from then", () => {
   for (const bundle of [[], [A2], [A1, A1], undefined]) {
     const [step] = plan({ roles: nodeIs({ bundle }) }).steps;
     expect(step).toMatchObject({ role: "node", bundleSinceMs: NOW_MS, version: "3" });

@@ -46,7 +46,7 @@ test("volumes grow with the spec once they are bound, and never shrink", () => {
   expect(judgeClaims(observation("20Gi"), CLUSTER_ID, nodes(3))).toEqual({ kind: "Complete" });
 });
 
-test("a volume that a node left behind grows when a node comes back to it; nobody waits for it before", () => {
+test("the retained volume of a removed node is neither expanded nor awaited until a node uses it again", () => {
   const spec = { nodes: { storage: { size: "20Gi" } } };
   const small = claim("10Gi");
   const kept = { ...small, metadata: { ...small.metadata, name: "data-demo-nodes-2" } };
@@ -59,7 +59,7 @@ test("a volume that a node left behind grows when a node comes back to it; nobod
   expect(plan([member], { etcd: { managed: { storage: { size: "20Gi" } } } }, 2)).toHaveLength(1);
 });
 
-test("volumes belong to the PikaCluster while its deletion shall take them along; other owners stay", () => {
+test("the PikaCluster owns its volumes only with deletionPolicy Delete, and other owners are kept", () => {
   const other = { ...OWN, uid: "uid-2" };
   expect(plan([claim("10Gi", { ownerReferences: [other] })], { deletionPolicy: "Delete" })).toEqual([
     { metadata: { ownerReferences: [other, OWN] } },
@@ -75,7 +75,7 @@ test.each([
   ["nothing", {}, 1],
   ["Retain beside what nobody understands", { deletionPolicy: "Retain", nodes: 7, shape: "round" }, 1],
   ["Delete", { deletionPolicy: "Delete", nodes: 7 }, 0],
-])("a PikaCluster that says %s lets go of its volumes, or not, whatever else it says", (_, spec, count) => {
+])("deletionPolicy alone decides whether a PikaCluster releases its volumes: %s", (_, spec, count) => {
   const { live } = observe();
   const other = { ...OWN, uid: "uid-2" };
   const claims = [
@@ -86,7 +86,7 @@ test.each([
   expect(changes).toEqual(Array(count).fill({ metadata: { ownerReferences: [other] } }));
 });
 
-describe("volumes of nodes that go", () => {
+describe("the volumes of nodes that are being removed", () => {
   const DELETE = { nodes: { replicas: 2, storage: { onScaleIn: "Delete" } } };
   const RETAIN = { nodes: { replicas: 2 } };
   const marked = (id: string | undefined) => {
@@ -104,7 +104,7 @@ describe("volumes of nodes that go", () => {
     }).map(({ body }) => body.metadata);
   const mark = (id: string | null) => [{ annotations: { "pika.io/retiring-node": id } }];
 
-  test("are marked with the node that they go with, once, and no longer where it stays or they do", () => {
+  test("are marked once with the node's id, and unmarked if the node stays or the policy becomes Retain", () => {
     expect(marks(DELETE, marked(undefined), { members: 3, leaving: "x" })).toEqual(mark("x"));
     expect(marks(DELETE, marked("old"), { members: 3, leaving: "x" })).toEqual(mark("x"));
     expect(marks(DELETE, marked("x"), { members: 2, leaving: "x" })).toEqual([]);

@@ -66,18 +66,18 @@ test.each<[string, ClusterObservation, string]>([
     edited("good", { sets: [set("typo")], claims: [claim("typo")] }, true),
     "Fail 0 0",
   ],
-])("after a change of the class: %s", (_, observation, expected) => {
+])("unbound claims after a change of the StorageClass: %s", (_, observation, expected) => {
   const { result, sets, claims } = planUnbound(observation);
   expect(`${result.kind} ${sets.length} ${claims.length}`).toBe(expected);
 });
 
-test("an edit that came too late can be taken back, because the status keeps the class in use", () => {
+test("a StorageClass edit after the volumes are bound can be reverted, because the status keeps the class in use", () => {
   const observation = edited("good", { sets: [set("typo")], claims: [claim("typo", { phase: "Bound" })] });
   expect(volumesStatusOf(observation).nodes).toEqual({ wasBound: true, storageClassName: "typo" });
   expect(planUnbound(observation).result).toMatchObject({ message: expect.stringContaining('set it back to "typo"') });
 });
 
-test("the class is named where the scheduler only speaks of unbound claims", () => {
+test("the diagnosis names the StorageClass when the scheduler reports only unbound claims", () => {
   const message = "0/3 nodes are available: pod has unbound immediate PersistentVolumeClaims.";
   const conditions = [{ type: "PodScheduled", status: "False", reason: "Unschedulable", message }];
   const pods = [{ ...running, status: { phase: "Pending", conditions } }];

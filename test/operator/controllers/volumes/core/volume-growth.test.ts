@@ -76,7 +76,7 @@ test.each([
   ["10G", "1Ti", "14Gi"],
   ["10Gi", "16Gi", "16Gi"],
   ["10Gi", "12G", "12G"],
-])("%s with a limit of %s grows to %s", (size, maxSize, next) => {
+])("a full volume of %s with maxSize %s grows to %s", (size, maxSize, next) => {
   expect(sizes(cluster([{ ...FULL, request: size }], { size, maxSize }))).toEqual([next]);
 });
 
@@ -130,7 +130,7 @@ test.each<[what: string, volume: Volume, step: string | undefined, blocker?: str
     undefined,
     "ExpansionDelayed",
   ],
-])("a volume that %s", (_, volume, step, blocker) => {
+])("automatic growth plans the expected size or blocker for a volume that %s", (_, volume, step, blocker) => {
   const observation = cluster([volume]);
   expect(sizes(observation)).toEqual(step ? [step] : []);
   expect(reportGrowth(observation).conditions.map(({ reason }) => reason)).toEqual(blocker ? [blocker] : []);
@@ -140,7 +140,7 @@ test.each<[what: string, volume: Volume, step: string | undefined, blocker?: str
   expect([sizes(without), reportGrowth(without).conditions, canGrow(without, "demo-nodes-0")]).toEqual([[], [], false]);
 });
 
-test("a volume does not grow before its node has the watermark of the spec", () => {
+test("a volume does not grow until its node has applied the spec's disk watermark", () => {
   const observation = cluster([{ usedShare: 1 }]);
   const manager = observation.manager as ReturnType<typeof leads>;
   const status = { ...manager.status, behind: { config: ["demo-nodes-0"], credentials: [] } };
@@ -149,7 +149,7 @@ test("a volume does not grow before its node has the watermark of the spec", () 
   expect(sizes({ ...observation, manager: { ...manager, cluster: { ...manager.cluster, spec: null } } })).toEqual([]);
 });
 
-test("a claim that the operator does not manage is named with what it lacks", () => {
+test("an unmanaged claim is reported with the label or annotation that it lacks", () => {
   const observation = cluster([{ ...FULL, annotations: { "pika.io/cluster-id": "" } }]);
   const messageOf = (claims: readonly Claim[]) => reportGrowth({ ...observation, claims }).conditions[0]?.message;
   const annotate = `kubectl annotate pvc data-demo-nodes-0 pika.io/cluster-id=${CLUSTER_ID}`;
@@ -162,13 +162,13 @@ test("a claim that the operator does not manage is named with what it lacks", ()
   );
 });
 
-test("a step names its figures", () => {
+test("the message of a volume expansion gives the sizes, the usage and the fill rate", () => {
   expect(plan(cluster([{ usedShare: 0.5, node: filling("24Gi") }]))[0]?.growth?.message).toBe(
     "expanding the volume data-demo-nodes-0 from 10Gi to 15Gi (maxSize 100Gi): demo-nodes-0 has used 4.5 GiB of 9 GiB (50 %), and its disk fills by 1 GiB an hour, measured over 60 minutes",
   );
 });
 
-test("a new node gets the size of the largest volume, and an old one keeps its own", () => {
+test("a new node's volume grows to the size of the largest volume, but an existing node's does not", () => {
   const large = { request: "34Gi", annotations: grown("34Gi", "23Gi", 60) };
   expect(sizes(cluster([large, {}]))).toEqual([]);
   expect(sizes(cluster([large, { ageMinutes: 1 }]))).toEqual(["34Gi"]);
@@ -179,7 +179,7 @@ test("a new node gets the size of the largest volume, and an old one keeps its o
   expect(sizes(cluster([{}, { node: null }, {}, large]))).toEqual([]);
 });
 
-test("refused steps are tried again in turns, and a refusal is forgotten with its need", () => {
+test("refused expansions are retried round-robin, and a refusal is cleared once no expansion is needed", () => {
   const refused = cluster([0, 1, 2].map(() => ({ ...FULL, annotations: REFUSED })));
   const turns = [0, 5000, 10_000].flatMap((ms) => plan({ ...refused, nowMs: NOW_MS + ms }));
   expect(turns.map(({ claim }) => claim.metadata.name).sort()).toEqual(refused.claims.map((one) => one.metadata.name));
@@ -190,7 +190,7 @@ test("refused steps are tried again in turns, and a refusal is forgotten with it
   expect(plan(cluster([{ usedShare: 0.59, annotations: REFUSED }]))).toMatchObject(cleared);
 });
 
-test("the condition stays the same near the threshold and while nothing is known", () => {
+test("the volume growth condition does not flap near the threshold or while usage is unknown", () => {
   const first = reportGrowth(cluster([{ ...FULL, request: "100Gi" }]));
   const status = { clusterID: CLUSTER_ID, conditions: first.conditions, ...reportedPartOf(undefined, first) };
   const next = (volume: Volume, over: Partial<ClusterObservation> = {}) => {
@@ -211,7 +211,7 @@ test("a maxSize below size is refused", () => {
   expect(faults({ maxSize: "20GB" })).toHaveLength(1);
 });
 
-test("under any delays, steps are large, come one at a time, and end at the limit", () => {
+test("under any delays, volume expansions are large, run one at a time, and end at maxSize", () => {
   const actions = fc.array(fc.constantFrom("operator", "provider", "node"), { maxLength: 60, size: "max" });
   const start = fc.integer({ min: 100, max: 20_000 });
   fc.assert(

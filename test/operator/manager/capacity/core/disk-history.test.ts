@@ -65,7 +65,7 @@ test.each<[string, Story, number]>([
     },
     17 * DAY,
   ],
-])("forecasts %s", (_, story, seconds) => {
+])("the disk history forecasts the time until full for %s", (_, story, seconds) => {
   expect((play(story)?.fullInSeconds ?? 0) / seconds).toBeCloseTo(1, 1);
 });
 
@@ -87,13 +87,13 @@ test.each<[string, Story]>([
     "a node that keeps restarting",
     { seconds: HOUR, data: (second) => second * 1e7, over: (second) => ({ startId: `${second}` }) },
   ],
-])("never forecasts from %s", (_, story) => {
+])("the disk history makes no forecast from %s", (_, story) => {
   const forecasts = new Set<number | undefined>();
   play(story, (seconds) => forecasts.add(seconds));
   expect([...forecasts]).toEqual([undefined]);
 });
 
-test("a fast fill is forgotten soon after it has ended, and at once after a FLUSHALL", () => {
+test("the forecast from a fast fill ends soon after the fill does, and at once after a FLUSHALL", () => {
   const data = ramp(0, 120, 12 * GB);
   expect(play({ seconds: 120, data })).toBeDefined();
   expect(play({ seconds: 145, data })).toBeUndefined();
@@ -112,19 +112,22 @@ test("a disk that fills in steps has a forecast from the first minute on, withou
 test.each([
   [10 * MINUTE, 10 * GB],
   [2 * HOUR, 10 * GB],
-])("after %i s of even writes, the forecast follows their end or their slowing within 70 s", (seconds, bytes) => {
-  const fill = ramp(0, seconds, bytes);
-  const slow: Curve = (second) => fill(second) + ramp(seconds, seconds, bytes / 4)(second);
-  const rate = (data: Curve, after: number) => play({ seconds: seconds + after, data })?.bytesPerDay ?? 0;
-  const perDayBefore = (bytes * DAY) / seconds;
-  expect(rate(fill, 0) / perDayBefore).toBeCloseTo(1);
-  for (const after of [70, 100, 200, 900]) {
-    expect(rate(fill, after)).toBe(0);
-    expect(rate(slow, after) / perDayBefore).toBeLessThan(0.3);
-  }
-});
+])(
+  "after %i s of steady writes, the disk forecast reacts within 70 s when they stop or slow down",
+  (seconds, bytes) => {
+    const fill = ramp(0, seconds, bytes);
+    const slow: Curve = (second) => fill(second) + ramp(seconds, seconds, bytes / 4)(second);
+    const rate = (data: Curve, after: number) => play({ seconds: seconds + after, data })?.bytesPerDay ?? 0;
+    const perDayBefore = (bytes * DAY) / seconds;
+    expect(rate(fill, 0) / perDayBefore).toBeCloseTo(1);
+    for (const after of [70, 100, 200, 900]) {
+      expect(rate(fill, after)).toBe(0);
+      expect(rate(slow, after) / perDayBefore).toBeLessThan(0.3);
+    }
+  },
+);
 
-test("the pauses of a batch that runs every five minutes do not end its forecast", () => {
+test("the disk forecast persists between the runs of a batch job that writes every five minutes", () => {
   const data: Curve = (second) => Math.floor(second / 300) * 0.5 * GB;
   const forecasts: (number | undefined)[] = [];
   play({ seconds: 2 * HOUR, data }, (seconds) => forecasts.push(seconds));

@@ -64,7 +64,7 @@ test.each([
   ["vdr", "vdr"],
   ["dvvl", "dvvl"],
   ["svv", "svv"],
-])("the next epoch turns %s into %s", (before, after) => {
+])("the next epoch changes the replica roles %s to %s", (before, after) => {
   expect(arrange(before).shown).toBe(after);
 });
 

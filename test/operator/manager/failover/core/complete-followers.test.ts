@@ -129,11 +129,11 @@ describe("followers of a standby that lag behind their leader's copy", () => {
     return explainBlocker({ ...state, tables }, { node: ABSENT, isRestarted: true }, change(view));
   }
 
-  test("replace it while the table is being filled", () => {
+  test("may replace the leader while the table is being filled", () => {
     expect(obstacleOf("filling")).toBeUndefined();
   });
 
-  test("wait for it once the table serves reads", () => {
+  test("wait for the leader once the table serves reads", () => {
     expect(obstacleOf("following")?.remedy).toContain("--accept-data-loss");
   });
 
@@ -150,6 +150,6 @@ describe("followers of a standby that lag behind their leader's copy", () => {
 test.each<[Scene, string]>([
   [{ evidence: "record", down: 1 }, "start or repair demo-nodes-1, and then restart demo-nodes-0"],
   [{ table: { replicas: 1 } }, "restart it with an empty one, and run `pika accept-loss t`"],
-])("a damaged node that is not replaced is told what helps: %j", (scene, remedy) => {
+])("the refusal to replace a damaged node includes the remedy: %j", (scene, remedy) => {
   expect(refusalOf(scene)).toContain(remedy);
 });

@@ -21,7 +21,7 @@ function afterLoss(positions: readonly (ObservedPosition | undefined)[], away: r
   return { state, observed, expectedEpoch: state.epoch };
 }
 
-test("an empty follower leads by itself where the leader was empty, but never before one that has entries", () => {
+test("an empty follower is promoted automatically if the leader was empty, unless another follower has entries", () => {
   expect(leaderOf(afterLoss([at(0), at(0)]).state)).toBe(nodeIdOf(1));
   expect(leaderOf(afterLoss([at(0), at(0, 2), at(5)]).state)).toBe(nodeIdOf(2));
 });
@@ -30,7 +30,7 @@ test.each([
   ["had no follower", [at(5)]],
   ["has an empty follower", [at(5), at(0, 3)]],
   ["has an empty follower and a leader that this manager never heard", [undefined, at(0)]],
-])("a slot that %s is lost until a person accepts that", (_name, positions) => {
+])("a slot that %s stays lost until accept-loss is run", (_name, positions) => {
   const { state, ...input } = afterLoss(positions);
   expect(leaderOf(state)).toBeUndefined();
   expect(isLost(state, slotOf(state), input.observed)).toBe(true);
@@ -49,12 +49,12 @@ test.each([
   ["is away", afterLoss([at(0), at(0), at(0)], [2])],
   ["has not reported", afterLoss([at(0), at(0), undefined])],
   ["takes a copy", afterLoss([at(5), at(0), { ...at(0), state: REPLICA_COPYING }])],
-])("nobody makes an empty replica lead while another one %s", (_name, { state, ...input }) => {
+])("even accept-loss does not promote an empty replica while another replica %s", (_name, { state, ...input }) => {
   expect(leaderOf(state)).toBeUndefined();
   expect(acceptLoss(state, "t", input)).toEqual({ ok: true, state });
 });
 
-test("the step is refused for an unknown table, at another epoch, and without a node to take the slot", () => {
+test("accept-loss is refused for an unknown table, at another epoch, and if no node can take the slot", () => {
   const { state, ...input } = afterLoss([at(5)], [1, 2, 9]);
   expect(acceptLoss(state, "u", input)).toMatchObject({ fault: { message: "there is no table u" } });
   expect(acceptLoss(state, "t", { ...input, expectedEpoch: 99 })).toMatchObject({ fault: { code: "EpochChanged" } });

@@ -22,7 +22,7 @@ async function restartBesideDeath(): Promise<[ScriptedNodes, LossView, LossView]
   return [play, view, { ...view, reportOf }];
 }
 
-test("a suspect leader that waits for a dead node is named, with the command that ends the wait", async () => {
+test("a leader that may have lost writes and waits for a dead node is reported, with the command that ends the wait", async () => {
   const [{ state }, trusting, suspecting] = await restartBesideDeath();
   expect(explainWaitingLeaders(state, trusting)).toEqual([]);
   expect(explainWaitingLeaders(state, suspecting).map(describeFinding)).toEqual([
@@ -32,7 +32,7 @@ test("a suspect leader that waits for a dead node is named, with the command tha
   ]);
 });
 
-test("a suspect follower does not count as heard when a dead leader is replaced", async () => {
+test("a follower that may have lost writes in a power cut does not count towards a safe failover", async () => {
   const [play, trusting, suspecting] = await restartBesideDeath();
   const replacement = { node: play.node(0).nodeId };
   expect(explainBlocker(play.state, replacement, trusting)).toBeUndefined();

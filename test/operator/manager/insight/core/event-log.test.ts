@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { MAX_EVENT_TABLES, MAX_EVENTS } from "../../../../../node/meta/api/insight-api.ts";
 import { EventLog, type EventStep } from "../../../../../operator/manager/insight/core/event-log.ts";
 
-test("a burst over a thousand tables is one event, and a later step is another", () => {
+test("a burst of events over a thousand tables is merged into one, and a later event is separate", () => {
   const log = new EventLog();
   const step = (table: number): EventStep => ({
     kind: "Election",
@@ -19,7 +19,7 @@ test("a burst over a thousand tables is one event, and a later step is another",
   ]);
 });
 
-test("its pages hold exactly the latest events, and a successor goes on from them", () => {
+test("the event log's pages hold exactly the latest events, and the next manager continues from them", () => {
   const pages = new Map<number, ReturnType<EventLog["page"]>>();
   let log = new EventLog();
   for (let i = 0; i < 1200; i++) {
@@ -32,7 +32,7 @@ test("its pages hold exactly the latest events, and a successor goes on from the
   expect(ids).toEqual(Array.from({ length: Math.max(ids.length, MAX_EVENTS - 31) }, (_, i) => 1199 - i));
 });
 
-test("what nodes report again to the next manager is taken once", () => {
+test("an event that nodes report again to the next manager is recorded once", () => {
   const step: EventStep = { kind: "LostWrites", atMs: 5, text: "lost" };
   const log = new EventLog();
   log.add(step, 10);
@@ -40,7 +40,7 @@ test("what nodes report again to the next manager is taken once", () => {
 });
 
 test.each(["Restore", "Users", "NodeBusy", "RangeTooHot"] as const)(
-  "one table's events of kind %s displace neither the cluster's nor another table's, also under a successor",
+  "a table's flood of %s events evicts no cluster or other table's events, even across managers",
   (kind) => {
     const pages = new Map<number, ReturnType<EventLog["page"]>>();
     let log = new EventLog();

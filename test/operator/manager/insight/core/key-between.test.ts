@@ -21,11 +21,11 @@ test.each([
   ["\xff\x01", "\xff\x02", undefined],
   ["same", "same", undefined],
   [`${"p".repeat(256)}a`, `${"p".repeat(256)}b`, undefined],
-])("between %j and %j lies %j", (lower, upper, between) => {
+])("the split key between %j and %j is %j", (lower, upper, between) => {
   expect(findKeyBetween(lower, upper)).toBe(between);
 });
 
-test("the key is a valid split key between the two, and is found wherever some text lies between them", () => {
+test("findKeyBetween returns a shortest valid split key between its bounds whenever one exists", () => {
   const text = fc.array(character, { minLength: 1, maxLength: 3 }).map((parts) => parts.join(""));
   const property = fc.property(head, fc.tuple(tail, tail), text, (prefix, tails, other) => {
     const [lower = "", upper = ""] = tails.map((one) => prefix + one).sort();

@@ -14,7 +14,7 @@ function answerOf(node: string, hot: readonly (readonly [digest: number, rate: n
   };
 }
 
-test("adds up a key's uses on its replicas, keeps cut keys apart, and lists a large key once", () => {
+test("joinKeyLists sums a key's usage over replicas, keeps truncated keys apart, and lists a large key once", () => {
   const joined = joinKeyLists([
     answerOf("a", [
       [1, 100, 30],

@@ -39,7 +39,7 @@ function divide(drawn: Drawn, splitKeys: readonly string[]): Drawn[] {
   return ranges.all.map(({ slot }) => bySlot.get(slot) ?? []);
 }
 
-test("any keys give valid split keys, no empty range, and the shares that the ranges really have", () => {
+test("a proposal for any sample has valid split keys, no empty range, and accurate shares", () => {
   const piece = fc.constantFrom("a", "b", ":", "/", "\0", "\xc3\xa9", "\xc3", "\xff", "\xed\xa0\x80", "p".repeat(127));
   const key = fc.array(piece, { maxLength: 5 }).map((pieces) => pieces.join("").slice(0, 256));
   const size = fc.oneof(fc.integer({ min: 1, max: 100 }), fc.constant(1e9));
@@ -61,7 +61,7 @@ test("any keys give valid split keys, no empty range, and the shares that the ra
   fc.assert(property, { numRuns: budget(200) });
 });
 
-test("ranges are even, and the keys of one user stay together", () => {
+test("proposed ranges are even, and keys with the same user prefix stay together", () => {
   const users = fc.uniqueArray(fc.tuple(fc.nat(9999), fc.integer({ min: 1, max: 5 })), {
     minLength: 300,
     maxLength: 400,
@@ -80,12 +80,12 @@ test("ranges are even, and the keys of one user stay together", () => {
   fc.assert(property, { numRuns: budget(10) });
 });
 
-test("split keys are short, and a group that is too large for one range is cut", () => {
+test("proposed split keys are short, and a prefix group that is too large for one range is split", () => {
   const drawn = sized([...numbered("order:", 2990), ...numbered("user:", 1010)]);
   expect(propose(drawn, 4).splitKeys).toEqual(["order:1", "order:2", "u"]);
 });
 
-test("evens out keys or bytes, and weighs each slot by its size", () => {
+test("a split proposal balances keys or bytes, and weights each slot's sample by the slot's size", () => {
   const drawn = [...sized(numbered("a", 1000), 10), ...sized(numbered("b", 1000), 50)];
   expect([propose(drawn, 2, "keys").splitKeys, propose(drawn, 2, "bytes").splitKeys]).toEqual([["b"], ["b04"]]);
   const slots = [slotOf(0, sized(numbered("a", 1000))), slotOf(1, sized(numbered("b", 1000)), 5)];
@@ -111,11 +111,11 @@ test.each([
   ["three keys", ["a", "b", "c"], "3 ranges instead of 4: there are only 3 keys"],
   ["a long common prefix", Array(9).fill("p".repeat(256)), "differ only after 256 bytes"],
   ["a binary prefix", numbered("\xfe", 9), "not UTF-8"],
-])("says why %s allow too few ranges", (_, keys, note) => {
+])("a split proposal explains why it has too few ranges with %s", (_, keys, note) => {
   expect(propose(sized(keys), 4).notes).toEqual([expect.stringContaining(note)]);
 });
 
-test("a range without a sample keeps its weight and is not cut; a hash table's other slots stand for it", () => {
+test("an unsampled range keeps its weight and is not split, and an unsampled hash slot is estimated from the rest", () => {
   const slots = [slotOf(2, sized(numbered("a", 1000))), slotOf(1, sized(numbered("z", 1000)))];
   const unanswered = [{ slot: 0, bytes: 10_000 }];
   const ranges = rangesOf(["ghost", "moon", ""]).all;
@@ -134,7 +134,7 @@ test("a range without a sample keeps its weight and is not cut; a hash table's o
   });
 });
 
-test("says how much chance there is in a small sample", () => {
+test("a split proposal reports the sampling error of a small sample", () => {
   const slots = [slotOf(0, sized(numbered("k", 1600)), 1000)];
   const { splitKeys, notes } = proposeFrom({ slots, unanswered: [], ranges: [] }, 100, "keys");
   expect([splitKeys.length, notes]).toEqual([99, [expect.stringContaining("differ by about 25%")]]);

@@ -17,7 +17,7 @@ function seededRandom(seed: number): () => number {
 /** Slots 0, 4, 8 and 12 start on the first node. */
 const twoOnOneNode = (slot: number) => (slot === 0 || slot === 4 ? 35 : 0);
 
-describe("no hand-over", () => {
+describe("load balancing makes no hand-over", () => {
   test.each<[string, (slot: number, nowMs: number) => number]>([
     ["in an idle cluster", () => 0],
     ["under an even load", () => 20],
@@ -42,7 +42,7 @@ describe("no hand-over", () => {
   });
 });
 
-test.each(SEEDS)("a steady load converges, and no step raises the highest load, seed %i", (seed) => {
+test.each(SEEDS)("leader balancing converges under a steady load, and never raises the peak load, seed %i", (seed) => {
   const random = seededRandom(seed);
   const nodeCount = 3 + (seed % 4);
   const loads = Array.from(
@@ -60,7 +60,7 @@ test.each(SEEDS)("a steady load converges, and no step raises the highest load, 
   expect(cluster.elect().run(40 * MINUTE_MS).handOvers).toHaveLength(count);
 });
 
-test.each(SEEDS)("noise adds no hand-over to the one that is needed, seed %i", (seed) => {
+test.each(SEEDS)("load noise causes no extra hand-over of a busy slot, seed %i", (seed) => {
   const random = seededRandom(seed);
   const cluster = new LoadedCluster(SMALL, (slot) => (twoOnOneNode(slot) + 1) * (0.5 + random()));
   for (let hour = 0; hour < 2; hour++) cluster.run(HOUR_MS).elect();
@@ -68,7 +68,7 @@ test.each(SEEDS)("noise adds no hand-over to the one that is needed, seed %i", (
   expect(cluster.handOvers.length).toBeLessThanOrEqual(4);
 });
 
-test.each([12, 45])("three slots of which two are busy in turn for %i minutes move ever more rarely", (minutes) => {
+test.each([12, 45])("hand-overs back off when the busy pair among three slots changes every %i minutes", (minutes) => {
   // On two nodes no placement suits all three phases.
   const load = (slot: number, ms: number) => (slot < 3 && slot !== Math.floor(ms / (minutes * MINUTE_MS)) % 3 ? 40 : 0);
   const cluster = new LoadedCluster({ nodeCount: 2, slotCount: 4, replicas: 2 }, load);
@@ -99,7 +99,7 @@ test.each(SEEDS)(
   },
 );
 
-test("100 nodes and 4,096 slots: a step looks only at one node's slots, and steps are a minute apart", () => {
+test("with 100 nodes and 4,096 slots, a balancing step examines one node's slots, at most once a minute", () => {
   const load = (slot: number) => (slot % 100 < 2 && slot < 400 ? 20 : 0.3);
   const cluster = new LoadedCluster({ nodeCount: 100, slotCount: 4096, replicas: 3 }, load).run(4 * MINUTE_MS);
   expect([cluster.handOvers.length, cluster.positionLookUps]).toEqual([0, 0]);

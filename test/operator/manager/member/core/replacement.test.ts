@@ -19,7 +19,7 @@ function membersOf(states: string, ids: readonly string[] = []): Members {
 const without = (members: Members, index: number) => members.filter((_, i) => i !== index);
 const recorded = (removedId: string, addedId = "") => ({ volumeId: "new", removedId, addedId });
 
-describe("a member that says that its volume is empty", () => {
+describe("an etcd member that reports an empty volume", () => {
   test.each<[string, Members, MemberObservation["record"], object]>([
     ["is noted first", membersOf("+-+"), undefined, { kind: "record", record: recorded("1") }],
     [
@@ -77,7 +77,7 @@ describe("a member that says that its volume is empty", () => {
     expect(nextMemberStep({ joiner, members, record })).toMatchObject(step);
   });
 
-  test("two of five are exchanged one after the other, whoever is asked first", () => {
+  test("is replaced one at a time when two of five are empty, whichever asks first", () => {
     let members = membersOf("+--++");
     const records = new Map<string, MemberObservation["record"]>();
     const started: string[] = [];

@@ -7,11 +7,11 @@ describe("how a member of etcd starts", () => {
     [{ hasLog: true, isBootstrapped: false }, "resume"],
     [{ hasLog: false, isBootstrapped: false }, "bootstrap"],
     [{ hasLog: false, isBootstrapped: true }, "ask"],
-  ])("%o: %s", (facts, start) => {
+  ])("with %o, the start mode is %s", (facts, start) => {
     expect(chooseStart(facts)).toBe(start);
   });
 
-  test("who joins is told the members that there are", () => {
+  test("a joining member gets the current members as its initial-cluster", () => {
     const members = [
       { name: "a", peerUrls: ["http://a:2380"] },
       { name: "b", peerUrls: ["http://b:2380", "http://b2:2380"] },
@@ -23,7 +23,7 @@ describe("how a member of etcd starts", () => {
     });
   });
 
-  test("the file has security in sections of its own, and lists of names", () => {
+  test("the config file has TLS settings in their own sections, and allowed host names as lists", () => {
     const flags = {
       name: "a",
       "quota-backend-bytes": 5,

@@ -5,7 +5,7 @@ import { emptyState } from "../../../../../operator/manager/core/cluster-state.t
 import { bookRooms } from "../../../../../operator/manager/moves/core/disk-rooms.ts";
 import { CLUSTER, nodeIdOf } from "../../../../support/topology-arbitrary.ts";
 
-test("a move's target keeps its room, then come the added replicas that lack least, and the others overflow", () => {
+test("disk space is reserved for move targets first, then for the smallest added replicas, and the rest overflow", () => {
   const [table, node] = [tableId(1), nodeIdOf(1)];
   const missingBytes = [40, 30, 50, 10];
   const slots = missingBytes.map((_, index): SlotAssignment => {

@@ -10,7 +10,7 @@ const declare = (play: ScriptedNodes, table: Partial<TableSpec>) =>
 const declareCluster = (play: ScriptedNodes) =>
   play.session.putCluster({ owner: "o", generation: 1, spec: { nodes: 3, adminPasswordHashes: [] } });
 
-describe("metadata that were put back", () => {
+describe("after the metadata is restored from a backup", () => {
   /** The change is made after the copy and comes true. Then the copy is put back, and a node tells its topology. */
   async function restoredAfter(change: (play: ScriptedNodes) => Promise<unknown>) {
     const play = await ScriptedNodes.start(3);
@@ -25,7 +25,7 @@ describe("metadata that were put back", () => {
   const isHeld = (text: string) => [[16, 0, 16], [{ reason: "Restored", text: expect.stringContaining(text) }]];
   const seen = (play: ScriptedNodes) => [play.holds, play.session.mover.summary?.obstacles];
 
-  test("move nothing until the cluster and the table are declared again, also under the next manager", async () => {
+  test("no replica moves until the cluster and the table are declared again, even under the next manager", async () => {
     const placement = { nodes: ["demo-nodes-0", "demo-nodes-2"] };
     const play = await restoredAfter((play) => declare(play, { placement }));
     expect(seen(play)).toMatchObject(isHeld("the cluster"));
@@ -46,7 +46,7 @@ describe("metadata that were put back", () => {
     ["the drain is declared again", (play: ScriptedNodes) => drain(play, 1), 0],
     ["the drain is cancelled", (play: ScriptedNodes) => drain(play, 1, false), 10],
     ["a rebalance", (play: ScriptedNodes) => play.post("/v1/moves/rebalance"), 10],
-  ])("fill no node that was drained since, until %s", async (_, order, count) => {
+  ])("a node that was drained after the backup gets no replicas until %s", async (_, order, count) => {
     const play = await restoredAfter((play) => drain(play, 1));
     await declareCluster(play);
     await declare(play, {});

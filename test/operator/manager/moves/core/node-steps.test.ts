@@ -38,7 +38,7 @@ const retire = (
 const stateOf = (state: ClusterState, node: number) => state.nodes.get(nodeIdOf(node))?.node.state;
 
 describe("draining", () => {
-  test("by id or name; the node gets nothing new and keeps what it has", () => {
+  test("accepts a node id or name, and the node keeps its replicas but gets no new ones", () => {
     const drained = done(drain(grown, "demo-nodes-2"));
     expect(stateOf(drained, 2)).toBe("draining");
     expect(drained.nodes.get(nodeIdOf(2))?.drainedBy).toBe("me");
@@ -53,18 +53,18 @@ describe("draining", () => {
     ]);
   });
 
-  test("cancelled, the node is as before", () => {
+  test("can be cancelled, which restores the node's state", () => {
     const drained = done(drain(grown, "demo-nodes-2"));
     expect(done(drain(drained, "demo-nodes-2", { isDraining: false }))).toEqual(grown);
   });
 
-  test("done again changes nothing, whatever the epoch, and who asked first stays known", () => {
+  test("is idempotent at any epoch, and remembers the first requester", () => {
     const drained = done(drain(grown, "demo-nodes-2"));
     expect(done(drain(drained, "demo-nodes-2", { expectedEpoch: 99, owner: "you" }))).toBe(drained);
     expect(done(drain(grown, "demo-nodes-2", { isDraining: false, expectedEpoch: 99 }))).toBe(grown);
   });
 
-  test("is refused at another epoch, of an unknown node, of a retired one", () => {
+  test("is refused at another epoch, and for an unknown or retired node", () => {
     expect(faultOf(drain(grown, "demo-nodes-2", { expectedEpoch: grown.epoch + 1 }))?.code).toBe("EpochChanged");
     expect(faultOf(drain(grown, "demo-nodes-9"))?.code).toBe("NotFound");
     const retired = done(retire(done(drain(grown, "demo-nodes-2")), nodeIdOf(2)));
@@ -72,7 +72,7 @@ describe("draining", () => {
     expect(faultOf(drain(retired, nodeIdOf(2), { isDraining: false }))?.code).toBe("NodeRetired");
   });
 
-  test("outlives the node's restart, and goes on with the name when its disk is lost", () => {
+  test("survives the node's restart, and passes to a new node of the same name after a disk loss", () => {
     const drained = done(drain(grown, "demo-nodes-2"));
     expect(stateOf(recordStart(drained, registerRequest(2, { startId: "6".repeat(32) })), 2)).toBe("draining");
     const renewed = recordStart(drained, registerRequest(9, { name: "demo-nodes-2" }));
@@ -95,7 +95,7 @@ describe("draining", () => {
 describe("retiring", () => {
   const drained = done(drain(grown, "demo-nodes-2"));
 
-  test("a drained node that holds nothing and is stopped; its name is free then", () => {
+  test("succeeds for a drained, empty and stopped node, and frees its name", () => {
     const retired = done(retire(drained, "demo-nodes-2"));
     expect(stateOf(retired, 2)).toBe("retired");
     expect(judgeRegistration(retired, registerRequest(2), dead)).toEqual({ kind: "retired" });
@@ -131,7 +131,7 @@ describe("retiring", () => {
     expect(faultOf(step())).toMatchObject({ code, message: expect.stringContaining(text) });
   });
 
-  test("forced, one that is gone for good and whose slots are in sync elsewhere: a follower leads, another is filled", () => {
+  test("can be forced for a dead node whose slots are in sync elsewhere, and its replicas are rebuilt", () => {
     const after = done(retire(grown, "demo-nodes-0", { isForced: true }));
     const repaired = planState(after, planContext());
     expect(holdingsOf(repaired, nodeIdOf(0))).toEqual([]);
@@ -139,7 +139,7 @@ describe("retiring", () => {
     expect(holdingsOf(repaired, nodeIdOf(2))).toEqual([{ table: "t", leads: 0, replicas: 8, only: 0 }]);
   });
 
-  test("is refused, forced, where it would take the last copy in sync", () => {
+  test("is refused even with force if it would remove the last in-sync replica", () => {
     const single = planState(withTable(clusterWith(["", ""]), "one", { slots: 4, replicas: 1 }), planContext());
     const refused = faultOf(retire(single, "demo-nodes-0", { isForced: true }));
     expect(refused).toMatchObject({ code: "HoldsReplicas", message: expect.stringContaining("(one: 2 slots)") });
@@ -159,7 +159,7 @@ describe("retiring", () => {
   });
 });
 
-test("a node that asks to be replaced goes only where what it leads is led by others then", () => {
+test("a damaged node at its own request succeeds only if other nodes can lead its slots afterwards", () => {
   const three = planState(withTable(clusterWith(["", "", ""]), "t", { slots: 3, replicas: 3 }), planContext());
   const request = { expectedEpoch: three.epoch, isForced: true };
   const without = (dead: readonly number[], damage?: string) => {
@@ -176,8 +176,8 @@ test("a node that asks to be replaced goes only where what it leads is led by ot
   expect(without([2], "EIO")).toContain("t: 1 slots");
 });
 
-describe("holdings", () => {
-  test("say what no other member has; retired ones do not count", () => {
+describe("the summary of a node's replicas", () => {
+  test("counts the slots that no other node has, ignoring retired nodes", () => {
     const single = planState(withTable(clusterWith(["", ""]), "one", { slots: 4, replicas: 1 }), planContext());
     expect(holdingsOf(single, nodeIdOf(0))).toEqual([{ table: "one", leads: 2, replicas: 2, only: 2 }]);
     expect(findUnsafeSlots(placed, nodeIdOf(0), planContext())).toEqual([]);
@@ -186,7 +186,7 @@ describe("holdings", () => {
     expect(holdingsOf(renewed, nodeIdOf(0))).toMatchObject([{ table: "t", replicas: 8, only: 8 }]);
   });
 
-  test("a long list of tables is cut", () => {
+  test("truncates a long list of tables", () => {
     const names = ["a", "b", "c", "d", "e", "f", "g"];
     const full = planState(
       names.reduce((state, name) => withTable(state, name, { slots: 2, replicas: 1 }), clusterWith([""])),

@@ -47,19 +47,19 @@ test("a table that was just placed stays where it is", () => {
   }
 });
 
-test("3 → 5 → 3 moves only to the new nodes, and only off them", () => {
+test("scaling 3 → 5 → 3 moves replicas only onto the new nodes, and then only off them", () => {
   const grown = withNodes(placedCluster(plain(3), [{ slots: 64, replicas: 2 }]), plain(2));
   expect([planMoves(grown, ALL_WELL).moves.length, holdsOf(settled(grown))]).toEqual([50, [26, 26, 26, 25, 25]]);
   const shrunk = drained(drained(settled(grown), 3), 4);
   expect([planMoves(shrunk, ALL_WELL).moves.length, holdsOf(settled(shrunk)).sort()]).toEqual([50, [42, 43, 43]]);
 });
 
-test("tables that move as one are shared out among new nodes", () => {
+test("Together tables are distributed over new nodes", () => {
   const state = placedCluster(plain(2), Array(4).fill({ slots: 8, replicas: 2, leaders: "Together" }));
   expect(holdsOf(settled(withNodes(state, plain(2))))).toEqual([16, 16, 16, 16]);
 });
 
-test("a slot that is alone in having some hundred MiB moves nothing, and one with some GiB does", () => {
+test("a single slot of a few hundred MiB causes no move, but a slot of a few GiB does", () => {
   const state = placedCluster(plain(3), [{ slots: 16, replicas: 2 }]);
   const movesAt = (bytes: number) => planMoves(state, weighing("bytes", [bytes, ...Array(15).fill(0)])).moves;
   expect(movesAt(0.3 * GiB)).toEqual([]);
@@ -69,23 +69,26 @@ test("a slot that is alone in having some hundred MiB moves nothing, and one wit
 test.each([
   ["bytes", GiB],
   ["opsPerSecond", 2000],
-] as const)("heavy slots by %s are parted, and noise moves nothing back and forth", (kind, unit) => {
-  const state = placedCluster(plain(2), [{ slots: 16, replicas: 1 }]);
-  const values = Array.from({ length: 16 }, (_, slot) => (slot < 2 ? 30 : 1) * unit);
-  const after = settled(state, weighing(kind, values));
-  const [first, second] = findSlots(after, () => true).map(({ slot }) => slot.replicas[0]?.node);
-  expect(first).not.toBe(second);
-  const noises = [0, 1].map((odd) =>
-    weighing(
-      kind,
-      values.map((value, slot) => value * (slot % 2 === odd ? 0.85 : 1.15)),
-    ),
-  );
-  const calm = noises.reduce((next, view) => settled(next, view), after);
-  expect(noises.flatMap((view) => planMoves(calm, view).moves)).toEqual([]);
-});
+] as const)(
+  "slots that are heavy by %s move to different nodes, and noise causes no moves back and forth",
+  (kind, unit) => {
+    const state = placedCluster(plain(2), [{ slots: 16, replicas: 1 }]);
+    const values = Array.from({ length: 16 }, (_, slot) => (slot < 2 ? 30 : 1) * unit);
+    const after = settled(state, weighing(kind, values));
+    const [first, second] = findSlots(after, () => true).map(({ slot }) => slot.replicas[0]?.node);
+    expect(first).not.toBe(second);
+    const noises = [0, 1].map((odd) =>
+      weighing(
+        kind,
+        values.map((value, slot) => value * (slot % 2 === odd ? 0.85 : 1.15)),
+      ),
+    );
+    const calm = noises.reduce((next, view) => settled(next, view), after);
+    expect(noises.flatMap((view) => planMoves(calm, view).moves)).toEqual([]);
+  },
+);
 
-test("a node takes what it has room for, and the rest is told", () => {
+test("a target node takes as many replicas as fit, and the rest are reported as NoRoom", () => {
   const state = drained(placedCluster(plain(2), [{ slots: 16, replicas: 1 }]), 1);
   const { moves, obstacles } = planMoves(state, { ...weighing("bytes", Array(16).fill(GiB)), roomOf: () => 3.5 * GiB });
   expect(moves).toHaveLength(3);
@@ -94,7 +97,7 @@ test("a node takes what it has room for, and the rest is told", () => {
   ]);
 });
 
-test("a zone that a table names and that has no node is told", () => {
+test("a zone in a table's placement that has no node is reported as TooFewZones", () => {
   const state = placedCluster([..."aab"], [{ replicas: 2, placement: { zones: ["a", "c"] } }]);
   expect([holdsOf(state), planMoves(state, ALL_WELL).obstacles]).toMatchObject([
     [64, 64, 0],
@@ -134,7 +137,7 @@ function reportsOf(state: ClusterState, unready: NodeId): FailoverView {
 }
 
 test.each([2, 4, 8].flatMap((slots) => [2, 3].map((replicas) => [slots, replicas] as const)))(
-  "%i slots × %i wait for a node that takes nothing without moving to and fro, and then gather elsewhere",
+  "a Together table of %i slots × %i replicas waits for an unready node without flapping, then uses others",
   (slots, replicas) => {
     for (const refusing of [0, 1, 2, 3, 4].map(nodeIdOf)) {
       const waiting = movedExceptTo(gathering(slots, replicas), refusing, ALL_WELL);
@@ -146,7 +149,7 @@ test.each([2, 4, 8].flatMap((slots) => [2, 3].map((replicas) => [slots, replicas
 
 // In seed 44 a table went to and fro while the moves of another one waited.
 test.each([44, ...seeds({ first: 1, count: 10 })])(
-  "moves done in any order come to an end in the declared state, seed %i",
+  "moves converge to the desired state in whatever order they finish, seed %i",
   (seed) => {
     const random = new Prng(seed);
     const pick = <T>(list: readonly T[]) => present(list[random.nextBelow(list.length)], "a choice");

@@ -64,13 +64,13 @@ test.each<[string, ClusterState, number[], number[]]>([
   ["one node has none", place(3, 27), listOf(27, (i) => (i % 3 < 2 ? 50 : 0)), [300, 300, 300]],
   ["nodes join", withNodes(place(2, 26), ["", ""]), listOf(26, (i) => (i < 4 ? 50 : 0)), [50, 50, 50, 50]],
   ["five of 1,000", place(5, 1000, 2), listOf(1000, (i) => (i % 200 === 0 ? 100 : 0)), [200, 200, 200, 200, 200]],
-])("large ranges are shared out, not empty ones: %s", (_what, state, sizes, sums) => {
+])("balancing moves large ranges, not empty ones: %s", (_what, state, sizes, sums) => {
   const view = weighing("bytes", sizes);
   expect(sumByNode(settle(state, view), sizes)).toEqual(sums);
   expect(planMoves(state, view).moves.length).toBeLessThanOrEqual(10);
 });
 
-test("busy ranges are parted, a range that outweighs all others stays, and small ones move nothing", () => {
+test("busy ranges move to different nodes, a dominant range stays, and small ranges cause no moves", () => {
   const busy = [5, 0, 0, 5, 0, 0];
   expect(sumByNode(settle(place(3, 6), weighing("opsPerSecond", busy)), busy)).toEqual([0, 5, 5]);
   const moved = (sizes: number[]) => planMoves(place(3, 6), weighing("bytes", sizes)).moves.map(({ slot }) => slot);

@@ -27,7 +27,7 @@ const wish = (to: number) => ({
 test.each([
   [3, "zone b has a replica already"],
   [4, "placement does not allow"],
-])("what the next plan would take back is refused: %i, %s", (to, text) => {
+])("a manual move that the planner would undo is refused: to node %i, %s", (to, text) => {
   expect(beginRequestedMove(state, wish(to), view)).toMatchObject({
     fault: { message: expect.stringContaining(text) },
   });

@@ -62,8 +62,8 @@ function lose(change: (state: ClusterState) => ClusterState) {
   return { lost, found: toTopology(lost, []), restored: elected(copy, 3) };
 }
 
-describe("what a node knows and the metadata do not", () => {
-  test("is taken over: tables with their replicas, in a new term", () => {
+describe("adopting a node's newer topology into restored metadata", () => {
+  test("recovers missing tables with their replicas, in a new term", () => {
     const { lost, found, restored } = lose((state) => put(state, "alpha"));
     expect(isUnknownEpoch(restored, found.epoch)).toBe(true);
     const state = adopt(restored, found);
@@ -76,7 +76,7 @@ describe("what a node knows and the metadata do not", () => {
     expect(findTable(put(state, "alpha"), "alpha")).toMatchObject({ owner: "o" });
   });
 
-  test("is the table that was wished anew before the nodes were heard, with the wish's password", () => {
+  test("merges a recovered table with its new declaration, and keeps the declared password", () => {
     const { lost, found, restored } = lose((state) => put(state, "alpha", { passwordHashes: PASSWORDS.old }));
     const wished = put(restored, "alpha", { passwordHashes: PASSWORDS.new });
     const state = adopt(wished, found, { wasDeclared: (name) => name === "alpha" });
@@ -87,23 +87,26 @@ describe("what a node knows and the metadata do not", () => {
     });
   });
 
-  test.each(["old", "alpha"])("has the users of ACL SETUSER of %s, though its spec was declared again", (name) => {
-    const declared = (user: string) => ({ users: [{ name: user, rules: "", passwordHashes: [] }] });
-    const { found, restored } = lose((state) => {
-      const before = put(withLevel(state, 3), name, declared("removed"));
-      const table = findTable(before, name)?.table.id as never;
-      const change = { action: "set", name: "job", words: [] } as const;
-      const result = relayChange(before, { id: "", table, knownEpoch: 0, change });
-      return result.ok ? result.state : expect.unreachable(result.message);
-    });
-    const state = adopt(put(withLevel(restored, 3), name, declared("added")), found, { wasDeclared: () => true });
-    expect(findTable(state, name)?.table.users?.map((user) => user.name)).toEqual(["added", "job"]);
-  });
+  test.each(["old", "alpha"])(
+    "recovers the ACL SETUSER users of table %s, even if its spec was declared again",
+    (name) => {
+      const declared = (user: string) => ({ users: [{ name: user, rules: "", passwordHashes: [] }] });
+      const { found, restored } = lose((state) => {
+        const before = put(withLevel(state, 3), name, declared("removed"));
+        const table = findTable(before, name)?.table.id as never;
+        const change = { action: "set", name: "job", words: [] } as const;
+        const result = relayChange(before, { id: "", table, knownEpoch: 0, change });
+        return result.ok ? result.state : expect.unreachable(result.message);
+      });
+      const state = adopt(put(withLevel(restored, 3), name, declared("added")), found, { wasDeclared: () => true });
+      expect(findTable(state, name)?.table.users?.map((user) => user.name)).toEqual(["added", "job"]);
+    },
+  );
 
   test.each([
     ["has replicas already", (state: ClusterState) => plan(put(state, "alpha"))],
     ["has other slots", (state: ClusterState) => put(state, "alpha", { slots: 4 })],
-  ])("is there under a name that says so where another table of that name %s", (_what, change) => {
+  ])("renames a recovered table to <name>-lost-<id> if another table of that name %s", (_what, change) => {
     const { lost, found, restored } = lose((state) => put(state, "alpha"));
     const wished = change(restored);
     const state = adopt(wished, found);
@@ -113,7 +116,7 @@ describe("what a node knows and the metadata do not", () => {
     expect(nameBeforeLoss(`alpha-lost-${id}`)).toBe("alpha");
   });
 
-  test("also where a restored copy had given its id to another table: once that is gone, too", () => {
+  test("recovers a table whose id was reused for another table after an earlier restore", () => {
     const { lost, found, restored } = lose((state) => put(state, "alpha"));
     const alpha = findTable(lost, "alpha")?.table;
     const id = alpha?.id as never;
@@ -134,7 +137,7 @@ describe("what a node knows and the metadata do not", () => {
     ).toEqual([0, 0]);
   });
 
-  test("does not bring back what was deleted, before the loss or after it", () => {
+  test("does not bring back tables that were deleted before or after the restore", () => {
     const deletedBefore = lose((state) => remove(put(state, "alpha"), "old"));
     expect([...adopt(deletedBefore.restored, deletedBefore.found).tables.values()]).toMatchObject([
       { table: { name: "alpha" } },
@@ -144,7 +147,7 @@ describe("what a node knows and the metadata do not", () => {
     expect([...state.tables.values()].map(({ table }) => table.name)).toEqual(["alpha"]);
   });
 
-  test("has later passwords and replicas of tables that both know, unless somebody wished others since", () => {
+  test("takes an existing table's newer passwords and replica count, unless it was declared again", () => {
     const change = (state: ClusterState) => put(state, "old", { passwordHashes: PASSWORDS.new, replicas: 2 });
     const { lost, found, restored } = lose(change);
     const id = findTable(lost, "old")?.table.id as never;
@@ -158,7 +161,7 @@ describe("what a node knows and the metadata do not", () => {
     expect(findTable(wished, "old")?.table.passwordHashes).toEqual(PASSWORDS.old);
   });
 
-  test("replicas that were placed since, and have data, stay", () => {
+  test("keeps replicas that were placed after the restore if they have data", () => {
     const { lost, found, restored } = lose((state) => put(state, "old", { replicas: 2 }));
     const placed = plan(put(restored, "old", { replicas: 2 }));
     const id = findTable(lost, "old")?.table.id as never;
@@ -173,7 +176,7 @@ describe("what a node knows and the metadata do not", () => {
     expect(replicasOf(adopt(placed, found, { positionOf }))).toEqual(replicasOf(lost));
   });
 
-  test("nodes: one that took over a name retires the one that had it, unless that is there", () => {
+  test("retires a node whose name a newer node has taken, unless the old node is still reporting", () => {
     const twin = registerRequest(7, { name: "demo-nodes-0" });
     const { found, restored } = lose((state) => recordStart(state, twin));
     const stateOf = (state: ClusterState, number: number) => state.nodes.get(nodeIdOf(number))?.node.state;
@@ -183,7 +186,7 @@ describe("what a node knows and the metadata do not", () => {
     expect([stateOf(heard, 0), stateOf(heard, 7)]).toEqual(["active", "retired"]);
   });
 
-  test("the administrator's password, though nobody stated the cluster yet", () => {
+  test("recovers the admin password, even before the cluster is declared", () => {
     const spec = { nodes: 2, adminPasswordHashes: PASSWORDS.new, nodeConfig: { maxClients: "9" } };
     const { found, restored } = lose((state) => {
       const result = putCluster(state, { owner: "o", generation: 2, spec });
@@ -193,7 +196,7 @@ describe("what a node knows and the metadata do not", () => {
     for (const state of [restored, empty]) expect(adopt(state, found).settings.desired?.spec).toEqual(spec);
   });
 
-  test("counts as known once all of it is stored: who has it would drop the rest", () => {
+  test("marks the epoch as known only in the last transaction, so that nodes drop no table meanwhile", () => {
     const names = Array.from({ length: 130 }, (_, i) => `t-${i}`);
     const { found, restored } = lose((state) => names.reduce((all, name) => put(all, name), state));
     const adopted = adopt(restored, found);
@@ -208,7 +211,7 @@ describe("what a node knows and the metadata do not", () => {
     expect(again.assignments.size).toBe(adopted.assignments.size);
   });
 
-  test("is led in terms that no replica has seen: nodes raised them while no manager was there", () => {
+  test("assigns terms above those that nodes reached while no manager ran", () => {
     const { found, restored } = lose((state) => plan(put(put(state, "alpha"), "old", { replicas: 2 })));
     const placed = plan(put(restored, "old", { replicas: 2 }));
     const moved = new Map([...placed.assignments].map(([id, slots]) => [id, slots.map(withOtherLeader)]));
@@ -220,7 +223,7 @@ describe("what a node knows and the metadata do not", () => {
     ]);
   });
 
-  test("has its place beside any number of nodes that were retired", () => {
+  test("does not count retired nodes against the node limit", () => {
     const { found, restored } = lose((state) => put(state, "alpha"));
     const [record] = restored.nodes.values();
     if (record === undefined) throw new Error("it has nodes");
@@ -232,7 +235,7 @@ describe("what a node knows and the metadata do not", () => {
     expect([isTooLarge(withMore("retired")), isTooLarge(withMore("active"))]).toEqual([false, true]);
   });
 
-  test("changes nothing where it is part of the same history, or was taken over", () => {
+  test("changes nothing if the topology is from the same history or was already adopted", () => {
     const { found, restored } = lose((state) => put(state, "alpha"));
     const state = adopt(restored, found);
     expect(adopt(state, found)).toBe(state);
@@ -241,7 +244,7 @@ describe("what a node knows and the metadata do not", () => {
   });
 });
 
-test("metadata from an old copy take over the nodes' external addresses", () => {
+test("restored metadata recovers the nodes' external addresses", () => {
   const copy = plan(withLevel(clusterWith([""]), 3));
   const external = { port: 9224, addresses: { n: { host: "lb", port: 6379 } } };
   const found = { ...toTopology(copy, []), epoch: copy.epoch + 1, external };
@@ -252,7 +255,7 @@ test.each([
   ["the same ranges", { splitKeys: ["g"] }, "r"],
   ["other ranges", { splitKeys: ["h"] }, "r-lost"],
   ["as many hashed slots", { slots: 2 }, "r-lost"],
-])("a found Range table becomes the one that was declared meanwhile only with its ranges: %s", (_what, spec, name) => {
+])("a recovered Range table merges with a newly declared table only if the ranges match: %s", (_what, spec, name) => {
   const { lost, found, restored } = lose((state) => put(withLevel(state, 3), "r", { splitKeys: ["g"] }));
   const state = adopt(put(withLevel(restored, 3), "r", spec), found);
   const record = [...state.tables.values()].find(({ table }) => table.hashSeed === identityOf(lost, "r"));

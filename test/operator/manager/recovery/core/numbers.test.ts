@@ -12,8 +12,8 @@ import { CLUSTER } from "../../../../support/topology-arbitrary.ts";
 const DAY_MS = 24 * 3600 * 1000;
 const copy = { ...emptyState(CLUSTER), epoch: 17, counters: { nextTableId: 3, nextReplicaId: 200 } };
 
-describe("numbers after an election", () => {
-  test("are above those of all managers that went on from the same copy", () => {
+describe("epochs and ids after an election", () => {
+  test("are higher than those of any earlier manager that started from the same metadata backup", () => {
     const lost = beginNumbers(copy, NUMBERS_BEGIN_MS + DAY_MS);
     const restored = beginNumbers(copy, NUMBERS_BEGIN_MS + DAY_MS + 10_000);
     expect(restored.epoch - lost.epoch).toBe(10_000);
@@ -24,7 +24,7 @@ describe("numbers after an election", () => {
     expect(restored.gaps.tables).toEqual([[3, restored.counters.nextTableId - 1]]);
   });
 
-  test("go on by one where the clock was set back, unless somebody knows higher ones", () => {
+  test("continue sequentially if the clock was set back, unless higher ones are known", () => {
     expect(beginNumbers(copy, 0)).toBe(copy);
     expect(riseAboveKnown(copy, { epoch: 17, table: 2, replica: 199 }, 0)).toBe(copy);
     const risen = riseAboveKnown(copy, { epoch: 40, table: 9, replica: 700 }, 0);

@@ -54,7 +54,7 @@ test.each<[string, Parameters<typeof registered>[0], Record<number, number | und
     { 7: 5 },
     /demo-nodes-2 runs on the data directory of a retired node/,
   ],
-])("when %s, the rebuild goes on or says what it waits for", (_, nodes, epochs, blocker) => {
+])("when %s, the metadata rebuild proceeds or reports its blocker", (_, nodes, epochs, blocker) => {
   const newest = lose();
   const known = new Map<NodeId, number | undefined>(
     nodes.map(([id]) => [nodeIdOf(id), id in epochs ? epochs[id] : newest.epoch]),
@@ -67,7 +67,7 @@ test.each([
   ["is right", LOST_MS + 60_000, 0],
   ["was set back", 0, 0],
   ["was set back, and the new store has reached the lost epoch", 0, lose().epoch + 3],
-])("tables are kept, and no number is used again, if the clock %s", (_, nowMs, epoch) => {
+])("a metadata rebuild keeps the tables and reuses no epoch or id if the clock %s", (_, nowMs, epoch) => {
   const found = lose((state) => withTable(state, "ledger", { slots: 2, consistency: "Consistent" }));
   // Tables that were deleted had the highest ids.
   const nextTable = (found.history?.nextTable ?? 0) + 500;
@@ -104,11 +104,11 @@ test("a rebuild that was interrupted after any transaction ends with the same ta
   }
 });
 
-test("the feature level is held until the cluster is declared again", () => {
+test("after a metadata rebuild, the feature level does not rise until the cluster is declared again", () => {
   expect(reachableLevel(rebuildFrom(registered(ALL), lose(undefined, 2), inputAt(LOST_MS)), [3])).toBe(2);
 });
 
-test("a table that is being restored stays closed", () => {
+test("a table that is being restored stays closed after a metadata rebuild", () => {
   const newest = lose((state) => withTable(state, "clone", { slots: 1, restore: true }));
   expect(findTable(rebuildFrom(registered(ALL), newest, inputAt(LOST_MS)), "clone")?.table.isRestoring).toBe(true);
 });

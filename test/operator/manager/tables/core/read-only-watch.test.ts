@@ -79,7 +79,7 @@ class Scene {
   }
 }
 
-test("it waits for every node with a replica, also one that is down, and then for the last writes", () => {
+test("readOnly is enforced only after every replica's node, even a down one, has it and the last writes replicate", () => {
   const scene = new Scene();
   const { leader, follower } = scene;
   expect(scene.plan()).toBe("writable");
@@ -98,7 +98,7 @@ test("it waits for every node with a replica, also one that is down, and then fo
   expect(scene.plan()).toBe("Enforced");
 });
 
-test("it stays in force when nodes fail and another manager leads, and through other edits", () => {
+test("readOnly stays enforced through node failures, a manager change and other edits", () => {
   const scene = new Scene().enforce();
   Object.assign(scene.leader, { isAlive: false, epoch: 0 });
   scene.watch = scene.newWatch();
@@ -106,7 +106,7 @@ test("it stays in force when nodes fail and another manager leads, and through o
   expect(scene.plan()).toBe("Enforced");
 });
 
-test("after off and on between two plans, the nodes' earlier reports do not count", () => {
+test("earlier node reports do not confirm readOnly after it was toggled off and on between two plans", () => {
   const scene = new Scene().enforce();
   scene.put(SPEC);
   scene.store(scene.leader, scene.follower);
@@ -114,7 +114,7 @@ test("after off and on between two plans, the nodes' earlier reports do not coun
   expect(scene.plan()).toBe("Applying store the change");
 });
 
-test("its removal is shown until every live node has it", () => {
+test("the removal of readOnly shows as Lifting until every live node has applied it", () => {
   const scene = new Scene().enforce();
   scene.put(SPEC);
   scene.store(scene.leader);
@@ -124,14 +124,14 @@ test("its removal is shown until every live node has it", () => {
   expect(scene.plan()).toBe("writable");
 });
 
-test("a table that nobody has written is confirmed", () => {
+test("readOnly is confirmed for a table that was never written", () => {
   const scene = new Scene();
   scene.leader.index = 0;
   scene.follower.index = 1;
   expect(scene.enforce().record.readOnlyConfirmed).toEqual({ epoch: scene.state.epoch, atMs: 1000 });
 });
 
-test("it waits for a running restore, and lets no other begin", () => {
+test("readOnly waits for a running restore, and prevents a new restore", () => {
   const scene = new Scene();
   const { id } = scene.record.table;
   scene.state = { ...scene.state, tables: new Map([[id, beginRestore(scene.record)]]) };
@@ -141,7 +141,7 @@ test("it waits for a running restore, and lets no other begin", () => {
   expect(beginRestore(new Scene().enforce().record).table.isRestoring).toBeUndefined();
 });
 
-test("restored metadata lose a confirmation that the nodes' newer topology contradicts", () => {
+test("restored metadata drops a readOnly confirmation that the nodes' newer topology contradicts", () => {
   const scene = new Scene().enforce();
   const copy = scene.state;
   scene.put(SPEC);
@@ -151,7 +151,7 @@ test("restored metadata lose a confirmation that the nodes' newer topology contr
   expect([scene.record.table.readOnly, scene.record.readOnlyConfirmed]).toEqual([undefined, undefined]);
 });
 
-test("restored metadata that keep the setting wait until the nodes have it again", () => {
+test("restored metadata that keeps readOnly waits until the nodes have stored it again", () => {
   const scene = new Scene().enforce();
   const copy = scene.state;
   scene.put(SPEC);
@@ -161,6 +161,6 @@ test("restored metadata that keep the setting wait until the nodes have it again
   expect(scene.plan()).toBe("Applying store the change");
 });
 
-test("it is not stored below feature level 4", () => {
+test("readOnly is refused below feature level 4", () => {
   expect(() => new Scene(3).put(READ_ONLY)).toThrow("readOnly needs feature level 4");
 });

@@ -69,7 +69,7 @@ class Metadata {
   }
 }
 
-describe("a rule for JSON or Bloom filters", () => {
+describe("an ACL rule for JSON or Bloom filters", () => {
   test.each(["+@json", "-@BLOOM", "(+@bloom)", "(~a +@json)", "+JSON.GET", "(+bf.add)"])(
     "%s needs feature level 4",
     (rules) => {
@@ -84,7 +84,7 @@ describe("a rule for JSON or Bloom filters", () => {
     },
   );
 
-  test("delays no removal and no new password while it waits", () => {
+  test("does not delay user removals or password changes while it waits for the feature level", () => {
     const stored = { users: [user("changed"), user("removed")] };
     const passwordHashes = ["b".repeat(64)];
     const users = [{ ...user("changed", "+JSON.GET"), passwordHashes }, user("late", "+bf.add"), user("new")];
@@ -94,8 +94,8 @@ describe("a rule for JSON or Bloom filters", () => {
   });
 });
 
-describe("a spec", () => {
-  test("is returned as it was put, and nodes get its users sorted, declared and in their stored form", () => {
+describe("a table spec with users", () => {
+  test("is stored unchanged, and nodes get its users sorted, normalised and marked as declared", () => {
     const metadata = new Metadata();
     const spec = { users: [user("b"), user("a", "off")], quota: { maxBytes: 9 }, redisVersion: "7.4" } as const;
     expect(metadata.put("t", { ...spec, clientRouting: "Standalone" })).toBeUndefined();
@@ -124,7 +124,7 @@ describe("a spec", () => {
     [{ users: Array.from({ length: MAX_USERS_OF_KIND + 1 }, (_, i) => user(`u${i}`)) }, "spec.users", "128 users"],
     [{ users: Array.from({ length: 70 }, (_, i) => user(`u${i}`, longPattern(4000))) }, "spec.users", "256 KiB"],
     [{ quota: { evictionPolicy: "allkeys-lru" } }, "spec.quota.evictionPolicy", "needs quota.maxBytes"],
-  ])("is refused with its field: %#", (spec, path, text) => {
+  ])("is refused with the invalid field (case %#)", (spec, path, text) => {
     const metadata = new Metadata();
     metadata.put("t", { users: [user("a")] });
     metadata.put("t_logs");
@@ -151,7 +151,7 @@ describe("a spec", () => {
   });
 });
 
-describe("a relayed change", () => {
+describe("an ACL change that a node relays", () => {
   test("is applied once, and its repetition gets the first answer", () => {
     const metadata = new Metadata();
     metadata.put("t");
@@ -166,7 +166,7 @@ describe("a relayed change", () => {
     expect(metadata.record("t").userChanges).toHaveLength(REMEMBERED_CHANGES);
   });
 
-  test("changes nothing if a rule is bad, a user is declared or the level is too low", () => {
+  test("changes nothing if a rule is invalid, the user is declared in the spec, or the feature level is too low", () => {
     const metadata = new Metadata();
     metadata.put("t", { users: [user("d")] });
     metadata.relay("t", set("a"));
@@ -181,7 +181,7 @@ describe("a relayed change", () => {
   });
 });
 
-describe("the limits", () => {
+describe("the size limits of users", () => {
   /** Adds dynamic users until one is refused, and returns why. */
   function fill(metadata: Metadata, table: string, rule: string): string {
     for (let i = 0; ; i++) {
@@ -207,7 +207,7 @@ describe("the limits", () => {
     expect(decodeTopology(encodeTopology(toTopology(metadata.state, []))).ok).toBe(true);
   });
 
-  test("keep the topology bounded, and what shrinks is still accepted", () => {
+  test("keep the topology bounded, and still allow changes that shrink it", () => {
     const metadata = new Metadata();
     for (let i = 0; i < 4; i++) expect(metadata.put(`d${i}`, { users: largest })).toBeUndefined();
     expect(metadata.put("over", { users: largest })?.message).toContain("all tables");
@@ -222,7 +222,7 @@ describe("the limits", () => {
   });
 });
 
-test("any sequence of puts and changes agrees with a model, reaches nodes by deltas, and survives lost metadata", () => {
+test("any sequence of user changes matches a model, reaches nodes as deltas, and survives a metadata loss", () => {
   const names = fc.subarray(["a", "b", "c", "d"]);
   const step = fc.oneof(
     fc.record({ kind: fc.constantFrom("put", "delete"), names }),
