@@ -27,7 +27,13 @@ const TABLE_MS = 1000;
  * The codes of transient errors: the manager is starting, has no leader, cannot reach or is rebuilding its store, or has changed
  * the epoch.
  */
-const TRANSIENT_CODES = new Set(["ManagerUnavailable", "NoLeader", "StoreUnavailable", "ManagerSettling", "EpochChanged"]);
+const TRANSIENT_CODES = new Set([
+  "ManagerUnavailable",
+  "NoLeader",
+  "StoreUnavailable",
+  "ManagerSettling",
+  "EpochChanged",
+]);
 export const STARTING = "waiting for the manager";
 
 /** The overall deadline of a plan with this many tables. Only copies of replicas and conversions extend it. */

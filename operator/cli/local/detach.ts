@@ -8,8 +8,8 @@ import type { OptionTable } from "../../../node/base/options.ts";
 import { isRunning, markOf } from "../../../node/base/process/process-mark.ts";
 import { describeBackups } from "../backup/local-backups.ts";
 import type { Output } from "../output.ts";
-import { readFiles } from "./manifest-files.ts";
 import { longestApplyMs } from "./apply-deadlines.ts";
+import { readFiles } from "./manifest-files.ts";
 import { StateDirectory } from "./state-directory.ts";
 import { describeReady, describeWaiting, planFiles, refuseRunning, type UpOptions } from "./up.ts";
 

@@ -17,13 +17,13 @@ import { describeFinding } from "../../diagnosis/finding.ts";
 import { findEngineBlockers } from "../../diagnosis/rules/engines.ts";
 import type { ManagerClient } from "../../manager/api/client.ts";
 import { describeMoves, isAtRest, MOVES_POLL_MS, MoveStall } from "../steps/move-wait.ts";
+import { ApplyDeadlines, longestApplyMs, POLL_MS, type Progress, STALLED_MS, STARTING } from "./apply-deadlines.ts";
 import { putOrDefer, withoutDeferredTables } from "./deferred-fields.ts";
 import { LocalEngines, needsRestart } from "./engines.ts";
 import type { QuotaHolds } from "./held-quotas.ts";
-import { longestApplyMs, ApplyDeadlines, POLL_MS, type Progress, STALLED_MS, STARTING } from "./apply-deadlines.ts";
 import type { LocalNode, LocalPlan } from "./plan.ts";
 import { listBatches } from "./restart-batches.ts";
-import { findMembers, type ScalingDeps, shrink, reconcileDrains } from "./scaling.ts";
+import { findMembers, reconcileDrains, type ScalingDeps, shrink } from "./scaling.ts";
 import type { ClusterRecord } from "./state-directory.ts";
 import type { ProcessSpec, Supervisor } from "./supervisor.ts";
 import {
@@ -174,7 +174,11 @@ export class LocalCluster {
     this.#ensure(plan);
   }
 
-  #listBatches(deadlines: ApplyDeadlines, plan: LocalPlan, due: readonly LocalNode[]): AsyncIterable<readonly LocalNode[]> {
+  #listBatches(
+    deadlines: ApplyDeadlines,
+    plan: LocalPlan,
+    due: readonly LocalNode[],
+  ): AsyncIterable<readonly LocalNode[]> {
     const { manager } = this.#deps;
     return listBatches(due, plan.maxUnavailable ?? 1, { manager, report: (text) => deadlines.report(text) });
   }

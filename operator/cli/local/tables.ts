@@ -11,9 +11,9 @@ import { findQuotaHold, type SizedTable } from "../../api/v1alpha1/table/evictio
 import { tablePlacementOf } from "../../api/v1alpha1/table/placement.ts";
 import { isDeclared } from "../../api/v1alpha1/table/standby-spec.ts";
 import { declareLocalStandby, waitsForPromotion } from "../standby/standby-declaration.ts";
+import type { ApplyDeadlines } from "./apply-deadlines.ts";
 import { type DeferredField, putOrDefer } from "./deferred-fields.ts";
 import { applyHold, type QuotaHolds } from "./held-quotas.ts";
-import type { ApplyDeadlines } from "./apply-deadlines.ts";
 import type { LocalTable } from "./plan.ts";
 import type { ScalingDeps } from "./scaling.ts";
 

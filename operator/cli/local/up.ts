@@ -16,6 +16,7 @@ import { formatProblem, type Manifest, type ManifestFile, readManifest } from ".
 import { type BackupManagerPort, describeBackups, LocalBackups } from "../backup/local-backups.ts";
 import type { Output } from "../output.ts";
 import { LocalStandbys } from "../standby/local-standbys.ts";
+import { type Progress, STORE_DEADLINE_MS } from "./apply-deadlines.ts";
 import { type DeferredField, describeDeferred, withoutDeferredTables } from "./deferred-fields.ts";
 import { describeHolds, type QuotaHolds } from "./held-quotas.ts";
 import { DEFAULT_HOST } from "./host.ts";
@@ -23,7 +24,6 @@ import { describeProgress, LocalCluster, type ManagerPort } from "./local-cluste
 import type { LocalLogin } from "./logins.ts";
 import { readFiles } from "./manifest-files.ts";
 import { countLocalMembers, findLocalClusterId } from "./members.ts";
-import { type Progress, STORE_DEADLINE_MS } from "./apply-deadlines.ts";
 import { type LocalPlan, type LocalPlanOptions, planLocalCluster } from "./plan.ts";
 import { refuseBusyPorts } from "./ports.ts";
 import { managerUrls, specifyProcesses } from "./processes.ts";

@@ -14,7 +14,7 @@ import { DRY_RUN_END, describePlan } from "../../../node/meta/safety/step-plan.t
 import type { ExpiryMode } from "../../../node/meta/tables/expiry-modes.ts";
 import { describeLevelRefusal, EXPIRIES_FIELD } from "../../manager/core/field-levels.ts";
 import type { FoundCluster, Stdio } from "../cluster-finder.ts";
-import { STEP_TIMEOUT_MS, POLL_MS, type StepDeps, untilAnswered } from "../steps/at-epoch.ts";
+import { POLL_MS, STEP_TIMEOUT_MS, type StepDeps, untilAnswered } from "../steps/at-epoch.ts";
 import { checkMoment, type MomentChecker } from "./check-moment.ts";
 import { describeExpired, describeStandbyProgress, formatPromotion, StandbyStall } from "./standby-progress.ts";
 

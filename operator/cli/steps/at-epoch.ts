@@ -46,7 +46,8 @@ export async function untilAnswered<T>(
     try {
       return await ask();
     } catch (error) {
-      if (![...TRANSIENT_CODES, ...alsoTransient].includes(codeOf(error) ?? "") || clock.monotonicMs() >= untilMs) throw error;
+      if (![...TRANSIENT_CODES, ...alsoTransient].includes(codeOf(error) ?? "") || clock.monotonicMs() >= untilMs)
+        throw error;
     }
   }
 }

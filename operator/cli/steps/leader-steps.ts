@@ -7,7 +7,7 @@ import { delay } from "../../../node/base/clock.ts";
 import { OperatingError } from "../../../node/base/errors.ts";
 import type { ManagerClient } from "../../manager/api/client.ts";
 import { formatCount } from "../output.ts";
-import { STEP_TIMEOUT_MS, POLL_MS, type StepDeps, untilAnswered } from "./at-epoch.ts";
+import { POLL_MS, STEP_TIMEOUT_MS, type StepDeps, untilAnswered } from "./at-epoch.ts";
 
 export type LeaderStepSource = Pick<ManagerClient, "status" | "node" | "failOver" | "handOver">;
 

@@ -54,7 +54,8 @@ export function withTransitionTimes<S extends ConditionedStatus>(
 
 function keepsTransitionTime(before: Condition, { type, status, reason, observedGeneration }: Condition): boolean {
   const hasLeftUntimedWait = UNTIMED_REASONS.has(before.reason) && before.reason !== reason;
-  const isTimeReset = PER_GENERATION_TYPES.has(type) && (before.observedGeneration !== observedGeneration || hasLeftUntimedWait);
+  const isTimeReset =
+    PER_GENERATION_TYPES.has(type) && (before.observedGeneration !== observedGeneration || hasLeftUntimedWait);
   return before.status === status && !isTimeReset;
 }
 

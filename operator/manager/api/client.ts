@@ -368,7 +368,10 @@ export class ManagerClient {
 
   /** The last log position of each slot of a table. The positions cover every write acknowledged before the call. */
   logEnds(name: string): Promise<LogEndsReply> {
-    return this.#getVersioned(`${tablePath(name)}/log-ends`, logEndsReplySchema, { what: "log positions", since: "0.6.0" });
+    return this.#getVersioned(`${tablePath(name)}/log-ends`, logEndsReplySchema, {
+      what: "log positions",
+      since: "0.6.0",
+    });
   }
 
   /** The hottest and the largest keys. Each call draws new samples, at most one every two seconds. */
@@ -378,7 +381,10 @@ export class ManagerClient {
 
   /** The names and ACL rules of a table's users, including users created by ACL SETUSER. */
   tableUsers(name: string): Promise<UsersReply> {
-    return this.#getVersioned(`${tablePath(name)}/users`, usersReplySchema, { what: "the rules of users", since: "0.4.0" });
+    return this.#getVersioned(`${tablePath(name)}/users`, usersReplySchema, {
+      what: "the rules of users",
+      since: "0.4.0",
+    });
   }
 
   tableRanges(name: string): Promise<RangesReply> {
@@ -399,7 +405,9 @@ export class ManagerClient {
 
   events({ table, limit }: { readonly table?: string; readonly limit?: number } = {}): Promise<EventsReply> {
     const query = new URLSearchParams({ ...(table && { table }), ...(limit && { limit: String(limit) }) });
-    return this.#getVersioned(query.size === 0 ? "/v1/events" : `/v1/events?${query}`, eventsReplySchema, { what: "events" });
+    return this.#getVersioned(query.size === 0 ? "/v1/events" : `/v1/events?${query}`, eventsReplySchema, {
+      what: "events",
+    });
   }
 
   /** Shows what `handOver` would do, and changes nothing. @param node id or name. */

@@ -142,14 +142,19 @@ async function failOver(
 async function replaceLeader(
   session: LeaderSession,
   replacement: Replacement,
-  { state, view, isReachable }: { readonly state: ClusterState; readonly view: FailoverView; readonly isReachable: boolean },
+  {
+    state,
+    view,
+    isReachable,
+  }: { readonly state: ClusterState; readonly view: FailoverView; readonly isReachable: boolean },
 ): Promise<FailoverOutcome> {
   const { leadership } = session;
   const slots = slotsToReplace(state, replacement);
   // These slots keep their leader, which stops waiting for other replicas.
   const resumed = slots.filter(({ slot }) => isReachable && replacement.acceptsLoss && !isLed(slot, view));
   if (isReachable && replacement.to === replacement.node) return { moved: resumed.length, left: 0 };
-  if (isReachable) for (const { id } of slots.flatMap(({ slot }) => slot.replicas)) leadership.leaveAlone(id, CHOSEN_MS);
+  if (isReachable)
+    for (const { id } of slots.flatMap(({ slot }) => slot.replicas)) leadership.leaveAlone(id, CHOSEN_MS);
   else leadership.requested.add(replacement);
   const now = await waitForChange(session, replacement).finally(() => leadership.requested.delete(replacement));
   const resumedKeys = new Set(resumed.map(({ table, index }) => `${table}/${index}`));

@@ -192,8 +192,7 @@ export class QuestionRelay {
     const ageMs = nowMs - (exchange.answer?.atMs ?? Number.NEGATIVE_INFINITY);
     if (ageMs < freshMs) return undefined;
     if (exchange.open !== undefined && nowMs - exchange.open.askedMs < STALE_MS) return exchange.open;
-    const timeoutMs =
-      exchange.open !== undefined ? 0 : ageMs + waitMs + RECHECK_MS < STALE_MS ? waitMs : FIRST_WAIT_MS;
+    const timeoutMs = exchange.open !== undefined ? 0 : ageMs + waitMs + RECHECK_MS < STALE_MS ? waitMs : FIRST_WAIT_MS;
     exchange.open = { id: this.#nextId++, askedMs: nowMs, dueMs: nowMs + timeoutMs, isSent: false };
     this.#polls.get(node)?.abort("question");
     return exchange.open;

@@ -43,7 +43,10 @@ export function connectEtcd(target: EtcdTarget, clock: Clock): Etcd3 {
       "grpc.min_reconnect_backoff_ms": 100,
       "grpc.max_reconnect_backoff_ms": 1000,
     },
-    faultHandling: { global: policyOf(async (run) => await run(NEVER_ABORTED)), host: preferReachable(endpoints, clock) },
+    faultHandling: {
+      global: policyOf(async (run) => await run(NEVER_ABORTED)),
+      host: preferReachable(endpoints, clock),
+    },
     defaultCallOptions: (context) => (context.isStream ? {} : { deadline: clock.wallMs() + timeoutMs }),
   });
   return client;

@@ -12,7 +12,10 @@ const LOGIN_PATH = "/etcdserverpb.Auth/Authenticate";
  * @param authenticate fetches a token from etcd. That call may itself pass through this interceptor.
  * @param isUnreachable whether an error of `authenticate` means that the member did not answer.
  */
-export function createLogin(authenticate: () => Promise<string>, isUnreachable: (error: unknown) => boolean): Interceptor {
+export function createLogin(
+  authenticate: () => Promise<string>,
+  isUnreachable: (error: unknown) => boolean,
+): Interceptor {
   let token: Promise<string> | undefined;
   const currentToken = (): Promise<string> => {
     if (token !== undefined) return token;

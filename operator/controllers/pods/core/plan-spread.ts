@@ -15,7 +15,13 @@ import type { NodeReply, TableHolding } from "../../../../node/meta/api/manager-
 import { countNeededPromises } from "../../../../node/meta/lease-rules.ts";
 import { FAILOVER_LEVEL } from "../../../../node/meta/protocol-version.ts";
 import { CLUSTER_ID, RETIRING_NODE } from "../../../resources/child-names.ts";
-import { growSpread, type NodePlace, type NodeSpread, placesToRemove, totalOf } from "../../../resources/node-spread.ts";
+import {
+  growSpread,
+  type NodePlace,
+  type NodeSpread,
+  placesToRemove,
+  totalOf,
+} from "../../../resources/node-spread.ts";
 import { adoptedClaims } from "../../cluster/core/identity.ts";
 import type { ClusterObservation } from "../../core/cluster-observation.ts";
 import { judgeBlockers } from "../../status/core/balance.ts";

@@ -241,7 +241,10 @@ export function settleMarks(state: ClusterState, observed: Observations): Cluste
     return (slot) => {
       const { acceptsLoss, ...kept } = slot;
       if (!acceptsLoss && !slot.replicas.some(isPromotable)) return slot;
-      return { ...kept, replicas: slot.replicas.map((one) => (isPromotable(one) ? { id: one.id, node: one.node } : one)) };
+      return {
+        ...kept,
+        replicas: slot.replicas.map((one) => (isPromotable(one) ? { id: one.id, node: one.node } : one)),
+      };
     };
   });
 }

@@ -287,7 +287,11 @@ export class TableBalance {
     return gap < 1 || size < 1 ? undefined : { from, weight: gap - at(this.#slacks, to), size };
   }
 
-  #findTransfer(from: number, domain: Ranking, { rings, within }: { rings: Rings; within: Scope }): Transfer | undefined {
+  #findTransfer(
+    from: number,
+    domain: Ranking,
+    { rings, within }: { rings: Rings; within: Scope },
+  ): Transfer | undefined {
     let transfer: Transfer | undefined;
     let tries = 0;
     domain.find((to) => {

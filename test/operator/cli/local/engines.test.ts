@@ -3,8 +3,8 @@
 import { expect, test } from "vitest";
 import type { NodeLoad } from "../../../../node/meta/api/manager-api.ts";
 import type { StorageEngine } from "../../../../node/meta/storage-engine.ts";
-import { LocalCluster } from "../../../../operator/cli/local/local-cluster.ts";
 import type { Progress } from "../../../../operator/cli/local/apply-deadlines.ts";
+import { LocalCluster } from "../../../../operator/cli/local/local-cluster.ts";
 import type { LocalPlan } from "../../../../operator/cli/local/plan.ts";
 import { type ChildProcess, type ProcessSpec, Supervisor } from "../../../../operator/cli/local/supervisor.ts";
 import { VirtualClock } from "../../../support/clocks/virtual-clock.ts";
