@@ -7,7 +7,7 @@ import { formatTime } from "../../node/base/text/format-time.ts";
 import { BINDING_TYPE } from "../api/v1alpha1/table/binding.ts";
 import { SECRETS } from "../kube/secret-reader.ts";
 import {
-  AUTHORITIES_SINCE,
+  CA_BUNDLE_SINCE,
   type CertificateRole,
   labelsOf,
   nameOf,
@@ -73,28 +73,28 @@ type Place = Pick<ClusterBlueprint, "namespace" | "name">;
  * The Secret `<cluster>-ca` with the internal CA. @param previousUntilMs the time for `PREVIOUS_UNTIL` in ms since 1970, if there
  * is a previous CA.
  */
-export function authoritySecret(
+export function caSecret(
   place: Place,
   { texts, previousUntilMs }: { readonly texts: SecretTexts; readonly previousUntilMs?: number | undefined },
 ): PlannedChild {
   const annotations = previousUntilMs === undefined ? {} : { [PREVIOUS_UNTIL]: formatTime(previousUntilMs) };
-  const metadata = childMetadata(place, secretNames.authority(place.name), labelsOf(place.name));
+  const metadata = childMetadata(place, secretNames.ca(place.name), labelsOf(place.name));
   const object = { metadata: { ...metadata, annotations }, type: "Opaque", data: encoded(texts) };
   return { resource: SECRETS, object };
 }
 
 /**
  * The Secret `<cluster>-tls-<role>` with a role's internal certificate.
- * @param authoritiesSinceMs when the CAs in `ca.crt` last changed, in ms since 1970.
+ * @param bundleSinceMs when the CAs in `ca.crt` last changed, in ms since 1970.
  */
 export function certificateSecret(
   place: Place,
   role: CertificateRole,
-  { texts, authoritiesSinceMs }: { readonly texts: SecretTexts; readonly authoritiesSinceMs: number },
+  { texts, bundleSinceMs }: { readonly texts: SecretTexts; readonly bundleSinceMs: number },
 ): PlannedChild {
   const labels = labelsOf(place.name, role === "operator" ? undefined : role);
   const metadata = childMetadata(place, secretNames.certificate(place.name, role), labels);
-  const annotations = { [AUTHORITIES_SINCE]: formatTime(authoritiesSinceMs) };
+  const annotations = { [CA_BUNDLE_SINCE]: formatTime(bundleSinceMs) };
   const object = { metadata: { ...metadata, annotations }, type: "kubernetes.io/tls", data: encoded(texts) };
   return { resource: SECRETS, object };
 }

@@ -80,7 +80,7 @@ export const ENGINE = "pika.io/engine";
 /** The name of the init container in etcd's pods. */
 export const MEMBER_CONTAINER = "member";
 /** Annotation on certificate Secrets: when the set of CAs in `ca.crt` last changed. */
-export const AUTHORITIES_SINCE = "pika.io/authorities-since";
+export const CA_BUNDLE_SINCE = "pika.io/authorities-since";
 /** Annotation on the CA's Secret: until when certificates from the previous CA may still be valid. */
 export const PREVIOUS_UNTIL = "pika.io/previous-until";
 /** The name of the volume claim template. A pod's PersistentVolumeClaim is named `data-<pod>`. */
@@ -146,7 +146,7 @@ export const secretNames = {
   /** The read-only token and the internal CA's certificate, for people who watch the cluster. No pod mounts it. */
   readOnlyToken: (cluster: string) => `${cluster}-read-only-token`,
   /** The internal CA with its key. No pod mounts it. */
-  authority: (cluster: string) => `${cluster}-ca`,
+  ca: (cluster: string) => `${cluster}-ca`,
   /** A role's internal certificate. */
   certificate: (cluster: string, role: CertificateRole) => `${cluster}-tls-${role}`,
   /** The last good certificate for clients, and the last good CAs of client certificates. */

@@ -33,7 +33,7 @@ export interface ClusterBlueprint {
   /** The managers' user name for the external etcd, in base64; absent if that etcd needs no login. */
   readonly etcdUser?: string | undefined;
   /** The fingerprints of the CAs in etcd's `ca.crt`; undefined if it cannot be read. */
-  readonly etcdAuthorities: readonly string[] | undefined;
+  readonly etcdCas: readonly string[] | undefined;
   /** The volume size from which etcd's quota is derived. Defaults to the size in the spec. */
   readonly etcdQuotaSize?: string | undefined;
   /** The memory limit of a node's container, unless the spec sets its memory. Undefined means no limit, as in older clusters. */

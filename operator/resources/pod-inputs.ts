@@ -48,7 +48,7 @@ function inputsOf(blueprint: ClusterBlueprint, role: Role): Readonly<Record<stri
       return {
         image: blueprint.etcdImage,
         podTemplate: dropEmpty(spec.etcd?.managed?.podTemplate),
-        authorities: blueprint.etcdAuthorities,
+        authorities: blueprint.etcdCas,
         // The default size gives the same hash whether or not the spec states it.
         size: quotaSize === DEFAULT_ETCD_SIZE ? undefined : quotaSize,
       };

@@ -80,13 +80,13 @@ function readTrial(state: StateDirectory, host: string, nowMs: number): LocalCer
 /** Issues a test CA and a certificate. The CA's key is discarded, so trusting the CA means trusting only this certificate. */
 async function issueTrial({ cluster, host }: LocalPlan, nowMs: number): Promise<LocalCertificate> {
   const validity = { notBeforeMs: nowMs - DAY_MS, notAfterMs: nowMs + LIFE_MS };
-  const authority = await issueAuthority(cluster, validity, "trial");
-  const leaf = await issueCertificate(authority, {
+  const ca = await issueAuthority(cluster, validity, "trial");
+  const leaf = await issueCertificate(ca, {
     ...validity,
     commonName: cluster,
     names: [...new Set(["localhost", "127.0.0.1", host])],
   });
-  return { cert: leaf.certificate, key: leaf.key, ca: authority.certificate };
+  return { cert: leaf.certificate, key: leaf.key, ca: ca.certificate };
 }
 
 function filesOf({ cert, key, ca }: LocalCertificate): Record<string, string> {

@@ -102,7 +102,7 @@ export class LocalStandbys {
     const { clock } = this.#deps;
     const stalls = new Map<string, StandbyStall>();
     const findWait = (): Wait | undefined => {
-      const waits = this.#listUnfinished().map(({ name, standby }) => {
+      const waits = this.#listPending().map(({ name, standby }) => {
         const stall = stalls.getOrInsertComputed(name, () => new StandbyStall(clock));
         const stuck = stall.observe(standby);
         const text = [`standby ${name}`, describeStandbyProgress(standby), standby.problem?.message ?? []].flat();
@@ -119,7 +119,7 @@ export class LocalStandbys {
     }
   }
 
-  #listUnfinished(): KnownStandby[] {
+  #listPending(): KnownStandby[] {
     return this.#deps.plan().tables.flatMap(({ name, standby }) => {
       const known = standby && this.#known.get(name);
       return known && ["Waiting", "Filling", "Promoting"].includes(known.standby.state) ? known : [];

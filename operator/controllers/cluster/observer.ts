@@ -104,7 +104,7 @@ export class ClusterObserver {
   /** Like `connect`, but reads the operator's credentials first. For callers that have not observed the cluster. */
   async reach(live: LiveCluster, spec: ClusterSpec, signal: AbortSignal): Promise<ManagerPort | undefined> {
     const { name = "" } = live.metadata;
-    const names = [secretNames.cluster(name), secretNames.certificate(name, "operator"), secretNames.authority(name)];
+    const names = [secretNames.cluster(name), secretNames.certificate(name, "operator"), secretNames.ca(name)];
     const [secret] = await Promise.all(names.map((each) => this.#ownSecret(live, each, signal)));
     return this.connect(live, spec, secret?.data?.[CLUSTER_SECRET_KEY]);
   }
@@ -117,7 +117,7 @@ export class ClusterObserver {
     const { namespace = "", name = "" } = live.metadata;
     const store = this.#deps.caches.of(namespace).children.get(SECRETS.plural);
     const secret = store?.get(namespace, secretNames.certificate(name, "operator")) as Secret | undefined;
-    const beside = store?.get(namespace, secretNames.authority(name)) as Secret | undefined;
+    const beside = store?.get(namespace, secretNames.ca(name)) as Secret | undefined;
     const facts = this.#certificates.role("operator", secret, { owner: live, beside });
     if (!secret || facts.kind !== "Known") return undefined;
     const issuer = facts.bundle?.find(({ fingerprint }) => fingerprint === facts.certificate?.issuer);
@@ -202,14 +202,14 @@ export class ClusterObserver {
     find: (name: string) => Promise<Secret | undefined>,
   ): Promise<Pick<ClusterObservation, "certificates" | "certificateSecrets">> {
     const { name = "" } = live.metadata;
-    const authority = secretNames.authority(name);
+    const ca = secretNames.ca(name);
     const roles = certificateRoles({ spec });
-    const names = [authority, ...roles.map((role) => secretNames.certificate(name, role))];
+    const names = [ca, ...roles.map((role) => secretNames.certificate(name, role))];
     const found = await Promise.all(names.map(async (secret) => [secret, await find(secret)] as const));
     const secrets = new Map(found.flatMap(([secret, value]) => (value ? [[secret, value] as const] : [])));
-    const beside = secrets.get(authority);
+    const beside = secrets.get(ca);
     const certificates = {
-      authority: this.#certificates.authority(beside, live),
+      ca: this.#certificates.ca(beside, live),
       roles: roles.map((role) =>
         this.#certificates.role(role, secrets.get(secretNames.certificate(name, role)), { owner: live, beside }),
       ),
@@ -234,9 +234,9 @@ export class ClusterObserver {
     const readNamed = (secret: string) => caches.of(namespace).secrets.read(namespace, secret, { signal });
     const given = source === undefined ? undefined : await readNamed(source);
     const ref = tls.clientCertificates?.caSecretRef;
-    const authorities = ref && this.#clientCertificates.readAuthorities(await readNamed(ref.name), ref);
+    const caBundle = ref && this.#clientCertificates.readCas(await readNamed(ref.name), ref);
     const secret = await this.#ownSecret(live, secretNames.clients(name), signal);
-    return { given: given && read(given), kept: secret && { secret, certificate: read(secret) }, authorities };
+    return { given: given && read(given), kept: secret && { secret, certificate: read(secret) }, caBundle };
   }
 
   /**

@@ -12,8 +12,8 @@ import type { Metadata } from "../../kube/core/inherited-keys.ts";
 import type { ObjectStore } from "../../kube/object-store.ts";
 import { SECRETS, type Secret } from "../../kube/secret-reader.ts";
 import {
-  authoritySecret,
   type ClusterPlace,
+  caSecret,
   certificateNames,
   certificateSecret,
   certificateSubject,
@@ -22,13 +22,13 @@ import {
 import { secretNames } from "../../resources/child-names.ts";
 import type { PlannedChild } from "../../resources/cluster-blueprint.ts";
 import { splitPem, textsOf } from "./certificate-reader.ts";
-import type { AuthorityFacts, CertificateObservation, KnownCertificate, RoleFacts } from "./core/certificate-facts.ts";
+import type { CaFacts, CertificateObservation, KnownCertificate, RoleFacts } from "./core/certificate-facts.ts";
 import {
-  AUTHORITY_LIFE_MS,
-  type AuthorityStep,
-  authoritiesOf,
   BACKDATED_MS,
+  CA_LIFE_MS,
+  type CaStep,
   type CertificatePlan,
+  caBundleOf,
   type RoleStep,
 } from "./core/plan-certificates.ts";
 
@@ -47,8 +47,8 @@ export interface CertificateCall {
 
 /** Returns the Secrets to apply now: the CA's and those of the roles. */
 export async function makeCertificates(plan: CertificatePlan, call: CertificateCall): Promise<PlannedChild[]> {
-  const authority = await makeAuthority(plan.authority, call);
-  const children: PlannedChild[] = authority ? [authority] : [];
+  const ca = await makeCa(plan.ca, call);
+  const children: PlannedChild[] = ca ? [ca] : [];
   for (const facts of call.observation.roles) {
     const step = plan.steps.find(({ role }) => role === facts.role);
     const child = step ? await issueRole(step, call) : keepRole(facts, call);
@@ -57,48 +57,45 @@ export async function makeCertificates(plan: CertificatePlan, call: CertificateC
   return children;
 }
 
-function authorityTexts({ secrets, place }: CertificateCall): SecretTexts {
-  const secret = secrets.get(secretNames.authority(place.name));
+function caTexts({ secrets, place }: CertificateCall): SecretTexts {
+  const secret = secrets.get(secretNames.ca(place.name));
   return secret ? textsOf(secret) : {};
 }
 
-async function makeAuthority(
-  step: AuthorityStep | undefined,
-  call: CertificateCall,
-): Promise<PlannedChild | undefined> {
+async function makeCa(step: CaStep | undefined, call: CertificateCall): Promise<PlannedChild | undefined> {
   const { place, writer, owner, store, signal, inherited } = call;
   if (step && step.version === undefined) {
-    const empty = authoritySecret(place, { texts: {} }).object;
+    const empty = caSecret(place, { texts: {} }).object;
     await writer.reserve(empty, { owner, resource: SECRETS, store, signal, inherited });
     return undefined;
   }
-  if (!step) return keepAuthority(call.observation.authority, call);
+  if (!step) return keepCa(call.observation.ca, call);
   const previousUntilMs = step.kind === "switch" ? step.previousUntilMs : undefined;
-  const child = authoritySecret(place, { texts: await changedAuthority(step, call), previousUntilMs });
+  const child = caSecret(place, { texts: await changedCa(step, call), previousUntilMs });
   return { ...child, resourceVersion: step.version };
 }
 
-function keepAuthority(facts: AuthorityFacts, call: CertificateCall): PlannedChild | undefined {
+function keepCa(facts: CaFacts, call: CertificateCall): PlannedChild | undefined {
   if (facts.kind !== "Known") return undefined;
   const { previousUntilMs, version } = facts;
-  const child = authoritySecret(call.place, { texts: authorityTexts(call), previousUntilMs });
+  const child = caSecret(call.place, { texts: caTexts(call), previousUntilMs });
   return { ...child, resourceVersion: version };
 }
 
-async function changedAuthority(step: AuthorityStep, call: CertificateCall): Promise<SecretTexts> {
-  const { "ca.crt": ca = "", "ca.key": key, "next.crt": next = "", "next.key": nextKey = "" } = authorityTexts(call);
+async function changedCa(step: CaStep, call: CertificateCall): Promise<SecretTexts> {
+  const { "ca.crt": ca = "", "ca.key": key, "next.crt": next = "", "next.key": nextKey = "" } = caTexts(call);
   const withKey = key === undefined ? {} : { "ca.key": key };
   switch (step.kind) {
     case "create": {
-      const made = await newAuthority(call);
+      const made = await newCa(call);
       return { "ca.crt": made.certificate, "ca.key": made.key };
     }
     case "adopt": {
-      const made = await newAuthority(call);
+      const made = await newCa(call);
       return { "ca.crt": findPem(step.fingerprint, call), "next.crt": made.certificate, "next.key": made.key };
     }
     case "stage": {
-      const made = await newAuthority(call);
+      const made = await newCa(call);
       return { "ca.crt": ca, ...withKey, "next.crt": made.certificate, "next.key": made.key };
     }
     case "switch":
@@ -108,9 +105,9 @@ async function changedAuthority(step: AuthorityStep, call: CertificateCall): Pro
   }
 }
 
-function newAuthority({ place, nowMs }: CertificateCall): Promise<Issued> {
+function newCa({ place, nowMs }: CertificateCall): Promise<Issued> {
   const notBeforeMs = nowMs - BACKDATED_MS;
-  return issueAuthority(place.name, { notBeforeMs, notAfterMs: notBeforeMs + AUTHORITY_LIFE_MS });
+  return issueAuthority(place.name, { notBeforeMs, notAfterMs: notBeforeMs + CA_LIFE_MS });
 }
 
 /** Finds the PEM of the CA with this fingerprint in the roles' CA bundles. */
@@ -127,11 +124,11 @@ function findPem(fingerprint: string, { observation, secrets, place }: Certifica
 async function issueRole(step: RoleStep, call: CertificateCall): Promise<PlannedChild> {
   const { place, secrets, observation } = call;
   const { role, issuer, bundleSinceMs, version } = step;
-  const authority = authorityTexts(call);
+  const ca = caTexts(call);
   const kept = secrets.get(secretNames.certificate(place.name, role));
   const { "tls.crt": certificate = "", "tls.key": key = "" } = kept ? textsOf(kept) : {};
   const name = issuer === "next" ? "next" : "ca";
-  const by = { certificate: authority[`${name}.crt`] ?? "", key: authority[`${name}.key`] ?? "" };
+  const by = { certificate: ca[`${name}.crt`] ?? "", key: ca[`${name}.key`] ?? "" };
   const { notBeforeMs, notAfterMs } = step;
   const order = {
     commonName: certificateSubject(place.name, role),
@@ -141,16 +138,16 @@ async function issueRole(step: RoleStep, call: CertificateCall): Promise<Planned
   };
   const issued = issuer === undefined ? { certificate, key } : await issueCertificate(by, order);
   const texts = {
-    "ca.crt": bundleText(observation.authority, authority),
+    "ca.crt": bundleText(observation.ca, ca),
     "tls.crt": issued.certificate,
     "tls.key": issued.key,
   };
-  const child = certificateSecret(place, role, { texts, authoritiesSinceMs: bundleSinceMs });
+  const child = certificateSecret(place, role, { texts, bundleSinceMs });
   return version === undefined ? child : { ...child, resourceVersion: version };
 }
 
 /** The PEM bundle of all CAs, in the fixed order that the planner expects. */
-function bundleText(facts: AuthorityFacts, texts: SecretTexts): string {
+function bundleText(facts: CaFacts, texts: SecretTexts): string {
   if (facts.kind !== "Known") return "";
   const { current, next, previous } = facts;
   const pems = new Map([
@@ -158,7 +155,7 @@ function bundleText(facts: AuthorityFacts, texts: SecretTexts): string {
     [next, texts["next.crt"]],
     [previous, texts["previous.crt"]],
   ]);
-  return authoritiesOf(facts)
+  return caBundleOf(facts)
     .map((one) => pems.get(one) ?? "")
     .join("");
 }
@@ -169,6 +166,6 @@ function keepRole(facts: RoleFacts, { place, secrets }: CertificateCall): Planne
   const known: KnownCertificate = facts;
   const { "ca.crt": ca = "", "tls.crt": certificate = "", "tls.key": key = "" } = textsOf(secret);
   const texts = { "ca.crt": ca, "tls.crt": certificate, "tls.key": key };
-  const child = certificateSecret(place, facts.role, { texts, authoritiesSinceMs: known.bundleSinceMs });
+  const child = certificateSecret(place, facts.role, { texts, bundleSinceMs: known.bundleSinceMs });
   return { ...child, resourceVersion: known.version };
 }

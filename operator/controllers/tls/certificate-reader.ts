@@ -8,12 +8,12 @@ import { messageOf } from "../../../node/base/errors.ts";
 import { controllerUidOf, type KubeObject, keyOf } from "../../kube/core/api-object.ts";
 import type { Secret } from "../../kube/secret-reader.ts";
 import type { SecretTexts } from "../../resources/certificates.ts";
-import { AUTHORITIES_SINCE, type CertificateRole, PREVIOUS_UNTIL } from "../../resources/child-names.ts";
+import { CA_BUNDLE_SINCE, type CertificateRole, PREVIOUS_UNTIL } from "../../resources/child-names.ts";
 import {
-  type AuthorityFacts,
+  type CaFacts,
   type CertificateFacts,
   joinNames,
-  type KnownAuthority,
+  type KnownCa,
   type RoleFacts,
 } from "./core/certificate-facts.ts";
 
@@ -52,7 +52,7 @@ function fingerprintOf({ fingerprint256 }: X509Certificate): string {
 interface ReadSecret {
   /** The CA's Secret that was used for parsing. It matters because a certificate's issuer may appear only there. */
   readonly beside: Secret | undefined;
-  readonly facts: AuthorityFacts | RoleFacts;
+  readonly facts: CaFacts | RoleFacts;
 }
 
 export class CertificateReader {
@@ -60,12 +60,12 @@ export class CertificateReader {
   readonly #known = new WeakMap<Secret, ReadSecret>();
 
   /** @param owner the PikaCluster that must control the Secret. */
-  authority(secret: Secret | undefined, owner: KubeObject): AuthorityFacts {
+  ca(secret: Secret | undefined, owner: KubeObject): CaFacts {
     if (!secret) return { kind: "Absent", version: undefined };
     const foreign = describeForeign(secret, owner);
     if (foreign) return { kind: "Foreign", message: foreign };
     const known = this.#known.get(secret);
-    const facts = (known?.facts as AuthorityFacts | undefined) ?? readAuthority(secret);
+    const facts = (known?.facts as CaFacts | undefined) ?? readCa(secret);
     this.#known.set(secret, { beside: undefined, facts });
     return facts;
   }
@@ -94,22 +94,19 @@ function describeForeign(secret: Secret, owner: KubeObject): string | undefined 
   return `Secret ${keyOf(secret)} does not belong to this PikaCluster and is left unchanged: delete or rename it`;
 }
 
-function readAuthority(secret: Secret): AuthorityFacts {
+function readCa(secret: Secret): CaFacts {
   const texts = textsOf(secret);
   const version = secret.metadata.resourceVersion ?? "";
   if (Object.values(texts).every((text) => text === "")) return { kind: "Absent", version };
   try {
-    return { kind: "Known", version, ...readAuthorities(texts, secret.metadata.annotations ?? {}) };
+    return { kind: "Known", version, ...readCas(texts, secret.metadata.annotations ?? {}) };
   } catch (error) {
     const remedy = "restore the Secret, or delete it to get a new CA";
     return { kind: "Malformed", message: `Secret ${keyOf(secret)}: ${messageOf(error)}; ${remedy}` };
   }
 }
 
-function readAuthorities(
-  texts: SecretTexts,
-  annotations: Readonly<Record<string, string>>,
-): Omit<KnownAuthority, "kind" | "version"> {
+function readCas(texts: SecretTexts, annotations: Readonly<Record<string, string>>): Omit<KnownCa, "kind" | "version"> {
   const current = readOne(texts, "ca");
   if (!current) throw new Error("ca.crt is missing");
   const next = readOne(texts, "next");
@@ -144,12 +141,12 @@ function checkKey(certificate: X509Certificate, name: string, text: string): voi
   if (!isOurKind) throw new Error(`${name}.key must be an ECDSA P-256 key in PKCS #8 format`);
 }
 
-function readRole(role: CertificateRole, secret: Secret, authority: Secret | undefined): RoleFacts {
+function readRole(role: CertificateRole, secret: Secret, ca: Secret | undefined): RoleFacts {
   const texts = textsOf(secret);
-  const since = Date.parse(secret.metadata.annotations?.[AUTHORITIES_SINCE] ?? "");
+  const since = Date.parse(secret.metadata.annotations?.[CA_BUNDLE_SINCE] ?? "");
   const bundle = tryTo(() => readCertificates(texts["ca.crt"] ?? ""));
   const besides = ["ca.crt", "next.crt", "previous.crt"].flatMap((key) => {
-    const text = authority && textsOf(authority)[key];
+    const text = ca && textsOf(ca)[key];
     return text === undefined ? [] : (tryTo(() => readCertificates(text)) ?? []);
   });
   return {
@@ -162,12 +159,12 @@ function readRole(role: CertificateRole, secret: Secret, authority: Secret | und
   };
 }
 
-function readCertificate(texts: SecretTexts, authorities: readonly X509Certificate[]) {
+function readCertificate(texts: SecretTexts, caBundle: readonly X509Certificate[]) {
   const [certificate] = readCertificates(texts["tls.crt"] ?? "");
   if (!certificate?.checkPrivateKey(createPrivateKey(texts["tls.key"] ?? ""))) {
     throw new Error("tls.key does not belong to tls.crt");
   }
-  const issuer = authorities.find((one) => certificate.checkIssued(one) && certificate.verify(one.publicKey));
+  const issuer = caBundle.find((one) => certificate.checkIssued(one) && certificate.verify(one.publicKey));
   const names = (certificate.subjectAltName ?? "").split(", ").flatMap((name) => {
     const [, value = ""] = /^(?:DNS|IP Address):(.*)$/.exec(name) ?? [];
     return value === "" ? [] : [value];

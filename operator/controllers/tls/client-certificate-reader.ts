@@ -10,20 +10,20 @@ import type { SecretKeyRef } from "../../api/v1alpha1/passwords.ts";
 import type { Secret } from "../../kube/secret-reader.ts";
 import { type ClusterPlace, clientHosts } from "../../resources/certificates.ts";
 import { textsOf } from "./certificate-reader.ts";
-import type { ClientAuthorities, ClientCertificate } from "./core/client-certificate-facts.ts";
+import type { ClientCas, ClientCertificate } from "./core/client-certificate-facts.ts";
 
 export class ClientCertificateReader {
   /** The parse results. They contain nothing cluster-specific, because two clusters may name the same Secret. */
   readonly #parsed = new WeakMap<Secret, ReturnType<typeof parse>>();
-  readonly #authorities = new WeakMap<Secret, Map<string, ClientAuthorities>>();
+  readonly #caBundle = new WeakMap<Secret, Map<string, ClientCas>>();
 
   /** The CAs of client certificates. @param secret the one that `ref` names; undefined if there is none. */
-  readAuthorities(secret: Secret | undefined, ref: SecretKeyRef): ClientAuthorities {
+  readCas(secret: Secret | undefined, ref: SecretKeyRef): ClientCas {
     if (!secret) return { reason: "SecretNotFound", message: `there is no Secret ${ref.name}` };
-    const byKey = this.#authorities.get(secret) ?? new Map<string, ClientAuthorities>();
-    const authorities = byKey.get(ref.key) ?? parseAuthorities(secret, ref);
-    this.#authorities.set(secret, byKey.set(ref.key, authorities));
-    return authorities;
+    const byKey = this.#caBundle.get(secret) ?? new Map<string, ClientCas>();
+    const caBundle = byKey.get(ref.key) ?? parseCas(secret, ref);
+    this.#caBundle.set(secret, byKey.set(ref.key, caBundle));
+    return caBundle;
   }
 
   read(secret: Secret, place: ClusterPlace): ClientCertificate {
@@ -46,7 +46,7 @@ export class ClientCertificateReader {
   }
 }
 
-function parseAuthorities(secret: Secret, { name, key }: SecretKeyRef): ClientAuthorities {
+function parseCas(secret: Secret, { name, key }: SecretKeyRef): ClientCas {
   const text = textsOf(secret)[key];
   if (!text) return { reason: "SecretNotFound", message: `Secret ${name} has no value for the key ${key}` };
   try {

@@ -18,7 +18,7 @@ function blueprintOf(spec: object, over: Partial<ClusterBlueprint> = {}): Cluste
     image: "localhost/pika:0.1.0",
     etcdImage: "localhost/etcd:test",
     clusterDomain: "cluster.local",
-    etcdAuthorities: ["a1"],
+    etcdCas: ["a1"],
     hasEtcdCertificate: true,
     nodeFlags: {},
     ...over,

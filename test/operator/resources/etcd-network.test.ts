@@ -30,7 +30,7 @@ const BLUEPRINT = {
   etcdImage: "etcd",
   isBootstrapped: false,
   nodeFlags: {},
-  etcdAuthorities: undefined,
+  etcdCas: undefined,
   hasEtcdCertificate: false,
 };
 /** The source address of connections that Istio's sidecar forwards. */

@@ -43,7 +43,7 @@ function statefulSetsOf({ clusterSpec, clusterChildren }: Builders, written: obj
     image: `localhost/pika:${version}`,
     etcdImage: "localhost/etcd:test",
     clusterDomain: "cluster.local",
-    etcdAuthorities: ["a1"],
+    etcdCas: ["a1"],
     hasEtcdCertificate: true,
     nodeMemoryBytes: 2 ** 30,
     nodeFlags: {},

@@ -7,15 +7,15 @@
 import type {
   CertificateFacts,
   CertificateObservation,
-  KnownAuthority,
+  KnownCa,
   KnownCertificate,
   RoleFacts,
 } from "../../../operator/controllers/tls/core/certificate-facts.ts";
 import {
-  AUTHORITY_LIFE_MS,
-  type AuthorityStep,
-  authoritiesOf,
   BACKDATED_MS,
+  CA_LIFE_MS,
+  type CaStep,
+  caBundleOf,
   planCertificates,
   type RoleStep,
 } from "../../../operator/controllers/tls/core/plan-certificates.ts";
@@ -36,22 +36,22 @@ export class CertificateWorld {
   #count = 0;
   #version = 1;
   #calmFromMs = 0;
-  #authority: CertificateObservation["authority"] = { kind: "Absent", version: undefined };
+  #ca: CertificateObservation["ca"] = { kind: "Absent", version: undefined };
   readonly #roles = new Map<CertificateRole, RoleFacts>(ROLES.map((role) => [role, { role, kind: "Absent" }]));
   readonly #loaded = new Map<CertificateRole, Loaded>();
 
   /** One look of the operator, which dies after so many writes. False where nothing was due. */
   operate(writeCount: number): boolean {
     const plan = planCertificates({
-      authority: this.#authority,
+      ca: this.#ca,
       roles: [...this.#roles.values()],
       namesOf: () => "names",
       isBundleLoaded: this.#isEtcdLoaded(),
       nowMs: this.nowMs,
     });
     const writes: (() => void)[] = [];
-    const { authority } = plan;
-    if (authority) writes.push(() => this.#changeAuthority(authority));
+    const { ca } = plan;
+    if (ca) writes.push(() => this.#changeCa(ca));
     for (const step of plan.steps) writes.push(() => this.#changeRole(step));
     for (const write of writes.slice(0, writeCount)) write();
     return writes.length > 0;
@@ -67,9 +67,9 @@ export class CertificateWorld {
   }
 
   /** Lost while it is being renewed, it would leave behind certificates of two, of which one is known no more. */
-  loseAuthority(): void {
+  loseCa(): void {
     if (this.nowMs < this.#calmFromMs) return;
-    this.#authority = { kind: "Absent", version: undefined };
+    this.#ca = { kind: "Absent", version: undefined };
     this.#note("lost");
   }
 
@@ -97,40 +97,40 @@ export class CertificateWorld {
     return namesOf(this.#loaded.get("etcd")?.bundle) === namesOf(facts.bundle);
   }
 
-  #changeAuthority(step: AuthorityStep): void {
+  #changeCa(step: CaStep): void {
     this.#note(step.kind);
-    const before = this.#authority;
+    const before = this.#ca;
     const none = { next: undefined, previous: undefined, previousUntilMs: undefined };
-    const known = (over: Partial<KnownAuthority> & Pick<KnownAuthority, "current">): KnownAuthority => {
+    const known = (over: Partial<KnownCa> & Pick<KnownCa, "current">): KnownCa => {
       return { kind: "Known", version: String(++this.#version), ...none, ...over };
     };
-    if (step.kind === "create") this.#authority = known({ current: this.#newAuthority() });
+    if (step.kind === "create") this.#ca = known({ current: this.#newCa() });
     if (step.kind === "adopt") {
       const found = [...this.#roles.values()].flatMap((facts) => (facts.kind === "Known" ? (facts.bundle ?? []) : []));
       const current = found.find(({ fingerprint }) => fingerprint === step.fingerprint);
-      if (current) this.#authority = known({ current: { ...current, hasKey: false }, next: this.#newAuthority() });
+      if (current) this.#ca = known({ current: { ...current, hasKey: false }, next: this.#newCa() });
     }
     if (before.kind !== "Known") return;
     const { current, next } = before;
-    if (step.kind === "stage") this.#authority = known({ current, next: this.#newAuthority() });
-    if (step.kind === "drop") this.#authority = known({ current });
+    if (step.kind === "stage") this.#ca = known({ current, next: this.#newCa() });
+    if (step.kind === "drop") this.#ca = known({ current });
     if (step.kind === "switch" && next) {
       const { previousUntilMs } = step;
-      this.#authority = known({ current: { ...next, hasKey: true }, previous: current, previousUntilMs });
+      this.#ca = known({ current: { ...next, hasKey: true }, previous: current, previousUntilMs });
     }
   }
 
-  #newAuthority() {
+  #newCa() {
     const notBeforeMs = this.nowMs - BACKDATED_MS;
-    const fingerprint = `authority ${++this.#count}`;
-    return { fingerprint, notBeforeMs, notAfterMs: notBeforeMs + AUTHORITY_LIFE_MS, hasKey: true };
+    const fingerprint = `ca ${++this.#count}`;
+    return { fingerprint, notBeforeMs, notAfterMs: notBeforeMs + CA_LIFE_MS, hasKey: true };
   }
 
   #changeRole({ role, issuer, notBeforeMs, notAfterMs, bundleSinceMs }: RoleStep): void {
-    const authority = this.#authority;
+    const ca = this.#ca;
     const before = this.#roles.get(role);
-    if (authority.kind !== "Known") return;
-    const by = issuer === "next" ? authority.next : authority.current;
+    if (ca.kind !== "Known") return;
+    const by = issuer === "next" ? ca.next : ca.current;
     const kept = before?.kind === "Known" ? before.certificate : undefined;
     const fingerprint = `certificate ${++this.#count}`;
     const issued = { fingerprint, notBeforeMs, notAfterMs, issuer: by?.fingerprint, names: "names" };
@@ -139,7 +139,7 @@ export class CertificateWorld {
       role,
       kind: "Known",
       version: String(++this.#version),
-      bundle: authoritiesOf(authority),
+      bundle: caBundleOf(ca),
       bundleSinceMs,
       certificate: issuer === undefined ? kept : issued,
     });

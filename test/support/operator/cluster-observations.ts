@@ -12,7 +12,7 @@ import type {
 } from "../../../operator/controllers/core/cluster-observation.ts";
 import type { OperatorSettings } from "../../../operator/controllers/core/settings.ts";
 import { type CertificateObservation, joinNames } from "../../../operator/controllers/tls/core/certificate-facts.ts";
-import { AUTHORITY_LIFE_MS, CERTIFICATE_LIFE_MS } from "../../../operator/controllers/tls/core/plan-certificates.ts";
+import { CA_LIFE_MS, CERTIFICATE_LIFE_MS } from "../../../operator/controllers/tls/core/plan-certificates.ts";
 import { certificateNames, certificateRoles } from "../../../operator/resources/certificates.ts";
 
 export const CLUSTER_ID = "0123456789abcdef0123456789abcdef";
@@ -60,13 +60,13 @@ const PLACE = { namespace: "team", name: "demo", clusterDomain: "cluster.local" 
 /** An authority `a1` and certificates of it for every role, ten days old. */
 function certificates(cluster: Pick<ClusterObservation, "spec">): CertificateObservation {
   const sinceMs = NOW_MS - 10 * DAY_MS;
-  const authority = { fingerprint: "a1", notBeforeMs: sinceMs, notAfterMs: sinceMs + AUTHORITY_LIFE_MS };
+  const ca = { fingerprint: "a1", notBeforeMs: sinceMs, notAfterMs: sinceMs + CA_LIFE_MS };
   const life = { notBeforeMs: sinceMs, notAfterMs: sinceMs + CERTIFICATE_LIFE_MS };
   return {
-    authority: {
+    ca: {
       kind: "Known",
       version: "1",
-      current: { ...authority, hasKey: true },
+      current: { ...ca, hasKey: true },
       next: undefined,
       previous: undefined,
       previousUntilMs: undefined,
@@ -75,7 +75,7 @@ function certificates(cluster: Pick<ClusterObservation, "spec">): CertificateObs
       role,
       kind: "Known",
       version: "1",
-      bundle: [authority],
+      bundle: [ca],
       bundleSinceMs: sinceMs,
       certificate: {
         fingerprint: role,

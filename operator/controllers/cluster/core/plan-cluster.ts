@@ -226,7 +226,7 @@ function resolve({ observation, settings }: PlanInput, clusterId: string): Clust
     image: spec.image || images.pika,
     etcdImage: spec.etcd?.managed?.image || images.etcd,
     clusterDomain: settings.clusterDomain,
-    etcdAuthorities: authoritiesOfEtcd(observation),
+    etcdCas: caBundleOfEtcd(observation),
     hasEtcdCertificate: Boolean(etcdTls?.["tls.crt"] && etcdTls["tls.key"]),
     etcdUser: userSecrets.get(spec.etcd?.external?.authSecretRef?.name ?? "")?.username,
     etcdQuotaSize: etcd?.metadata.annotations?.[QUOTA_SIZE],
@@ -249,7 +249,7 @@ function memoryOf(observation: ClusterObservation, { nodeOptions }: OperatorSett
   return hasLimit && !findConfigFault(config, nodeOptions) ? nodeMemoryBytes(config, nodeOptions) : undefined;
 }
 
-function authoritiesOfEtcd({ certificates }: ClusterObservation): readonly string[] | undefined {
+function caBundleOfEtcd({ certificates }: ClusterObservation): readonly string[] | undefined {
   const facts = certificates.roles.find(({ role }) => role === "etcd");
   return facts?.kind === "Known" ? facts.bundle?.map(({ fingerprint }) => fingerprint) : undefined;
 }

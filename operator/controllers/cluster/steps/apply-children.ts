@@ -18,7 +18,7 @@ export async function applyChildren(context: PlannedCluster): Promise<StepResult
   const ownerExists = async (): Promise<boolean> => (await readUncached(live, runtime, signal)) !== undefined;
   // The caches may show that a deleted cluster's children are gone before they show that the cluster is.
   // The Secrets of certificates are not among the plan's children, and may be deleted first.
-  const hasCertificateWork = plan.certificates?.authority !== undefined || (plan.certificates?.steps.length ?? 0) > 0;
+  const hasCertificateWork = plan.certificates?.ca !== undefined || (plan.certificates?.steps.length ?? 0) > 0;
   const isAnyMissing = plan.children.some(({ resource, object }) => !storeOf(caches, resource).byKey(keyOf(object)));
   if ((hasCertificateWork || isAnyMissing) && !(await ownerExists())) return stop(OWNER_GONE);
 

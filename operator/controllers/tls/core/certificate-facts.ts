@@ -13,15 +13,15 @@ export interface CertificateFacts {
 }
 
 /** The state of the CA's Secret, `<cluster>-ca`. */
-export type AuthorityFacts =
+export type CaFacts =
   /** The Secret is missing, or belongs to the cluster and is empty. `version` is the resourceVersion of an empty Secret. */
   | { readonly kind: "Absent"; readonly version: string | undefined }
   /** A Secret of that name exists, but does not belong to this cluster. */
   | { readonly kind: "Foreign"; readonly message: string }
   | { readonly kind: "Malformed"; readonly message: string }
-  | KnownAuthority;
+  | KnownCa;
 
-export interface KnownAuthority {
+export interface KnownCa {
   readonly kind: "Known";
   readonly version: string;
   /** The issuing CA. It has no key if its Secret was lost and rebuilt from the roles' CA bundles. In that case `next` is set. */
@@ -53,7 +53,7 @@ export interface KnownCertificate {
 }
 
 export interface CertificateObservation {
-  readonly authority: AuthorityFacts;
+  readonly ca: CaFacts;
   readonly roles: readonly RoleFacts[];
 }
 

@@ -25,11 +25,11 @@ export interface GoodCertificate {
 export type ClientCertificate = GoodCertificate | { readonly kind: "Bad"; readonly fault: string };
 
 /** The CAs of client certificates as PEM, or why the Secret that the spec names has none. */
-export type ClientAuthorities = string | SecretFault;
+export type ClientCas = string | SecretFault;
 
 export interface ClientTlsObservation {
   /** Undefined without `spec.tls.clientCertificates`. */
-  readonly authorities?: ClientAuthorities | undefined;
+  readonly caBundle?: ClientCas | undefined;
   /** The certificate in the Secret that the spec names, or undefined if there is none. */
   readonly given: ClientCertificate | undefined;
   /** The operator's copy of the last good certificate, which the nodes mount. */

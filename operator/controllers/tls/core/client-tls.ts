@@ -34,7 +34,7 @@ const WARNING_SHARE = 0.25;
 
 /** What is wrong with the certificate for clients or with the CAs of their certificates, even if the nodes keep earlier ones. */
 export function findClientTlsFault(observation: ClusterObservation): Blocker | undefined {
-  return chooseClientCertificate(observation).fault ?? chooseAuthorities(observation).fault;
+  return chooseClientCertificate(observation).fault ?? chooseCas(observation).fault;
 }
 
 /**
@@ -44,8 +44,8 @@ export function findClientTlsFault(observation: ClusterObservation): Blocker | u
 export function findClientTlsBlocker(observation: ClusterObservation): Blocker | undefined {
   const { certificate, fault } = chooseClientCertificate(observation);
   if (certificate === undefined) return fault;
-  const authorities = chooseAuthorities(observation);
-  return authorities.pem === undefined ? authorities.fault : undefined;
+  const caBundle = chooseCas(observation);
+  return caBundle.pem === undefined ? caBundle.fault : undefined;
 }
 
 function chooseClientCertificate({ live, spec, clientTls, issuance, nowMs }: ClusterObservation): Choice {
@@ -70,21 +70,21 @@ function chooseClientCertificate({ live, spec, clientTls, issuance, nowMs }: Clu
 }
 
 /** Chooses the CAs for verifying client certificates, which go into the Secret that the nodes mount. */
-function chooseAuthorities(observation: ClusterObservation): {
+function chooseCas(observation: ClusterObservation): {
   readonly pem?: string | undefined;
   readonly fault?: Blocker;
 } {
-  const { authorities, kept } = observation.clientTls ?? {};
-  if (typeof authorities === "string") return { pem: authorities };
+  const { caBundle, kept } = observation.clientTls ?? {};
+  if (typeof caBundle === "string") return { pem: caBundle };
   // Keep the CAs while any pod or template requires client certificates, even if the spec no longer does.
   // Such a pod cannot start without them.
   const isUsed = nodeShapesOf(observation).some(requiresCertificate);
   const pem = (isUsed && decodeValues(kept?.secret.data)?.[CLIENT_CA_FILE]) || undefined;
-  if (authorities === undefined) return { pem };
+  if (caBundle === undefined) return { pem };
   const rest = pem === undefined ? "" : "; the nodes keep their current CAs";
   return {
     pem,
-    fault: waitFor(authorities.reason, `spec.tls.clientCertificates.caSecretRef: ${authorities.message}${rest}`),
+    fault: waitFor(caBundle.reason, `spec.tls.clientCertificates.caSecretRef: ${caBundle.message}${rest}`),
   };
 }
 
@@ -93,8 +93,8 @@ export function planClientCertificate(observation: ClusterObservation): PlannedC
   const { namespace = "", name = "" } = observation.live.metadata;
   if (certificate === undefined) return [];
   // An apply does not remove a key that the Secret was created with, so the key is emptied instead.
-  const hadAuthorities = observation.clientTls?.kept?.secret.data?.[CLIENT_CA_FILE] !== undefined;
-  const pem = chooseAuthorities(observation).pem ?? (hadAuthorities ? "" : undefined);
+  const hadCas = observation.clientTls?.kept?.secret.data?.[CLIENT_CA_FILE] !== undefined;
+  const pem = chooseCas(observation).pem ?? (hadCas ? "" : undefined);
   const texts = { ...certificate.texts, ...(pem !== undefined && { [CLIENT_CA_FILE]: pem }) };
   return [clientCertificateSecret({ namespace, name }, texts)];
 }

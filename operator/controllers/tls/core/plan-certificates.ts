@@ -14,14 +14,14 @@ import { COMPLETE, retry, type TaskResult, waitFor } from "../../core/task.ts";
 import type {
   CertificateFacts,
   CertificateObservation,
-  KnownAuthority,
+  KnownCa,
   KnownCertificate,
   RoleFacts,
 } from "./certificate-facts.ts";
 
 const HOUR_MS = 3_600_000;
 const DAY_MS = 24 * HOUR_MS;
-export const AUTHORITY_LIFE_MS = 3650 * DAY_MS;
+export const CA_LIFE_MS = 3650 * DAY_MS;
 export const CERTIFICATE_LIFE_MS = 90 * DAY_MS;
 /** Certificates are backdated by this much to tolerate clock skew. */
 export const BACKDATED_MS = HOUR_MS;
@@ -36,7 +36,7 @@ const LAST_MS = 10 * DAY_MS;
  */
 const SPREAD_MS = DAY_MS;
 
-export type AuthorityStep =
+export type CaStep =
   | { readonly kind: "create"; readonly version: string | undefined }
   /**
    * The CA's Secret was lost. Its certificate is recovered from a role's bundle, and stays trusted without a key until the next
@@ -61,7 +61,7 @@ export interface RoleStep {
 
 export interface CertificatePlan {
   readonly result: TaskResult;
-  readonly authority: AuthorityStep | undefined;
+  readonly ca: CaStep | undefined;
   readonly steps: readonly RoleStep[];
   /** Every role has a certificate and a bundle that can be read: pods can start. */
   readonly isInPlace: boolean;
@@ -78,36 +78,36 @@ export interface CertificateInput extends CertificateObservation {
 }
 
 export function planCertificates(input: CertificateInput): CertificatePlan {
-  const { authority, roles, nowMs } = input;
+  const { ca, roles, nowMs } = input;
   const ends = roles.flatMap((facts) => (facts.kind === "Known" ? (facts.certificate?.notAfterMs ?? []) : []));
   const isInPlace = roles.every(
     (facts) => facts.kind === "Known" && facts.bundle !== undefined && facts.certificate !== undefined,
   );
   const common = { isInPlace, notAfterMs: ends.length === 0 ? undefined : Math.min(...ends) };
-  const idle = { ...common, authority: undefined, steps: [] };
-  const foreign = [authority, ...roles].find((facts) => facts.kind === "Foreign");
+  const idle = { ...common, ca: undefined, steps: [] };
+  const foreign = [ca, ...roles].find((facts) => facts.kind === "Foreign");
   if (foreign) return { ...idle, result: retry("FieldConflict", foreign.message, 10_000) };
-  if (authority.kind === "Absent") {
+  if (ca.kind === "Absent") {
     const result = isInPlace ? COMPLETE : retry("Creating", "creating the internal certificates", 0);
-    return { ...idle, result, authority: planBirth(roles, authority.version, nowMs) };
+    return { ...idle, result, ca: planBirth(roles, ca.version, nowMs) };
   }
-  const fault = authority.kind === "Known" ? findFault(authority, input) : authority.message;
-  if (authority.kind !== "Known" || fault !== undefined) {
+  const fault = ca.kind === "Known" ? findFault(ca, input) : ca.message;
+  if (ca.kind !== "Known" || fault !== undefined) {
     return { ...idle, result: waitFor("CertificatesInvalid", fault ?? "") };
   }
-  const step = planAuthority(authority, input);
+  const step = planCa(ca, input);
   // A CA step changes the CAs that the roles are checked against, so the roles wait for the next reconcile.
-  const steps = step ? [] : roles.flatMap((facts) => planRole(facts, authority, input) ?? []);
+  const steps = step ? [] : roles.flatMap((facts) => planRole(facts, ca, input) ?? []);
   const isDone = isInPlace && !steps.some(({ role }) => isDead(roles, role, nowMs));
   const result = isDone ? COMPLETE : retry("Creating", "creating the internal certificates", 0);
-  return { ...common, result, authority: step, steps };
+  return { ...common, result, ca: step, steps };
 }
 
 /**
  * Plans the step for a missing CA. If certificates of a lost CA are still in use, that CA is adopted so that a new one can follow
  * without an outage.
  */
-function planBirth(roles: readonly RoleFacts[], version: string | undefined, nowMs: number): AuthorityStep {
+function planBirth(roles: readonly RoleFacts[], version: string | undefined, nowMs: number): CaStep {
   const [youngest] = roles
     .flatMap((facts) => issuerInUse(facts, nowMs) ?? [])
     .toSorted((a, b) => b.notBeforeMs - a.notBeforeMs);
@@ -126,7 +126,7 @@ function isAlive({ notBeforeMs, notAfterMs }: CertificateFacts, nowMs: number): 
 }
 
 /** Why the CA must not be used. Undefined if it is usable. */
-function findFault({ current, next }: KnownAuthority, { roles, nowMs }: CertificateInput): string | undefined {
+function findFault({ current, next }: KnownCa, { roles, nowMs }: CertificateInput): string | undefined {
   const remedy = "delete the Secret to get a new CA";
   if (current.notBeforeMs > nowMs) {
     return `the CA is not valid before ${formatTime(current.notBeforeMs)}: check the operator's clock, or ${remedy}`;
@@ -140,8 +140,8 @@ function findFault({ current, next }: KnownAuthority, { roles, nowMs }: Certific
   return "the CA did not issue the certificates in use: restore the old CA, or delete the Secret to rotate to a new one";
 }
 
-function planAuthority(authority: KnownAuthority, input: CertificateInput): AuthorityStep | undefined {
-  const { current, next, previous, previousUntilMs = 0, version } = authority;
+function planCa(ca: KnownCa, input: CertificateInput): CaStep | undefined {
+  const { current, next, previous, previousUntilMs = 0, version } = ca;
   const { nowMs } = input;
   if (next) {
     const isDue = current.notAfterMs <= nowMs || isSpread(next, input) || (!current.hasKey && isLate(input));
@@ -183,35 +183,35 @@ function isTwoThirdsOver({ notBeforeMs, notAfterMs }: CertificateFacts, nowMs: n
 }
 
 /** The CAs that every bundle must contain, in a fixed order. */
-export function authoritiesOf({ current, next, previous }: KnownAuthority): readonly CertificateFacts[] {
+export function caBundleOf({ current, next, previous }: KnownCa): readonly CertificateFacts[] {
   const all = [current, next, previous].filter((one) => one !== undefined);
   return all.toSorted((a, b) => a.notBeforeMs - b.notBeforeMs || (a.fingerprint < b.fingerprint ? -1 : 1));
 }
 
-function planRole(facts: RoleFacts, authority: KnownAuthority, input: CertificateInput): RoleStep | undefined {
+function planRole(facts: RoleFacts, ca: KnownCa, input: CertificateInput): RoleStep | undefined {
   const { nowMs } = input;
   const known = facts.kind === "Known" ? facts : undefined;
-  const why = whyIssued(known, authority, { names: input.namesOf(facts.role), nowMs });
-  const { current, next } = authority;
+  const why = whyIssued(known, ca, { names: input.namesOf(facts.role), nowMs });
+  const { current, next } = ca;
   // If the current CA has no key, only urgent certificates are issued. They come from the next CA, which peers may not trust yet.
   const mayIssue = current.hasKey || why?.isUrgent === true;
-  const isBundled = known !== undefined && hasAuthorities(known, authority);
+  const isBundled = known !== undefined && hasCaBundle(known, ca);
   if (isBundled && (why === undefined || !mayIssue)) return undefined;
   const issuer = why === undefined || !mayIssue ? undefined : current.hasKey ? "current" : "next";
-  const authorityEndMs = (issuer === "next" ? next : current)?.notAfterMs ?? 0;
+  const caEndMs = (issuer === "next" ? next : current)?.notAfterMs ?? 0;
   return {
     role: facts.role,
     version: known?.version,
     issuer,
     notBeforeMs: nowMs - BACKDATED_MS,
-    notAfterMs: Math.min(nowMs - BACKDATED_MS + CERTIFICATE_LIFE_MS, authorityEndMs),
+    notAfterMs: Math.min(nowMs - BACKDATED_MS + CERTIFICATE_LIFE_MS, caEndMs),
     bundleSinceMs: isBundled ? known.bundleSinceMs : nowMs,
     why: issuer === undefined ? "the CA bundle changed" : (why?.text ?? ""),
   };
 }
 
-function hasAuthorities({ bundle }: KnownCertificate, authority: KnownAuthority): boolean {
-  const wanted = authoritiesOf(authority).map(({ fingerprint }) => fingerprint);
+function hasCaBundle({ bundle }: KnownCertificate, ca: KnownCa): boolean {
+  const wanted = caBundleOf(ca).map(({ fingerprint }) => fingerprint);
   return bundle?.map(({ fingerprint }) => fingerprint).join() === wanted.join();
 }
 
@@ -223,14 +223,14 @@ interface Due {
 
 function whyIssued(
   facts: KnownCertificate | undefined,
-  authority: KnownAuthority,
+  ca: KnownCa,
   { names, nowMs }: { readonly names: string; readonly nowMs: number },
 ): Due | undefined {
   if (!facts) return { text: "there was none", isUrgent: true };
   const { certificate } = facts;
   if (!certificate) return { text: "it could not be read", isUrgent: true };
-  const { current, next } = authority;
-  const issuers = authoritiesOf(authority);
+  const { current, next } = ca;
+  const issuers = caBundleOf(ca);
   const issuer = issuers.find(({ fingerprint }) => fingerprint === certificate.issuer);
   if (!issuer) return { text: "another CA had issued it", isUrgent: true };
   if (!isAlive(certificate, nowMs)) return { text: "it was expired or not valid yet", isUrgent: true };

@@ -26,7 +26,7 @@ const MAX_REFUSAL_LENGTH = 500;
  * The minimum time between updates of the refusal annotation. Each update triggers a reconcile, which retries the expansion.
  * Without this limit, a refusal whose message differs for each request would cause an endless loop.
  */
-const REFUSAL_RENEWAL_MS = 5 * 60_000;
+const REFUSAL_REFRESH_MS = 5 * 60_000;
 
 /** Undefined if the annotation is absent or malformed. */
 function readMark<T>({ metadata }: Claim, name: string, schema: z.ZodType<T>): T | undefined {
@@ -46,7 +46,7 @@ export function refusalOf(claim: Claim): string | undefined {
 export function markRefusal(claim: Claim, refusal: string, nowMs: number): string | undefined {
   const message = refusal.slice(0, MAX_REFUSAL_LENGTH);
   const known = readMark(claim, GROWTH_REFUSED, refusalSchema);
-  if (known && (known.message === message || Math.abs(nowMs - Date.parse(known.time)) < REFUSAL_RENEWAL_MS))
+  if (known && (known.message === message || Math.abs(nowMs - Date.parse(known.time)) < REFUSAL_REFRESH_MS))
     return undefined;
   return JSON.stringify({ message, time: new Date(nowMs).toISOString() });
 }

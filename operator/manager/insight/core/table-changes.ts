@@ -20,8 +20,8 @@ const MAX_NAMES = 5;
 
 /** For example `maxBytes changed from 1.0 GB to 2.0 GB`. Undefined if the limits are the same. */
 export function describeQuotaChange(before: TableQuota = {}, after: TableQuota = {}): string | undefined {
-  const looksSame = formatBytes(before.maxBytes ?? 0) === formatBytes(after.maxBytes ?? 0);
-  const formatSize = looksSame ? (bytes: number): string => `${bytes} bytes` : formatBytes;
+  const formatsEqually = formatBytes(before.maxBytes ?? 0) === formatBytes(after.maxBytes ?? 0);
+  const formatSize = formatsEqually ? (bytes: number): string => `${bytes} bytes` : formatBytes;
   const policyOf = ({ evictionPolicy }: TableQuota): string => evictionPolicy ?? "noeviction";
   return joinParts([
     describeLimit("maxBytes", [before.maxBytes, after.maxBytes], formatSize),

@@ -42,10 +42,10 @@ interface Holding {
 }
 
 /** A part of a node's load that cannot be divided. */
-interface Lump extends ReliefBlocker {
+interface LoadUnit extends ReliefBlocker {
   readonly kind: ReliefBlockerKind;
   readonly weight: number;
-  /** Whether this load cannot leave the node. Among the lumps that can move, only the largest counts as staying. */
+  /** Whether this load cannot leave the node. Among the units that can move, only the largest counts as staying. */
   readonly isTied: boolean;
 }
 
@@ -106,8 +106,8 @@ function count(tally: Tally, slot: number, figure = 0): void {
  * tables.
  */
 function findDiskBlocker(held: readonly Holding[]): ReliefBlocker | undefined {
-  const lumps = held.map((one) => lumpOf(one, one.bytes, one.bytes.sum));
-  return findBlocker(lumps, sumOf(held.map(({ bytes }) => bytes.sum)));
+  const units = held.map((one) => unitOf(one, one.bytes, one.bytes.sum));
+  return findBlocker(units, sumOf(held.map(({ bytes }) => bytes.sum)));
 }
 
 /** Reports a busy thread's load, and any reason why adding nodes would not lower it. Undefined if no table uses the thread's time. */
@@ -119,19 +119,19 @@ function judgeThread(
   const percentOf = ({ record }: Holding) => findThreadPercent(report, record.table.id) ?? 0;
   const working = held.filter((one) => percentOf(one) > 0).sort((a, b) => percentOf(b) - percentOf(a));
   if (working.length === 0) return undefined;
-  const lumps = working
-    .map((one) => lumpOf(one, one.ops, percentOf(one)))
-    .map((lump) => (lump.kind === "Together" ? { ...lump, isTied: true } : lump));
-  const main = working.find((_, index) => lumps[index]?.kind === "OneSlot");
+  const units = working
+    .map((one) => unitOf(one, one.ops, percentOf(one)))
+    .map((unit) => (unit.kind === "Together" ? { ...unit, isTied: true } : unit));
+  const main = working.find((_, index) => units[index]?.kind === "OneSlot");
   const isUneven = main && 2 * [...main.leaders].filter((node) => busy.has(node)).length <= main.leaders.size;
   const threadBlocker =
-    findBlocker(lumps, sumOf(working.map(percentOf))) ??
+    findBlocker(units, sumOf(working.map(percentOf))) ??
     (isUneven ? { kind: "FewBusy", table: main.record.table.name } : undefined);
   return { busyPercent: report.busyPercent, ...(threadBlocker && { threadBlocker }) };
 }
 
 /** The largest indivisible part of a table's load on the node. `weight` is the table's whole load there. */
-function lumpOf({ record, tie }: Holding, tally: Tally, weight: number): Lump {
+function unitOf({ record, tie }: Holding, tally: Tally, weight: number): LoadUnit {
   const { name: table, leaders } = record.table;
   if (leaders === "Together") return { kind: "Together", table, weight, isTied: tie !== undefined };
   if (tie !== undefined) return { kind: tie, table, weight, isTied: true };
@@ -139,10 +139,10 @@ function lumpOf({ record, tie }: Holding, tally: Tally, weight: number): Lump {
   return { kind: "OneSlot", table, slot, weight: (weight * tally.largest) / tally.sum, isTied: false };
 }
 
-function findBlocker(lumps: readonly Lump[], totalWeight: number): ReliefBlocker | undefined {
-  const sorted = lumps.toSorted((a, b) => b.weight - a.weight);
+function findBlocker(units: readonly LoadUnit[], totalWeight: number): ReliefBlocker | undefined {
+  const sorted = units.toSorted((a, b) => b.weight - a.weight);
   const largestFree = sorted.find(({ isTied }) => !isTied);
-  const staying = sorted.filter((lump) => lump.isTied || lump === largestFree);
+  const staying = sorted.filter((unit) => unit.isTied || unit === largestFree);
   const [first] = staying;
   if (!first || sumOf(staying.map(({ weight }) => weight)) <= MAX_STAYING_SHARE * totalWeight) return undefined;
   return { kind: first.kind, table: first.table, ...(first.slot !== undefined && { slot: first.slot }) };

@@ -51,7 +51,7 @@ const leafOf = (role: CertificateRole) => new X509Certificate(texts(role)["tls.c
 
 /** What the observer gathers. */
 function look() {
-  const names = [secretNames.authority("demo"), ...ROLES.map((role) => secretNames.certificate("demo", role))];
+  const names = [secretNames.ca("demo"), ...ROLES.map((role) => secretNames.certificate("demo", role))];
   const secrets = new Map(
     names.flatMap((name) => {
       const found = store.get("team", name) as Secret | undefined;
@@ -60,7 +60,7 @@ function look() {
   );
   const beside = secrets.get("demo-ca");
   const observation = {
-    authority: reader.authority(beside, cluster),
+    ca: reader.ca(beside, cluster),
     roles: ROLES.map((role) =>
       reader.role(role, secrets.get(secretNames.certificate("demo", role)), { owner: cluster, beside }),
     ),
@@ -84,7 +84,7 @@ async function once(): Promise<CertificatePlan> {
 async function settle(): Promise<CertificatePlan> {
   for (let i = 0; i < 10; i++) {
     const plan = await once();
-    if (!plan.authority && plan.steps.length === 0) return plan;
+    if (!plan.ca && plan.steps.length === 0) return plan;
   }
   throw new Error("something is always due");
 }
@@ -172,7 +172,7 @@ describe("after two thirds of their lifetime", () => {
   test("CAs rotate: the new CA is staged and used a day later, and the old one is dropped once its certificates expire", async () => {
     await settle();
     const old = textsOf(stored("demo-ca"))["ca.crt"];
-    const authorities = () => splitPem(texts("node")["ca.crt"] ?? "").length;
+    const caBundle = () => splitPem(texts("node")["ca.crt"] ?? "").length;
     for (const [days, count, keys] of [
       [2434, 2, ["ca.crt", "ca.key", "next.crt", "next.key"]],
       [1, 2, ["ca.crt", "ca.key", "previous.crt"]],
@@ -183,10 +183,10 @@ describe("after two thirds of their lifetime", () => {
       await settle();
       const now = textsOf(stored("demo-ca"));
       expect(Object.keys(now).filter((key) => now[key] !== undefined && now[key] !== "")).toEqual(keys);
-      expect(authorities()).toBe(count);
+      expect(caBundle()).toBe(count);
       for (const role of ROLES) {
-        const [authority] = splitPem(now["ca.crt"] ?? "").map((pem) => new X509Certificate(pem));
-        expect(authority && leafOf(role).verify(authority.publicKey)).toBe(true);
+        const [ca] = splitPem(now["ca.crt"] ?? "").map((pem) => new X509Certificate(pem));
+        expect(ca && leafOf(role).verify(ca.publicKey)).toBe(true);
       }
     }
     expect(textsOf(stored("demo-ca"))["ca.crt"]).not.toBe(old);

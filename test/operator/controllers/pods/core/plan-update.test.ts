@@ -31,7 +31,7 @@ function blueprintOf({ spec }: ClusterObservation): ClusterBlueprint {
     image: "new",
     etcdImage: "etcd",
     clusterDomain: "cluster.local",
-    etcdAuthorities: ["a1"],
+    etcdCas: ["a1"],
     hasEtcdCertificate: false,
     nodeFlags: {},
   };

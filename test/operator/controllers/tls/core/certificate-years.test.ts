@@ -96,7 +96,7 @@ test("certificates stay trusted even if the CA's Secret is occasionally lost", (
         { ...each, awayDays: each.awayDays / 5, etcdDays: each.etcdDays / 12 },
         10,
         (world, roll) => {
-          if (roll < 0.002) world.loseAuthority();
+          if (roll < 0.002) world.loseCa();
         },
       );
       expect(taken.get("create")).toBe(1);

@@ -156,9 +156,9 @@ function seenMutual(tls: object, { ca, kept }: { readonly ca?: string; readonly 
   const pods = readyPods("node", 3).map((pod) => ({ ...pod, metadata: { ...pod.metadata, annotations } }));
   const observation = seen(tls, { given: good, kept: copy }, { pods });
   const secret = ca === undefined ? undefined : { metadata: {}, data: { "ca.crt": base64(ca) } };
-  const authorities =
-    observation.spec.tls.clientCertificates && new ClientCertificateReader().readAuthorities(secret, caSecretRef);
-  return { ...observation, clientTls: { given: undefined, kept: undefined, ...observation.clientTls, authorities } };
+  const caBundle =
+    observation.spec.tls.clientCertificates && new ClientCertificateReader().readCas(secret, caSecretRef);
+  return { ...observation, clientTls: { given: undefined, kept: undefined, ...observation.clientTls, caBundle } };
 }
 
 const clientCaOf = (copy: unknown) =>

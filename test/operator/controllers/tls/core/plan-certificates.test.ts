@@ -1,12 +1,12 @@
 import { describe, expect, test } from "vitest";
 import type {
   CertificateObservation,
-  KnownAuthority,
+  KnownCa,
   KnownCertificate,
   RoleFacts,
 } from "../../../../../operator/controllers/tls/core/certificate-facts.ts";
 import {
-  AUTHORITY_LIFE_MS,
+  CA_LIFE_MS,
   CERTIFICATE_LIFE_MS,
   planCertificates,
 } from "../../../../../operator/controllers/tls/core/plan-certificates.ts";
@@ -17,15 +17,15 @@ const NOW_MS = Date.parse("2030-01-01T00:00:00Z");
 const ROLES: readonly CertificateRole[] = ["etcd", "manager", "node", "operator"];
 
 /** An authority that is this old; it lives ten years. */
-function authorityOf(fingerprint: string, ageDays: number) {
+function caOf(fingerprint: string, ageDays: number) {
   const notBeforeMs = NOW_MS - ageDays * DAY_MS;
-  return { fingerprint, notBeforeMs, notAfterMs: notBeforeMs + AUTHORITY_LIFE_MS, hasKey: true };
+  return { fingerprint, notBeforeMs, notAfterMs: notBeforeMs + CA_LIFE_MS, hasKey: true };
 }
 
-const A1 = authorityOf("a1", 100);
-const A2 = authorityOf("a2", 5);
+const A1 = caOf("a1", 100);
+const A2 = caOf("a2", 5);
 
-function known(over: Partial<KnownAuthority> = {}): KnownAuthority {
+function known(over: Partial<KnownCa> = {}): KnownCa {
   const nothing = { next: undefined, previous: undefined, previousUntilMs: undefined };
   return { kind: "Known", version: "7", current: A1, ...nothing, ...over };
 }
@@ -48,7 +48,7 @@ const nodeIs = (over: Partial<KnownCertificate>, others: Partial<KnownCertificat
 
 function plan(observation: Partial<CertificateObservation>, isBundleLoaded = true) {
   return planCertificates({
-    authority: known(),
+    ca: known(),
     roles: all(),
     ...observation,
     namesOf: () => "names",
@@ -63,7 +63,7 @@ const stepsOf = (observation: Partial<CertificateObservation>) =>
 test("no step is planned while all certificates are valid and recent", () => {
   expect(plan({})).toEqual({
     result: { kind: "Complete" },
-    authority: undefined,
+    ca: undefined,
     steps: [],
     isInPlace: true,
     notAfterMs: NOW_MS + 80 * DAY_MS,
@@ -73,8 +73,8 @@ test("no step is planned while all certificates are valid and recent", () => {
 describe("the CA", () => {
   test("is created before any certificate of a new cluster is issued", () => {
     const roles = ROLES.map((name) => ({ role: name, kind: "Absent" as const }));
-    expect(plan({ authority: { kind: "Absent", version: undefined }, roles })).toMatchObject({
-      authority: { kind: "create", version: undefined },
+    expect(plan({ ca: { kind: "Absent", version: undefined }, roles })).toMatchObject({
+      ca: { kind: "create", version: undefined },
       steps: [],
       isInPlace: false,
       result: { kind: "Retry", reason: "Creating" },
@@ -84,78 +84,73 @@ describe("the CA", () => {
 
   test("is replaced without a gap in trust if its Secret was lost", () => {
     const lost = { kind: "Absent", version: "9" } as const;
-    expect(plan({ authority: lost }).authority).toEqual({ kind: "adopt", version: "9", fingerprint: "a1" });
-    expect(plan({ authority: lost }).result).toEqual({ kind: "Complete" });
+    expect(plan({ ca: lost }).ca).toEqual({ kind: "adopt", version: "9", fingerprint: "a1" });
+    expect(plan({ ca: lost }).result).toEqual({ kind: "Complete" });
     const expired = all({ certificate: certificateOf(91) });
-    expect(plan({ authority: lost, roles: expired }).authority).toEqual({ kind: "create", version: "9" });
+    expect(plan({ ca: lost, roles: expired }).ca).toEqual({ kind: "create", version: "9" });
     const strange = all({ certificate: { ...certificateOf(10), issuer: undefined } });
-    expect(plan({ authority: lost, roles: strange }).authority).toEqual({ kind: "create", version: "9" });
+    expect(plan({ ca: lost, roles: strange }).ca).toEqual({ kind: "create", version: "9" });
   });
 
   test("defers renewals if its key is lost, and the next CA issues the urgent certificates", () => {
-    const authority = known({ current: { ...A1, hasKey: false }, next: A2 });
+    const ca = known({ current: { ...A1, hasKey: false }, next: A2 });
     const bundle = { bundle: [A1, A2], bundleSinceMs: NOW_MS };
-    expect(stepsOf({ authority })).toEqual(ROLES.map((name) => [name, undefined, "the CA bundle changed"]));
+    expect(stepsOf({ ca })).toEqual(ROLES.map((name) => [name, undefined, "the CA bundle changed"]));
     const old = { ...bundle, certificate: certificateOf(70) };
-    expect(stepsOf({ authority, roles: nodeIs(old, bundle) })).toEqual([]);
+    expect(stepsOf({ ca, roles: nodeIs(old, bundle) })).toEqual([]);
     const gone = { ...bundle, certificate: undefined };
-    expect(stepsOf({ authority, roles: nodeIs(gone, bundle) })).toEqual([["node", "next", "it could not be read"]]);
+    expect(stepsOf({ ca, roles: nodeIs(gone, bundle) })).toEqual([["node", "next", "it could not be read"]]);
     const issued = { ...bundle, certificate: certificateOf(1, "a2") };
-    expect(stepsOf({ authority, roles: nodeIs(issued, bundle) })).toEqual([]);
+    expect(stepsOf({ ca, roles: nodeIs(issued, bundle) })).toEqual([]);
   });
 
-  const aged = authorityOf("a1", 2434);
+  const aged = caOf("a1", 2434);
   const bundled = (since: number) => all({ bundle: [aged, A2], bundleSinceMs: NOW_MS - since });
   test.each<[string, Partial<CertificateObservation>, boolean, string | undefined]>([
     [
       "two thirds over: the next is made",
-      { authority: known({ current: aged }), roles: all({ bundle: [aged] }) },
+      { ca: known({ current: aged }), roles: all({ bundle: [aged] }) },
       true,
       "stage",
     ],
-    ["just before", { authority: known({ current: authorityOf("a1", 2433) }) }, true, undefined],
-    ["the next is not in every bundle", { authority: known({ current: aged, next: A2 }) }, true, undefined],
-    ["not for a day", { authority: known({ current: aged, next: A2 }), roles: bundled(DAY_MS - 1) }, true, undefined],
-    ["for a day", { authority: known({ current: aged, next: A2 }), roles: bundled(DAY_MS) }, true, "switch"],
+    ["just before", { ca: known({ current: caOf("a1", 2433) }) }, true, undefined],
+    ["the next is not in every bundle", { ca: known({ current: aged, next: A2 }) }, true, undefined],
+    ["not for a day", { ca: known({ current: aged, next: A2 }), roles: bundled(DAY_MS - 1) }, true, undefined],
+    ["for a day", { ca: known({ current: aged, next: A2 }), roles: bundled(DAY_MS) }, true, "switch"],
     [
       "for a day, etcd not started with it",
-      { authority: known({ current: aged, next: A2 }), roles: bundled(DAY_MS) },
+      { ca: known({ current: aged, next: A2 }), roles: bundled(DAY_MS) },
       false,
       undefined,
     ],
     [
       "the previous may be in use",
-      { authority: known({ current: A2, previous: aged, previousUntilMs: NOW_MS + 1 }), roles: bundled(DAY_MS) },
+      { ca: known({ current: A2, previous: aged, previousUntilMs: NOW_MS + 1 }), roles: bundled(DAY_MS) },
       true,
       undefined,
     ],
     [
       "not any more, by time alone",
-      { authority: known({ current: A2, previous: aged, previousUntilMs: NOW_MS }), roles: bundled(DAY_MS) },
+      { ca: known({ current: A2, previous: aged, previousUntilMs: NOW_MS }), roles: bundled(DAY_MS) },
       true,
       undefined,
     ],
     [
       "not any more",
       {
-        authority: known({ current: A2, previous: aged, previousUntilMs: NOW_MS }),
+        ca: known({ current: A2, previous: aged, previousUntilMs: NOW_MS }),
         roles: all({ bundle: [aged, A2], certificate: certificateOf(1, "a2") }),
       },
       true,
       "drop",
     ],
-    [
-      "ended with a next one that few know",
-      { authority: known({ current: authorityOf("a1", 3651), next: A2 }) },
-      false,
-      "switch",
-    ],
+    ["ended with a next one that few know", { ca: known({ current: caOf("a1", 3651), next: A2 }) }, false, "switch"],
   ])("%s", (_, observation, isBundleLoaded, kind) => {
-    expect(plan(observation, isBundleLoaded).authority?.kind).toBe(kind);
+    expect(plan(observation, isBundleLoaded).ca?.kind).toBe(kind);
   });
 
   test("is switched at the observed Secret version, and the old CA stays for a certificate lifetime plus a day", () => {
-    expect(plan({ authority: known({ current: aged, next: A2 }), roles: bundled(DAY_MS) }).authority).toEqual({
+    expect(plan({ ca: known({ current: aged, next: A2 }), roles: bundled(DAY_MS) }).ca).toEqual({
       kind: "switch",
       version: "7",
       previousUntilMs: NOW_MS + 91 * DAY_MS,
@@ -163,17 +158,17 @@ describe("the CA", () => {
   });
 
   test.each<[string, Partial<CertificateObservation>, string]>([
-    ["malformed", { authority: { kind: "Malformed", message: "Secret a: ca.key is missing" } }, "ca.key is missing"],
+    ["malformed", { ca: { kind: "Malformed", message: "Secret a: ca.key is missing" } }, "ca.key is missing"],
     [
       "expired",
-      { authority: known({ current: authorityOf("a1", 3651) }), roles: all({ certificate: certificateOf(95) }) },
+      { ca: known({ current: caOf("a1", 3651) }), roles: all({ certificate: certificateOf(95) }) },
       "expired at 2029-12-31",
     ],
-    ["of the future", { authority: known({ current: authorityOf("a1", -1) }) }, "not valid before 2030-01-02"],
-    ["not the one in use", { authority: known({ current: A2 }) }, "did not issue the certificates"],
+    ["of the future", { ca: known({ current: caOf("a1", -1) }) }, "not valid before 2030-01-02"],
+    ["not the one in use", { ca: known({ current: A2 }) }, "did not issue the certificates"],
   ])("is refused, not replaced, if it is %s", (_, observation, message) => {
     expect(plan(observation)).toMatchObject({
-      authority: undefined,
+      ca: undefined,
       steps: [],
       result: { kind: "Wait", reason: "CertificatesInvalid", message: expect.stringContaining(message) },
     });
@@ -181,7 +176,7 @@ describe("the CA", () => {
 
   test("reports FieldConflict if its Secret or a role's Secret has another owner", () => {
     const foreign = { kind: "Foreign", message: "is not of this PikaCluster" } as const;
-    for (const observation of [{ authority: foreign }, { roles: [{ role: "node", ...foreign } as const] }]) {
+    for (const observation of [{ ca: foreign }, { roles: [{ role: "node", ...foreign } as const] }]) {
       expect(plan(observation)).toMatchObject({ steps: [], result: { reason: "FieldConflict" } });
     }
   });
@@ -201,9 +196,9 @@ describe("reissuing a certificate", () => {
   });
 
   test("uses the current CA after a rotation", () => {
-    const authority = known({ current: A2, previous: A1, previousUntilMs: NOW_MS + DAY_MS });
+    const ca = known({ current: A2, previous: A1, previousUntilMs: NOW_MS + DAY_MS });
     const roles = nodeIs({ certificate: certificateOf(1, "a2"), bundle: [A1, A2] }, { bundle: [A1, A2] });
-    expect(stepsOf({ authority, roles }).map(([name, issuer]) => [name, issuer])).toEqual([
+    expect(stepsOf({ ca, roles }).map(([name, issuer]) => [name, issuer])).toEqual([
       ["etcd", "current"],
       ["manager", "current"],
       ["operator", "current"],
@@ -211,13 +206,13 @@ describe("reissuing a certificate", () => {
   });
 
   test("caps its expiry at the CA's, and is not repeated for a certificate that is already capped", () => {
-    const current = authorityOf("a1", 3640);
-    const authority = known({ current, next: A2 });
+    const current = caOf("a1", 3640);
+    const ca = known({ current, next: A2 });
     const bundle = { bundle: [current, A2], bundleSinceMs: NOW_MS };
-    const [step] = plan({ authority, roles: nodeIs({ ...bundle, certificate: undefined }, bundle) }).steps;
+    const [step] = plan({ ca, roles: nodeIs({ ...bundle, certificate: undefined }, bundle) }).steps;
     expect(step?.notAfterMs).toBe(current.notAfterMs);
     const short = { ...certificateOf(80), notAfterMs: current.notAfterMs };
-    expect(stepsOf({ authority, roles: nodeIs({ ...bundle, certificate: short }, bundle) })).toEqual([]);
+    expect(stepsOf({ ca, roles: nodeIs({ ...bundle, certificate: short }, bundle) })).toEqual([]);
   });
 
   test("keeps the cluster ready unless the old certificate has expired", () => {
