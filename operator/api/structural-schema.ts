@@ -20,8 +20,8 @@ export type StructuralSchema = { readonly [key: string]: unknown };
 type JsonNode = Record<string, unknown>;
 
 /**
- * A string schema can carry this keyword too, if one of its CEL rules refuses integers with a better message than the type check
- * gives.
+ * The keyword for a field that takes an integer or a string. A string-only field may use it too, so that an integer passes the
+ * type check and a CEL rule refuses it with a better message.
  */
 const INT_OR_STRING = "x-kubernetes-int-or-string";
 

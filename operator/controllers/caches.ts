@@ -72,7 +72,10 @@ interface NamedRef {
   readonly name?: string;
 }
 
-/** The keys of the objects that `object` references at `paths`, even if its spec is invalid. A path visits every entry of a list. */
+/**
+ * Returns the keys of the objects that `object` references at `paths`, even if its spec is invalid.
+ * Where a path crosses a list, every entry is searched.
+ */
 function namesIn(object: KubeObject, paths: readonly string[]): readonly string[] {
   return paths.flatMap((path) => {
     const step = (values: readonly unknown[], field: string) =>

@@ -32,7 +32,7 @@ export interface ManagerTarget {
 
 export type ConnectManager = (target: ManagerTarget) => ManagerPort;
 
-/** One connection for each cluster, kept while its target stays the same. */
+/** Caches one manager client for each cluster, and replaces the client when its addresses or credentials change. */
 export class ManagerConnections {
   readonly #connect: ConnectManager;
   readonly #kept = new Map<string, { readonly target: string; readonly port: ManagerPort }>();

@@ -102,10 +102,11 @@ export class PikaOperator implements Service {
       if (caches.has("clusters", key)) poller.invalidate(clusterCaller(key));
     };
     caches.onPodChange(invalidate);
-    // An earlier poll may still list a table that was deleted with its PikaTable. The table would be reported as orphaned.
+    // Discard the cached poll when a PikaTable is deleted. That poll may still list the deleted table, which would then be
+    // reported as orphaned.
     caches.onTableGone(invalidate);
-    // Clean up here, because an operator that has lost the leadership no longer reconciles.
-    // Its stale metrics would eventually raise an alert.
+    // Drop a deleted cluster's metrics on the watch event, because an operator that has lost the leadership runs no reconcile
+    // that would drop them. Stale metrics would eventually raise an alert.
     caches.onClusterGone((cluster) => {
       metrics.forget(keyOf(cluster));
       poller.forget(keyOf(cluster));

@@ -12,7 +12,7 @@ export interface ApiErrorFields {
   /** The reason in the Status, such as `NotFound`, `AlreadyExists`, `Conflict` or `Expired`. Empty if there is none. */
   readonly reason: string;
   readonly retryAfterMs?: number;
-  /** Paths of the fields that were refused: `metadata.uid`. */
+  /** The paths of the fields that were refused, such as `metadata.uid`. */
   readonly fields?: readonly string[];
 }
 
@@ -61,8 +61,9 @@ const MAX_SHOWN_CHARS = 200;
 const MAX_RETRY_AFTER_MS = 60_000;
 
 /**
- * Reads an answer that is not 2xx, or the object of an ERROR event (status 0: the code is in the body).
- * @param options.what the request, for the message: `apply statefulsets default/a-nodes`.
+ * Builds an ApiError from a non-2xx response or from a watch's ERROR event.
+ * For an event, pass the status 0, and the code is read from the body.
+ * @param options.what describes the request in the message, such as `apply statefulsets default/a-nodes`.
  */
 export function readApiError(options: {
   readonly what: string;

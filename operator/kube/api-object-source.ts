@@ -6,7 +6,7 @@ import type { ListQuery, ObjectEvents, ObjectPage, ObjectSource, WatchQuery } fr
 
 export interface Selection {
   readonly resource: Resource;
-  /** Absent: all namespaces. */
+  /** If absent, all namespaces are watched. */
   readonly namespace?: string;
   readonly labelSelector?: string;
   /** Fetches only the objects' metadata. This suits large or secret objects, which are then read by name when they change. */

@@ -83,7 +83,8 @@ export class ChildWriter {
     const { owner, resource, store } = call;
     const wanted = this.#prepare(intent, call);
     const live = await this.#find(intent, call);
-    // An apply recreates a deleted object even if it names a resourceVersion, so a deleted Secret would return with its old data.
+    // The child was deleted since the caller read it, so do not apply.
+    // Server-side apply would recreate it despite the resourceVersion, and a deleted Secret would return with its old data.
     if (!live && call.resourceVersion !== undefined) return { kind: "Outdated" };
     if (live) {
       const conflict = describeConflict(live, owner, resource);
@@ -133,8 +134,9 @@ export class ChildWriter {
   }
 
   /**
-   * Removes the inherited keys that a Secret should no longer have. A Secret is created with POST, and a later apply does not
-   * remove the keys that it was created with. Returns the call for that apply, or undefined if the Secret has changed or gone.
+   * Removes the inherited labels and annotations that a Secret should no longer have.
+   * This needs a patch, because server-side apply does not remove entries that were set when the Secret was created with POST.
+   * Returns the options for the apply that follows, or undefined if the Secret was changed or deleted meanwhile.
    */
   async #disinherit(intent: KubeObject, live: KubeObject, call: ChildCall): Promise<ChildCall | undefined> {
     const patch = planInheritedPatch(live.metadata, intent.metadata, call.inherited ?? {});
@@ -217,7 +219,8 @@ export class ChildWriter {
       if (statusOf(error) !== 403) throw error;
     }
     const { metadata, data, ...object } = secret as KubeObject & { readonly data?: unknown; readonly type?: string };
-    // A TLS Secret cannot be created empty first. Overwriting it is harmless, since a second certificate is as good as the first.
+    // Apply a TLS Secret directly, because Kubernetes does not allow reserving its name with an empty Secret.
+    // Overwriting another operator's certificate is harmless, since both are valid.
     if (object.type === "kubernetes.io/tls") {
       return await this.#client.apply(call.resource, secret, { ...options, isForced: true });
     }

@@ -1,14 +1,14 @@
 /** The interface that supplies the API server's address and the credentials for it. */
 
 export interface ApiEndpoint {
-  /** `https://host:port`, with a path where a proxy adds one; no slash at the end. */
+  /** The API server's URL, `https://host:port`, without a trailing slash. Behind a proxy, it may have a path. */
   readonly url: string;
   /** The CA certificates in PEM; undefined to use the system's CAs. */
   readonly ca: string | undefined;
   /** The client certificate in PEM. It is set if and only if `key` is. */
   readonly certificate: string | undefined;
   readonly key: string | undefined;
-  /** Name expected in the server's certificate, where it isn't the URL's. */
+  /** The name to expect in the server's certificate, if it differs from the URL's host. */
   readonly serverName: string | undefined;
   /** Whether the server's certificate is verified. False only if a kubeconfig has `insecure-skip-tls-verify`. */
   readonly isVerified: boolean;

@@ -6,7 +6,7 @@
 import { OperatingError } from "../../node/base/errors.ts";
 
 export interface Fence {
-  /** The Lease was renewed within its deadline, so no other operator acts. */
+  /** Whether the Lease was renewed within its deadline. If so, no other operator can be leading. */
   readonly isFresh: boolean;
 }
 

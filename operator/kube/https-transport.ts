@@ -29,7 +29,7 @@ export interface HttpsTransportOptions {
 export interface HttpsTransportDeps {
   readonly credentials: Credentials;
   readonly clock: Clock;
-  /** In [0, 1). */
+  /** Returns a random number in [0, 1). */
   readonly random: () => number;
   readonly metrics: ApiMetrics;
 }
@@ -38,7 +38,7 @@ export interface HttpsTransportDeps {
 const MAX_REPLY_BYTES = 256 * 1024 * 1024;
 /** The maximum size of the body of an error response. */
 const MAX_ERROR_BYTES = 64 * 1024;
-/** Idle connections close after this: below the 5 minutes of common load balancers. */
+/** Idle connections are closed after this time, well before the 5-minute idle timeout of common load balancers. */
 const IDLE_MS = 60_000;
 /** The idle time after which TCP keep-alive probes start. */
 const KEEP_ALIVE_MS = 15_000;

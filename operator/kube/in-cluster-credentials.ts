@@ -1,6 +1,6 @@
 /**
- * Credentials of a pod: its service account's token and CA, as the kubelet mounts and renews them.
- * The token is read again each minute and at once after it was refused; so is the CA, which may have been rotated.
+ * Reads a pod's credentials: the service account token and the CA that the kubelet mounts.
+ * Both can be rotated, so they are read again every minute, and immediately after the API server rejects the token.
  */
 
 import { readFile } from "node:fs/promises";
@@ -17,7 +17,10 @@ export interface InClusterOptions {
   readonly directory: string;
 }
 
-/** The kubelet renews a token when a fifth of its life is left, at least two minutes. */
+/**
+ * How often the token is read again. A minute is enough, because the kubelet renews a token when a fifth of its lifetime is left,
+ * which is at least two minutes.
+ */
 const READ_EVERY_MS = 60_000;
 
 export class InClusterCredentials implements Credentials {

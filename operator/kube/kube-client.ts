@@ -60,7 +60,7 @@ export class KubeClient {
     this.#transport = transport;
   }
 
-  /** The object, or undefined where there is none. */
+  /** Fetches the object. Returns undefined if it does not exist. */
   async get<T extends KubeObject>(resource: Resource, scope: ResourceScope, options: CallOptions = {}) {
     try {
       return await this.#call<T>(resource, { ...options, verb: "get", method: "GET", scope, isRepeatable: true });
@@ -90,7 +90,7 @@ export class KubeClient {
     });
   }
 
-  /** Replaces the object; refused with 409 where its resourceVersion is not the stored one. */
+  /** Replaces the object, or fails with 409 if its resourceVersion is outdated. */
   async update<T extends KubeObject>(resource: Resource, object: KubeObject, options: CallOptions = {}): Promise<T> {
     const scope = scopeOf(object);
     return this.#call<T>(resource, {

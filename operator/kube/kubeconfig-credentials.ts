@@ -24,7 +24,7 @@ export class KubeconfigCredentials implements Credentials {
   readonly #options: KubeconfigOptions;
   #config: KubeConfig;
 
-  /** @throws OperatingError `NoCredentials` where the file has no such context. */
+  /** @throws OperatingError `NoCredentials` if the kubeconfig lacks the requested context. */
   constructor(options: KubeconfigOptions) {
     this.#options = options;
     this.#config = load(options);

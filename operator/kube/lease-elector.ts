@@ -31,14 +31,14 @@ export interface LeaseElectorDeps {
   /** A client with its own connection, so that a Lease renewal never queues behind a list. */
   readonly client: KubeClient;
   readonly clock: Clock;
-  /** In [0, 1). */
+  /** Returns a random number in [0, 1). */
   readonly random: () => number;
   readonly logger: Logger;
   /** Called synchronously when this operator gains or loses the Lease. It must not block. */
   readonly onChange: (isLeading: boolean) => void;
 }
 
-/** A standby polls the Lease this many times per renewal interval, so that it soon notices a release. */
+/** An operator that is not leading polls the Lease this many times per renewal interval, so that it soon notices a release. */
 const STANDBY_POLLS = 4;
 
 const LEASES: Resource = {
@@ -81,7 +81,7 @@ export class LeaseElector implements Service, Fence {
     this.#running = this.#run(this.#stopping.signal);
   }
 
-  /** Releases the Lease, so the writers that it fences must be stopped first. */
+  /** Releases the Lease. The caller must first stop all writers that rely on it. */
   async stop(): Promise<void> {
     if (!this.#running) return;
     this.#stopping.abort(new OperatingError("Stopped", "leader election is stopping"));
@@ -118,7 +118,7 @@ export class LeaseElector implements Service, Fence {
 
   async #round(signal: AbortSignal): Promise<void> {
     const { clock } = this.#deps;
-    // The leader knows the Lease from its own last write. A standby must read it.
+    // The leader knows the Lease from its own last write. Any other operator must read it.
     const step = this.#isLeading ? this.#record.step(clock.monotonicMs()) : await this.#poll(signal);
     if (step === "wait") return this.#lose("another operator holds the Lease");
     try {
@@ -158,7 +158,7 @@ export class LeaseElector implements Service, Fence {
   }
 
   #call(signal: AbortSignal | undefined) {
-    // Two tries fit into the deadline.
+    // Time out after half the renew deadline, so that a second attempt still fits within it.
     return { timeoutMs: this.#options.renewDeadlineMs / 2, ...(signal === undefined ? {} : { signal }) };
   }
 

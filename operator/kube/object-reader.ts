@@ -16,7 +16,10 @@ export interface ReadCall extends CallOptions {
 
 /** How long a fetched object is reused if it cannot be watched. A change can go unnoticed for this long. */
 export const REREAD_MS = 10_000;
-/** Enough read times for the children of a few hundred clusters. Beyond that, some objects are fetched more often. */
+/**
+ * The most objects whose last fetch time is remembered, enough for a few hundred clusters.
+ * Beyond that, some objects are fetched more often.
+ */
 const MAX_REMEMBERED = 10_000;
 
 export class ObjectReader {

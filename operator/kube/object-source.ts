@@ -20,7 +20,7 @@ export interface ObjectEvent {
  * It throws an ApiError for an ERROR event, and another error if the connection breaks.
  */
 export interface ObjectEvents extends AsyncIterable<ObjectEvent> {
-  /** Idempotent. */
+  /** Closes the watch. Idempotent. */
   close(): void;
 }
 
@@ -37,7 +37,7 @@ export interface WatchQuery {
   readonly resourceVersion: string;
   /** The stream begins with all objects, and a bookmark marks their end (watch-list, KEP-3157). */
   readonly isInitialList: boolean;
-  /** The server ends the watch after this. */
+  /** The server ends the watch after this many seconds. */
   readonly timeoutSeconds: number;
   readonly signal: AbortSignal;
 }

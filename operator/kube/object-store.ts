@@ -29,12 +29,15 @@ export interface ObjectStoreOptions<T> {
   readonly trim?: (object: T) => T;
 }
 
-/** A tombstone is needed only for the seconds in which late events can arrive. This many deletions in that time would be extreme. */
+/**
+ * The most tombstones that are kept. Each is needed only for the few seconds in which late events can arrive, so this limit is
+ * ample.
+ */
 export const MAX_TOMBSTONES = 10_000;
 
 interface Tombstone {
   readonly uid: string | undefined;
-  /** The version at deletion. Undefined if it was never reported; the UID then never comes back. */
+  /** The object's version at its deletion. If it is unknown, the store rejects every version of this UID. */
   readonly resourceVersion: string | undefined;
 }
 

@@ -22,7 +22,7 @@ export interface ReflectorOptions {
   readonly name: string;
   /** The watched namespace, for logs and metrics. Absent if all namespaces are watched. */
   readonly namespace?: string;
-  /** Objects on a page of a list; 500 when absent. */
+  /** The number of objects per page of a list. Defaults to 500. */
   readonly pageSize?: number;
   /** Whether the operator works without the CustomResourceDefinition. */
   readonly isOptional?: boolean | undefined;
@@ -32,7 +32,7 @@ export interface ReflectorDeps {
   readonly source: ObjectSource;
   readonly store: ObjectStore<KubeObject>;
   readonly clock: Clock;
-  /** In [0, 1). */
+  /** Returns a random number in [0, 1). */
   readonly random: () => number;
   readonly logger: Logger;
   readonly metrics: ReflectorMetrics;
@@ -43,7 +43,7 @@ const PAGE_SIZE = 500;
 export const SILENCE_MS = 150_000;
 /** The silence limit during a streamed list. A server that supports streamed lists sends the first object at once. */
 export const STREAM_LIST_SILENCE_MS = 20_000;
-/** Watches last five to ten minutes, so that those of many reflectors do not end together. */
+/** Each watch lasts a random five to ten minutes, so that the watches of many reflectors do not end together. */
 const MIN_WATCH_SECONDS = 300;
 /** The bookmark that ends the objects of a streamed list has this annotation. */
 const INITIAL_END = "k8s.io/initial-events-end";
@@ -224,8 +224,9 @@ export class Reflector implements Service {
       else if (event.type !== "BOOKMARK") listing.put(event.object);
       else if (event.object.metadata.annotations?.[INITIAL_END] === "true") {
         const { resourceVersion = "" } = event.object.metadata;
-        // So far the stream has only made cached objects newer. `finish` also removes objects, so it must not run for a stale
-        // list. Whether the server was rolled back is decided by a paginated list, which reports its version before its objects.
+        // Abandon a stale list before `finish`, which would remove the objects that the list lacks. The objects streamed so far
+        // did no harm, because the store accepts only newer versions. A rollback of the server is detected by a paginated list,
+        // which reports its version before its objects.
         if (this.#state.judgeList(resourceVersion) !== "take") throw new AbandonedWatch("the streamed list was stale");
         listing.finish(resourceVersion);
         this.#allow();
@@ -297,7 +298,10 @@ class EventReader {
     signal.addEventListener("abort", this.#abort, { once: true });
   }
 
-  /** The next event; undefined at the end. @throws AbandonedWatch when none comes in time. */
+  /**
+   * Returns the next event, or undefined when the watch has ended.
+   * @throws AbandonedWatch if no event arrives within `silenceMs`.
+   */
   async next(silenceMs: number): Promise<ObjectEvent | undefined> {
     this.#signal.throwIfAborted();
     const { promise, resolve, reject } = Promise.withResolvers<IteratorResult<ObjectEvent>>();

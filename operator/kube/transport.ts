@@ -17,8 +17,8 @@ export interface ApiRequest {
   /** Whether the request is idempotent, as reads and declarative writes are. */
   readonly isRepeatable: boolean;
   /**
-   * If true, an error response is a real answer rather than a server failure, and is not retried.
-   * Only a 401 is retried, with a reloaded token.
+   * If true, error responses are not retried, because the caller expects refusals.
+   * The exception is a 401, which is retried with a reloaded token.
    */
   readonly isRefusalFinal?: boolean;
   /** The timeout of each attempt. For a stream, it covers only the wait for the response headers. */

@@ -73,7 +73,10 @@ function partsOf(place: PodPlace, { schedule, retentionDays, verifyPeriodHours }
   };
 }
 
-/** What the archiver and a replicator need to reach their cluster's managers and nodes, and to serve health and metrics. */
+/**
+ * Returns the pod settings that the archiver and replicators share, for reaching the managers and nodes and for serving health
+ * checks and metrics.
+ */
 export function peerParts(place: PodPlace) {
   const tls = tlsMount(place, "node");
   return {

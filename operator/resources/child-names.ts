@@ -1,6 +1,6 @@
 /**
- * Names, labels and ports of a cluster's children, as docs/operator.md ("Names and labels") has them. They are API:
- * selectors can never change, and people's scripts use the rest. Pure.
+ * The names, labels and ports of a cluster's children (docs/operator.md, "Names and labels"). Pure.
+ * They must not change, because selectors are immutable and users' scripts depend on the names and ports.
  */
 
 import { createHash } from "node:crypto";
@@ -18,11 +18,11 @@ export const PORTS = {
   peer: 9222,
   nodeHttp: 9223,
   manager: 9230,
-  /** Health and metrics of managers, without the API. */
+  /** The managers' port for health checks and metrics. It does not serve their API. */
   managerHttp: 9231,
   etcdClient: 2379,
   etcdPeer: 2380,
-  /** Health and metrics of etcd, without a client certificate. */
+  /** etcd's port for health checks and metrics. It requires no client certificate. */
   etcdHttp: 2381,
   /** Health and metrics of the archiver and of replicators. */
   archiverHttp: 9250,
@@ -33,11 +33,11 @@ export const COMPONENT_LABEL = "app.kubernetes.io/component";
 export const ZONE_LABEL = "pika.io/zone";
 /** Labels a node's pod that restarts as part of a batch. The nodes' PodDisruptionBudget excludes such pods. */
 export const RESTARTING_LABEL = "pika.io/restarting";
-/** On the Service of a single node: the name of its pod. */
+/** The label of a per-node Service. Its value is the name of the node's pod. */
 export const NODE_LABEL = "pika.io/node";
-/** On a restore's Job, a replicator's Deployment and their pods: the name of its PikaTable. */
+/** The label of a restore's Job, a replicator's Deployment and their pods. Its value is the name of their PikaTable. */
 export const TABLE_LABEL = "pika.io/table";
-/** On the pods that open an archive: a hash of the store's credentials, so that new ones restart the pod. */
+/** Annotation on pods that access an archive: a hash of the object store's credentials, so that changing them restarts the pod. */
 export const CREDENTIALS_HASH = "pika.io/credentials-hash";
 /** A user sets this annotation of a PikaCluster to the cluster's id, to have the metadata in an empty etcd rebuilt from the nodes. */
 export const REBUILD_METADATA = "pika.io/rebuild-metadata";
@@ -75,7 +75,7 @@ export const RESTARTS_SINCE = "pika.io/restarts-since";
 export const CLIENT_TLS = "pika.io/client-tls";
 /** Marks the node pods that require client certificates. */
 export const CLIENT_CERTIFICATES = "pika.io/client-certificates";
-/** On pods of nodes that are started with `--engine`: that engine, as the spec names it. */
+/** Annotation on node pods that are started with `--engine`: the engine's name, as written in the spec. */
 export const ENGINE = "pika.io/engine";
 /** The name of the init container in etcd's pods. */
 export const MEMBER_CONTAINER = "member";
@@ -120,7 +120,7 @@ export function nameOf(cluster: string, role: Component): string {
   return `${cluster}-${SUFFIX[role]}`;
 }
 
-/** The StatefulSet of a zone; the zone is "" where the cluster has none. */
+/** The name of a zone's StatefulSet. `zone` is "" in a cluster without zones. */
 export function nodeSetName(cluster: string, zone: string): string {
   return zone === "" ? nameOf(cluster, "node") : `${nameOf(cluster, "node")}-${keyOfZone(zone)}`;
 }
@@ -149,7 +149,7 @@ export const secretNames = {
   ca: (cluster: string) => `${cluster}-ca`,
   /** A role's internal certificate. */
   certificate: (cluster: string, role: CertificateRole) => `${cluster}-tls-${role}`,
-  /** The last good certificate for clients, and the last good CAs of client certificates. */
+  /** The operator's copy of the last valid certificate that nodes present to clients, and of the CAs that verify clients. */
   clients: (cluster: string) => `${cluster}-tls-clients`,
   /** The Secret that cert-manager writes for `spec.tls.certManager`. */
   issued: (cluster: string) => `${cluster}-tls-issued`,

@@ -16,7 +16,7 @@ export interface ChildChoices {
   readonly manager: SetChoice;
   /** The nodes' StatefulSets by zone, with the zone "" in a cluster without zones. Empty while no nodes should exist yet. */
   readonly nodes: ReadonlyMap<string, SetChoice>;
-  /** The nodes that have a Service of their own. Absent: none. */
+  /** The nodes that have their own Service. Defaults to none. */
   readonly announced?: readonly NodePlace[];
   readonly memberCounts: Readonly<Record<Role, number>>;
   /** Whether every slot has another replica that can take over. */

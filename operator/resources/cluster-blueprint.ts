@@ -13,7 +13,7 @@ export interface ClusterBlueprint {
   readonly name: string;
   readonly spec: PikaCluster["spec"];
   readonly clusterId: string;
-  /** Whether the metadata exist already: managers then refuse an empty store. */
+  /** Whether the cluster's metadata have ever been written to etcd. If so, the managers must refuse an empty etcd. */
   readonly isBootstrapped: boolean;
   /** Whether a user has asked to rebuild the metadata in an empty store from the nodes. */
   readonly isRebuilding?: boolean;
@@ -21,7 +21,7 @@ export interface ClusterBlueprint {
   readonly hasRestores?: boolean | undefined;
   /** Whether a PikaTable is a standby, so that its replicator must reach the managers and the peer port. */
   readonly hasStandbys?: boolean | undefined;
-  /** Whether the cluster's own Service leads to the port for external clients. */
+  /** Whether the cluster's main Service targets the nodes' port for external clients. */
   readonly isServiceExternal?: boolean;
   /** The version to run. Unlike `spec.version`, it is never empty. */
   readonly version: string;
@@ -72,7 +72,10 @@ export function etcdIsManaged({ spec }: Pick<ClusterBlueprint, "spec">): boolean
   return spec.etcd?.external === undefined;
 }
 
-/** Whether the cluster runs `since` or a later version. The pod templates of earlier versions must stay as they were released. */
+/**
+ * Whether the cluster runs `since` or a later version. New pod settings must depend on this check, so that the templates of
+ * earlier versions stay unchanged.
+ */
 export function runsAtLeast({ version }: Pick<ClusterBlueprint, "version">, since: string): boolean {
   return !isNewer(since, version);
 }

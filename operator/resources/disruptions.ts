@@ -1,4 +1,4 @@
-/** What the pods of the archiver, a restore and a replicator need to get through stops, evictions and dead machines. Pure. */
+/** The settings that help archiver, restore and replicator pods survive shutdowns, evictions and machine failures. Pure. */
 
 import { runsAtLeast } from "./cluster-blueprint.ts";
 import type { PodPlace, UserTemplate } from "./pods.ts";

@@ -15,8 +15,8 @@ const RESERVED_LABELS: readonly string[] = [
 ];
 
 /**
- * Inheriting `restartedAt` would restart pods. The caches strip `last-applied-configuration`, so it would look missing and be
- * written at every reconcile.
+ * The annotations that are never inherited. `restartedAt` would restart pods.
+ * `last-applied-configuration` is stripped by the caches, so it would look missing and be written at every reconcile.
  */
 const RESERVED_ANNOTATIONS: readonly string[] = [RESTARTED_AT, "kubectl.kubernetes.io/last-applied-configuration"];
 

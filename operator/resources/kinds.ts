@@ -1,4 +1,4 @@
-/** The resources of the API that the operator makes and watches. */
+/** The Kubernetes resource types that the operator creates and watches. */
 
 import type { Resource } from "../kube/core/api-object.ts";
 

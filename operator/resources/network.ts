@@ -1,6 +1,6 @@
 /**
- * Services, NetworkPolicies, ServiceAccounts and PodDisruptionBudgets.
- * Headless Services publish pods that are not ready: processes find each other before they serve.
+ * Builds a cluster's Services, NetworkPolicies, ServiceAccounts and PodDisruptionBudgets.
+ * The headless Services publish unready pods too, because the processes must find each other before they can become ready.
  */
 
 import { type Component, labelsOf, nameOf, PORTS, RESTARTING_LABEL, type Role, selectorOf } from "./child-names.ts";
@@ -96,9 +96,9 @@ export function serviceAccounts(blueprint: ClusterBlueprint): PlannedChild[] {
 }
 
 /**
- * A PodDisruptionBudget for each role. One pod may be evicted at a time, and an unhealthy pod always.
+ * Builds a PodDisruptionBudget for each role, which allows one eviction at a time. Unhealthy pods may always be evicted.
  * No healthy node may be evicted while its loss would make a slot unavailable.
- * A role with a single pod gets no budget, which would only block drains.
+ * A role with a single pod gets no budget, because a budget would only block `kubectl drain`.
  */
 export function disruptionBudgets(
   blueprint: ClusterBlueprint,

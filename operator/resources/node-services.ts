@@ -1,6 +1,7 @@
 /**
- * The Service of each node for `spec.service.announce`. It has its pod's name, and leads to the port for external clients.
- * It also publishes a pod that is not ready: a node that shuts down still answers while it hands over its slots. Pure.
+ * Builds the per-node Services of `spec.service.announce`. Each is named after its pod, and targets the port for external
+ * clients. Pure.
+ * A Service keeps routing to an unready pod, because a node that shuts down still answers while it hands over its slots.
  */
 
 import { dropAbsent } from "../../node/base/plain-data.ts";

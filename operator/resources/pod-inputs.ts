@@ -36,15 +36,15 @@ function inputsOf(blueprint: ClusterBlueprint, role: Role): Readonly<Record<stri
         podTemplate: dropEmpty(spec.nodes.podTemplate),
         config: blueprint.nodeFlags,
         engine: blueprint.engine,
-        // Only the presence of a certificate is an input. Nodes pick up a new certificate or TLS mode without a restart.
+        // Hash only whether there is a certificate. Nodes pick up a new certificate or TLS mode without a restart.
         clientTls: hasCertificateSource(spec.tls) || undefined,
         clientCertificates: spec.tls.clientCertificates && true,
       };
     case "manager":
       return { version, image, podTemplate: dropEmpty(spec.manager.podTemplate), ...externalInputs(blueprint) };
     case "etcd":
-      // etcd reads its trusted CAs and its quota, a share of the volume size, only at startup, so both are inputs.
-      // It rereads its own certificate at each handshake.
+      // Hash etcd's CAs and the volume size that sets its quota, because etcd reads CAs and quota only at startup.
+      // Its own certificate is not hashed, because etcd rereads it at each handshake.
       return {
         image: blueprint.etcdImage,
         podTemplate: dropEmpty(spec.etcd?.managed?.podTemplate),

@@ -221,7 +221,10 @@ export function clientTlsParts({ name, spec }: ClusterBlueprint): ClientTlsParts
 /** Only root, which owns the files, and the pod's group may read a mounted Secret. */
 const SECRET_MODE = 0o440;
 
-/** Files of a Secret in a pod. @param item the only key to mount, and its file's name. */
+/**
+ * Builds a volume that mounts a Secret as files.
+ * @param item if set, the only key to mount, and the name of its file.
+ */
 export function secretVolume(
   name: string,
   secretName: string,

@@ -17,7 +17,7 @@ import { findEphemeral, SCRATCH_FOLDER, scratchVolume, tableTemplateOf, withScra
 
 /** How the restore verifies the nodes' certificate. */
 export interface TargetTls {
-  /** The key of `<c>-tls-clients` that holds the CA; undefined: the system's CAs. */
+  /** The key of the Secret `<cluster>-tls-clients` that holds the CA. If undefined, the system's CAs are used. */
   readonly caKey: string | undefined;
   readonly serverName: string | undefined;
 }
@@ -46,7 +46,7 @@ export function restoreJobName(objectName: string): string {
   return `${objectName}-restore`;
 }
 
-/** A Job's template cannot change. Its annotation `pika.io/input-hash` shows whether the Job must be replaced. */
+/** Builds the restore Job. A Job's template is immutable, so the Job is replaced when its annotation `pika.io/input-hash` changes. */
 export function restoreJob(place: PodPlace, blueprint: RestoreBlueprint): ChildIntent {
   const parts = withArchive(partsOf(place, blueprint), blueprint);
   const pod = restrictedPod(place, parts);
@@ -86,7 +86,8 @@ function partsOf(place: PodPlace, blueprint: RestoreBlueprint): PodParts {
         ? blueprint.clusterId
         : undefined,
     "scratch-dir": SCRATCH_FOLDER,
-    // Pass the ephemeral-storage limit explicitly. The kubelet enforces it by eviction, so the file system does not show it.
+    // Pass the ephemeral-storage limit as a flag. The restore cannot see it in the file system's free space, because the kubelet
+    // enforces it by eviction.
     "scratch-size": limitNanos === undefined ? undefined : `${limitNanos / 10n ** 9n}`,
     "target-password-file": password && `${PASSWORD_FOLDER}/password`,
     "target-ca-file": tls?.caKey && `${CA_FOLDER}/ca.crt`,

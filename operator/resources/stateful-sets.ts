@@ -60,7 +60,7 @@ type Fields = Readonly<Record<string, unknown>>;
 
 /** The settings of a StatefulSet that the spec alone does not determine. */
 export interface SetChoice {
-  /** Pods that shall run: 0 while the cluster is suspended. */
+  /** The number of pods to run. It is 0 while the cluster is suspended. */
   readonly replicas: number;
   /** The number of members of the set, whether or not their pods run. Defaults to `replicas`. */
   readonly members?: number;
@@ -93,12 +93,15 @@ function setsNetworkOption(blueprint: ClusterBlueprint, template: UserTemplate, 
   return runsAtLeast(blueprint, ANY_NETWORK_SINCE) && !template?.env?.some(({ name }) => name === variable);
 }
 
-/** An empty host is every IPv4 and IPv6 address. Unlike `::`, it also works on a kernel without IPv6. */
+/**
+ * Returns the flag for listening on all IPv4 and IPv6 addresses, if it applies.
+ * It uses an empty host, because `::` fails on a kernel without IPv6.
+ */
 function listenFlags(blueprint: ClusterBlueprint, template: UserTemplate): Readonly<Record<string, string>> {
   return setsNetworkOption(blueprint, template, "PIKA_HOST") ? { host: "" } : {};
 }
 
-/** The StatefulSet of a zone's nodes. @param zone "" where the cluster has no zones. */
+/** Builds the StatefulSet of a zone's nodes. `zone` is "" in a cluster without zones. */
 export function nodeSet(blueprint: ClusterBlueprint, zone: string, choice: SetChoice): PlannedChild {
   const { name, spec } = blueprint;
   const service = nameOf(name, "node");
@@ -299,8 +302,8 @@ function withoutProxies(template: EtcdPodTemplate): EtcdPodTemplate {
 }
 
 /**
- * etcd's configuration is on the data volume. If the volume is wiped under a running pod, etcd therefore cannot restart by
- * itself.
+ * etcd's configuration file is deliberately on the data volume. If the volume is wiped under a running pod, the file is lost too,
+ * which keeps etcd from restarting with no data.
  */
 const ETCD_CONFIG = `${DATA}/etcd.json`;
 
@@ -340,7 +343,8 @@ function memberContainer(blueprint: ClusterBlueprint, flags: Readonly<Record<str
 function etcdTlsFlags(blueprint: ClusterBlueprint) {
   const { ca, certificate, key } = tlsFiles;
   const template = blueprint.spec.etcd?.managed?.podTemplate;
-  // etcd would also require a peer's source address to match its certificate. Behind a sidecar, the source is the sidecar.
+  // Turn off etcd's check that a peer's source address matches its certificate.
+  // In a service mesh, the source address is the sidecar's.
   const skipsSourceCheck = setsNetworkOption(blueprint, template, "ETCD_PEER_SKIP_CLIENT_SAN_VERIFICATION");
   return {
     "cert-file": certificate,
@@ -354,8 +358,8 @@ function etcdTlsFlags(blueprint: ClusterBlueprint) {
     "peer-client-cert-auth": true,
     "peer-cert-allowed-hostname": etcdPeerName(blueprint),
     ...(skipsSourceCheck ? { "peer-skip-client-san-verification": true } : {}),
-    // The gateway would call its own member with a certificate that is not a client certificate, and the rejections would fill
-    // the log.
+    // Disable the gRPC gateway. It would connect to its own etcd member without a valid client certificate, and the rejections
+    // would fill the log.
     "enable-grpc-gateway": false,
   };
 }

@@ -42,7 +42,7 @@ export interface ControllerDeps {
   readonly keys: () => Iterable<string>;
   readonly has: (key: string) => boolean;
   readonly clock: Clock;
-  /** In [0, 1). */
+  /** Returns a random number in [0, 1). */
   readonly random: () => number;
   readonly logger: Logger;
   readonly metrics: ControllerMetrics;
@@ -76,7 +76,10 @@ export class Controller implements Service {
     return this.#isActive;
   }
 
-  /** Enqueues a key. An inactive controller keeps only edits of existing objects, because `start` enqueues all keys anyway. */
+  /**
+   * Enqueues a key. While the controller is inactive, it enqueues only keys of existing objects with the priority `edit`.
+   * Nothing is lost, because `start` enqueues all keys.
+   */
   add(key: string, priority: Priority): void {
     if (!this.#isActive && !this.#deps.has(key)) this.#queue.drop(key);
     else if (this.#isActive || priority === "edit") this.#take(key, priority);

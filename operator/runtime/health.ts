@@ -11,7 +11,7 @@ export interface WatchedCache {
   readonly name: string;
   readonly isSettled: boolean;
   readonly isForbidden: boolean;
-  /** Whether this cache holds the resource without which the operator can do nothing. */
+  /** Whether the operator can do nothing without this cache. */
   readonly isEssential: boolean;
   /** When the cache's reflector last made progress, on the monotonic clock. */
   readonly lastStepMs: number;

@@ -50,7 +50,7 @@ export interface OperatorRuntimeOptions {
 export interface OperatorRuntimeDeps {
   readonly credentials: Credentials;
   readonly clock: Clock;
-  /** In [0, 1). */
+  /** Returns a random number in [0, 1). */
   readonly random: () => number;
   readonly logger: Logger;
   readonly metrics: Metrics;
@@ -75,7 +75,7 @@ const EVENTS_FLUSH_MS = 3_000;
 export interface CacheSelection extends Selection {
   /** Whether all work depends on this resource. The operator is not ready if all of its essential caches are forbidden. */
   readonly isEssential?: boolean;
-  /** Controllers start even if its CustomResourceDefinition is missing. */
+  /** If true, the controllers start even if this resource's CustomResourceDefinition is missing. */
   readonly isOptional?: boolean;
 }
 

@@ -1,7 +1,8 @@
 /**
- * The fields that say where an archive is and how to reach it, and the flags that they become. Every resource that names
- * an archive has these fields, and every process that opens one gets these flags.
- * A constraint between fields is checked twice, by the API server in CEL and here for local manifests, with one message.
+ * Defines the fields that locate an archive and give access to it, and converts them to command-line flags.
+ * All resources that name an archive share these fields.
+ * Each constraint between fields is checked in two places, with the same message: in CEL for the API server, and in code for
+ * local manifests.
  */
 
 import { z } from "zod";
@@ -11,7 +12,7 @@ import { nameRef, secretKeyRef, type ValidationRule } from "./fields.ts";
 export const STORE_SETTINGS_SINCE = "0.4.0";
 export const ADDRESSING_STYLES = ["VirtualHost", "Path"] as const;
 
-/** What a URL may not contain, with the cause. Each pattern is also valid in CEL. */
+/** The patterns that an archive URL must not match, each with its error message. Each pattern is also valid in CEL. */
 const URL_FAULTS = [
   {
     pattern: /[?#]/,
@@ -118,14 +119,15 @@ export const LOCATION_RULES: readonly ValidationRule[] = [
   ...Object.entries(SCHEME_OF_FIELD).map(([field, scheme]) => schemeRule(field, scheme)),
   { rule: "!has(self.url) || !(self.url + '/').contains('/../')", message: `url ${LEAVES_VOLUME}` },
   ...faultRules("url", URL_FAULTS),
-  // `checkLocation` has no such check, because in a local cluster the path is a directory of the machine.
+  // This rule applies only on Kubernetes, so `checkLocation` lacks it.
+  // In a local cluster, a file:// URL names a directory on the machine and needs no claim.
   {
     rule: "!has(self.url) || !self.url.startsWith('file://') || has(self.volumeClaimName)",
     message: "a file:// url needs volumeClaimName, the PersistentVolumeClaim that holds the directory",
   },
 ];
 
-/** The flags, without their dashes, that every verb which reads an archive has. */
+/** The flags, without their dashes, of every `pika` subcommand that reads an archive. */
 export const STORE_FLAGS = ["url", "endpoint", "region", "addressing-style", "ca-file"] as const;
 
 /** The fields of an archive location that are passed to a process unchanged, as flags. */

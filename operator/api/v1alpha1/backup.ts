@@ -1,6 +1,7 @@
 /**
- * `spec.backup` of a PikaCluster and `spec.restore` of a PikaTable, which locate an archive with the same fields.
- * A constraint between fields is checked twice, by the API server in CEL and here for local manifests, with one message.
+ * The schemas of `spec.backup` of a PikaCluster and `spec.restore` of a PikaTable. Both locate an archive with the same fields.
+ * Each constraint between fields is checked in two places, with the same message: in CEL for the API server, and in code for
+ * local manifests.
  */
 
 import { z } from "zod";
@@ -127,7 +128,7 @@ export const backupSpec = z
   );
 export type BackupSpec = z.infer<typeof backupSpec>;
 
-/** The archiver's flags for `serverSideEncryption`. A reader needs none. */
+/** Returns the archiver's flags for `serverSideEncryption`. Processes that only read the archive do not need them. */
 export function encryptionFlagsOf({
   serverSideEncryption: encryption,
 }: Pick<BackupSpec, "serverSideEncryption">): Record<string, string | undefined> {
@@ -283,7 +284,10 @@ function toLowerCase<Word extends string>(word: Word | undefined): Lowercase<Wor
 
 export const NO_ARCHIVE_FAULT = "is missing, and the cluster has no spec.backup: name the archive to restore from";
 
-/** The archive that a restore reads; undefined if neither it nor its cluster names one (`NO_ARCHIVE_FAULT`). */
+/**
+ * Returns the archive that a restore reads: its own `url`, or else the cluster's archive.
+ * Returns undefined if there is neither (see `NO_ARCHIVE_FAULT`).
+ */
 export function archiveOfRestore(restore: RestoreSpec, backup: BackupSpec | undefined): ArchiveLocation | undefined {
   return restore.url === undefined ? backup : { ...restore, url: restore.url };
 }
@@ -291,8 +295,8 @@ export function archiveOfRestore(restore: RestoreSpec, backup: BackupSpec | unde
 type PodSettings = { readonly podTemplate?: z.infer<typeof podTemplate> | undefined };
 
 /**
- * The entries of `env` that set the proxy for a cluster's archiver, restores and replicators. A PikaTable cannot set variables, so a
- * cluster without `spec.backup` restores through the proxy of its nodes.
+ * Returns the proxy variables for a cluster's archiver, restores and replicators. They come from the pod template of
+ * `spec.backup`. Without `spec.backup` they come from the nodes' template, because a PikaTable cannot set variables itself.
  */
 export function findProxyVariables(cluster: {
   readonly backup?: PodSettings | undefined;

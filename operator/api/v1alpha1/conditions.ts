@@ -45,7 +45,7 @@ export const slotCounts = z
   })
   .describe("Counts of slots.");
 
-/** The status field that dates the storage usage figures. */
+/** The status field that says when the storage usage figures last changed. */
 export const usageTime = z.iso
   .datetime()
   .meta({ format: "date-time" })

@@ -38,7 +38,10 @@ export function boundedMap<T extends z.ZodType>(value: T, max: number) {
     .meta({ maxProperties: max });
 }
 
-/** RFC 1035 label, at most 40 characters: names of children are made from it. */
+/**
+ * The name of a resource: an RFC 1035 label. It is limited to 40 characters, because the names of child objects add suffixes to
+ * it.
+ */
 export const resourceName = z
   .string()
   .max(40)

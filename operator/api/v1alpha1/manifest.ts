@@ -1,7 +1,7 @@
 /**
- * Reads manifests as a user writes them: YAML, several documents a file, PikaCluster, PikaTable, PikaBackup and Secret.
- * Every problem is reported with file, line, column, field and what is allowed; all problems at once, not only the first.
- * Pure: gets texts, reads no files.
+ * Parses users' YAML manifests, which may have several documents per file: PikaCluster, PikaTable, PikaBackup and Secret.
+ * All problems are reported at once, each with its file, line, column, field and the allowed values.
+ * Pure: the caller reads the files.
  */
 
 import { type Document, LineCounter, parseAllDocuments } from "yaml";
@@ -48,7 +48,7 @@ export function formatProblem(problem: ManifestProblem): string {
   return `${problem.file}:${problem.line}:${problem.column}: ${field}${problem.message}`;
 }
 
-/** Decodes all documents of all files. Objects are complete (defaults filled in); what is wrong is in `problems`. */
+/** Decodes all YAML documents of all files, and fills in the objects' defaults. Errors are returned in `problems`. */
 export function readManifest(files: readonly ManifestFile[]): Manifest {
   const clusters: Located<PikaCluster>[] = [];
   const tables: Located<PikaTable>[] = [];
@@ -158,7 +158,7 @@ function describe(issue: z.core.$ZodIssue, plain: unknown): string {
     plain,
   );
   if (kindOf(plain) === "Secret" && (issue.path[0] === "data" || issue.path[0] === "stringData")) {
-    // YAML does not parse 0123 or true as strings, and all-digit passwords are common.
+    // Suggest quotes, because YAML does not parse 0123 or true as strings, and all-digit passwords are common.
     if (issue.code === "invalid_type" && issue.path.length > 1) return "is no text: put the value into quotes";
     return issue.code === "invalid_format" ? "is not base64; a plain value goes into stringData" : issue.message;
   }

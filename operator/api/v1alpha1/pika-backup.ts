@@ -1,4 +1,7 @@
-/** PikaBackup (pkb): a name for a moment of a cluster's archive, which retention keeps while the object exists. */
+/**
+ * The schema of PikaBackup (pkb), a named point in time in a cluster's archive.
+ * Retention keeps that point restorable while the object exists.
+ */
 
 import { z } from "zod";
 import { backupNameSchema } from "../../../node/meta/api/backup-api.ts";

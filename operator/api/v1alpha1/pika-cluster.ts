@@ -27,7 +27,7 @@ import {
 } from "./fields.ts";
 import { podTemplate } from "./pod-template.ts";
 
-/** The size of each etcd member's volume, also if the spec does not mention etcd. */
+/** The default size of each etcd member's volume. It applies even if the spec has no `etcd` field. */
 export const DEFAULT_ETCD_SIZE = "2Gi";
 const storageClassName = z
   .string()

@@ -15,7 +15,10 @@ export const secret = z.strictObject({
 
 export type Secret = z.infer<typeof secret>;
 
-/** The bytes of a Secret's key as text; undefined where it has no such key. `stringData` wins, as in Kubernetes. */
+/**
+ * Returns the value of a Secret's key as text, or undefined if the key is missing.
+ * `stringData` takes precedence over `data`, as in Kubernetes.
+ */
 export function secretValue(object: Secret, key: string): string | undefined {
   const plain = object.stringData?.[key];
   if (plain !== undefined) return plain;
@@ -24,8 +27,9 @@ export function secretValue(object: Secret, key: string): string | undefined {
 }
 
 /**
- * Describes why a password from a Secret is unusable, or returns undefined if it is valid. Every client would have to send a
- * trailing line break, such as `echo` adds. No client could send a password that is not UTF-8.
+ * Describes why a password from a Secret is unusable, or returns undefined if it is valid.
+ * A trailing line break, as `echo` adds, is refused because every client would have to send it.
+ * A password that is not UTF-8 is refused because no client could send it.
  */
 export function findPasswordFault(password: string): string | undefined {
   if (password === "") return "is empty";

@@ -46,7 +46,7 @@ export async function hashArchiveSecrets(
       findFault: (text) => findPemFault(text, "certificate"),
     },
   ];
-  // The UID salts the hash, which everybody who can read the pod sees.
+  // Salt the hash with the owner's UID, because anyone who can read the pod can see the hash.
   const values = [uid];
   for (const { field, name, keys, optionalKeys = [], findFault } of needed) {
     if (name === undefined) continue;

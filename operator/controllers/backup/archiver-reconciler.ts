@@ -84,7 +84,8 @@ async function run({ live }: ClusterObservation, backup: BackupSpec, call: Archi
   if (forbidden) return forbidden;
   const hash = await hashArchiveSecrets(backup, { owner: live, field: "spec.backup", secrets: caches.secrets, signal });
   if (typeof hash !== "string") return hash;
-  // Until a manager has led, the Secrets that the pod mounts may not exist.
+  // Do not create the archiver until a manager has led, which sets `status.epoch`.
+  // Before that, the Secrets that its pod mounts may not exist.
   if (live.status?.epoch === undefined) return undefined;
   const { blocker } = await applyInOrder(archiverChildren(blueprint, backup, hash), {
     writer: runtime.children,
@@ -114,11 +115,15 @@ async function remove(
   }
 }
 
-/** Sends the managers the list of backups that retention must keep. Returns the blocker if PikaBackups do not work. */
+/**
+ * Sends the managers the list of backups that retention must keep. Returns a blocker if the request fails, if the operator may
+ * not list PikaBackups, or if their CRD is missing.
+ */
 async function declareBackups({ live, manager }: ClusterObservation, call: ArchiverCall): Promise<Blocker | undefined> {
   const { backups } = call.caches;
   const forbidden = describeForbidden(PIKA_BACKUPS, backups);
-  // An empty list would release the backups of objects that the operator cannot see.
+  // Send nothing if the operator may not list PikaBackups. The cache is empty then, and an empty list would let retention delete
+  // their backups.
   if (forbidden) return { ...forbidden, message: `retention is paused, because ${forbidden.message}` };
   const isListed = backups.hasSynced || backups.isUndefined;
   const known =

@@ -18,7 +18,7 @@ import type { ReconcilerDeps } from "../step-runner.ts";
 import { tableDeadlineMs } from "../table/core/table-status.ts";
 import { backupStatusOf, isOfOtherCluster, type LiveBackup } from "./core/named-backups.ts";
 
-/** A backup that is ready or has failed rarely changes. */
+/** The poll interval for a backup that is ready or has failed. It is long because such a backup rarely changes. */
 const FINISHED_POLL_MS = 60_000;
 
 export class BackupReconciler implements Reconciler {

@@ -1,6 +1,6 @@
 /**
- * Runs the Job of a PikaTable's `spec.restore`, and deletes it afterwards. The PikaTable owns the Job. A Job is never
- * changed: one with other inputs is deleted, and its successor resumes the restore.
+ * Runs the Job of a PikaTable's `spec.restore`, and deletes it afterwards. The PikaTable owns the Job.
+ * A Job is never updated. If its inputs change, it is deleted, and a new Job resumes the restore.
  */
 
 import { X509Certificate } from "node:crypto";
@@ -117,7 +117,8 @@ class RestoreReconciler {
       clusterId: cluster?.status?.clusterID,
       password: spec.passwordSecretRef,
       token: await this.#readToken(),
-      // With spec.backup, the pod has all variables of its template already.
+      // Add the proxy variables only if the cluster has no spec.backup.
+      // Otherwise the pod already gets them from the backup's pod template.
       proxyVariables: usesProxy && !ofCluster.backup ? findProxyVariables(ofCluster) : [],
     };
     const wanted = restoreJob(place, { ...table, restore, location, credentialsHash, tls: await this.#readTls() });

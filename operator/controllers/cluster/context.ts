@@ -17,7 +17,7 @@ export interface ClusterDeps extends ReconcilerDeps {
   readonly connections: ManagerConnections;
   readonly orphans: OrphanVolumes;
   readonly metrics: ClusterMetrics;
-  /** Whether the operator may ask for Kubernetes nodes. */
+  /** Whether the operator may read Kubernetes Node objects. */
   readonly readsNodes: boolean;
 }
 
@@ -43,10 +43,16 @@ export const isPlanned = (context: ClusterContext): context is PlannedCluster =>
 
 export const isLeading = ({ runtime }: PlannedCluster): boolean => runtime.isLeading;
 
-/** A plan has a blueprint if the spec is usable and the cluster id is stored. Only such a plan lists all children. */
+/**
+ * Whether the plan has a blueprint, the resolved settings from which children are built.
+ * That requires a usable spec and a stored cluster id. A plan without a blueprint does not list all children.
+ */
 export const hasBlueprint = ({ plan }: PlannedCluster): boolean => plan.blueprint !== undefined;
 
-/** A plan has no children if nothing may be written, for example because this operator sees an outdated spec. */
+/**
+ * Whether the plan has children to apply. It has none if nothing may be written, for example because this operator sees an
+ * outdated spec.
+ */
 export const hasChildren = ({ plan }: PlannedCluster): boolean => plan.children.length > 0;
 
 /** Returns a client of the cluster's managers, or undefined until the operator's credentials exist. */

@@ -62,7 +62,7 @@ export class MonitoringReconciler {
   /** Applies or deletes the monitoring objects if a check is due. API errors are returned as faults, not thrown. */
   async ensure(cluster: Cluster, signal: AbortSignal): Promise<MonitoringFacts | undefined> {
     const { live } = cluster;
-    // No child exists before the cluster has its identity.
+    // Create no monitoring object until the cluster id is stored in the status.
     if (live.status?.clusterID === undefined) return undefined;
     const { clock } = this.#deps;
     const { uid, generation } = live.metadata;
@@ -87,7 +87,7 @@ export class MonitoringReconciler {
     const faults: Why[] = [];
     for (const child of monitoringChildren({ namespace, name, spec, hasStandbys }, settings.runbookBaseUrl ?? "")) {
       const { resource, statusField } = child;
-      // With an empty store, the reader asks the API server.
+      // A resource without a cache gets an empty store. Every read then misses, and goes to the API server.
       const store = caches.of(namespace).children.get(resource.plural) ?? new ObjectStore();
       const cached = store.get(namespace, child.name);
       const isKnown = statusField ? known[statusField] !== undefined : cached !== undefined;

@@ -58,7 +58,8 @@ export class ClusterObserver {
 
   async observe(live: LiveCluster, spec: ClusterSpec, signal: AbortSignal): Promise<ClusterObservation> {
     const objects = await this.#observeObjects(live, spec, signal);
-    // A PikaTable that is created or deleted while the managers answer counts as present.
+    // List the PikaTables both before and after the poll. A PikaTable that is created or deleted during the poll then still
+    // counts as declaring its table.
     const before = this.#declaredTables(live);
     const { manager, tables } = await this.#askManager(objects);
     const after = this.#declaredTables(live);
@@ -142,7 +143,8 @@ export class ClusterObserver {
     const ownSecret = async (secret: string) => (isNew ? undefined : this.#ownSecret(live, secret, signal));
     const [cluster, admin, certificates] = await Promise.all([
       ownSecret(secretNames.cluster(name)),
-      // With a user-supplied password there is no generated Secret, and each read of it would miss the cache and cost a request.
+      // Skip the generated admin Secret if the user supplies the password.
+      // That Secret does not exist then, so each read would cost an API request.
       spec.auth?.adminSecretRef ? undefined : ownSecret(secretNames.admin(name)),
       this.#observeCertificates(live, spec, async (secret) => {
         return isNew ? undefined : ((await this.#find(live, { resource: SECRETS, name: secret }, signal)) as Secret);
@@ -173,9 +175,10 @@ export class ClusterObserver {
   }
 
   /**
-   * The cluster's StatefulSets. An expected set that the cache lacks is read from the API server: it may only have lost its
-   * label, and its current state decides what may be written to it. That read is skipped until a manager has led, since the sets
-   * may not exist yet.
+   * Returns the cluster's StatefulSets.
+   * An expected StatefulSet that is missing from the cache may only have lost its label. It is read from the API server, because
+   * its current state decides what may be written to it. That read is skipped until a manager has led, since the StatefulSets may
+   * not exist yet.
    */
   async #observeSets(live: LiveCluster, spec: ClusterSpec, signal: AbortSignal): Promise<readonly StatefulSet[]> {
     const { namespace = "", name = "", uid } = live.metadata;

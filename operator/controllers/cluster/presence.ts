@@ -4,7 +4,10 @@ import type { KubeObject } from "../../kube/core/api-object.ts";
 import { PIKA_CLUSTERS } from "../../resources/kinds.ts";
 import type { OperatorRuntime } from "../../runtime/operator-runtime.ts";
 
-/** Undefined if the PikaCluster is gone, is being deleted, or has been replaced by one of the same name. Throws API errors. */
+/**
+ * Reads the PikaCluster from the API server. Returns undefined if it is gone, is being deleted, or has been recreated.
+ * Throws API errors.
+ */
 export async function readUncached(
   { metadata }: KubeObject,
   runtime: Pick<OperatorRuntime, "client">,

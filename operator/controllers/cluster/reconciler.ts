@@ -40,19 +40,21 @@ const STEPS: Step<ClusterContext>[] = [
   observeAndPlan,
   when(isPlanned, [
     reportErrors([
-      // Check before applyChildren, which lets the StatefulSet of the next pod roll out its new template.
+      // Check the next restart first, because applyChildren switches that pod's StatefulSet to the new revision.
       checkRestart,
       applyChildren,
       when(hasBlueprint, [pruneChildren]),
       updateClaims,
-      // An operator that has lost its Lease may have planned from an outdated spec.
+      // Only the leading operator runs these steps. An operator that has lost its Lease may have planned from an outdated spec.
       when(isLeading, [
         when(hasBlueprint, [pruneClientCertificate]),
         deleteRetiredClaims,
         deleteUnboundClaims,
-        // Return the pods of an abandoned batch to the disruption budget before the next eviction.
+        // An interrupted batch restart leaves pods with a label that excludes them from the disruption budget.
+        // Remove that label before the next eviction.
         unlabelPods,
-        // Send the spec before the drains, which are retried only if the managers have this generation.
+        // Send the spec before draining nodes. A drain request is retried only if the managers already have this generation of
+        // the spec.
         sendDesiredState,
         drainNodes,
         restartPods,
@@ -68,7 +70,7 @@ const STEPS: Step<ClusterContext>[] = [
 
 export class ClusterReconciler implements Reconciler {
   readonly #deps: ClusterDeps;
-  /** The memory of each PikaCluster, by `namespace/name`. */
+  /** The state that is kept between reconciles of each PikaCluster, by `namespace/name`. */
   readonly #memories = new Map<string, ClusterMemory>();
 
   constructor(deps: ClusterDeps) {
@@ -79,7 +81,8 @@ export class ClusterReconciler implements Reconciler {
     const caches = this.#deps.caches.of(namespaceOf(key));
     const context = { ...this.#deps, caches, signal, outcome: new Outcome() };
     const live = caches.clusters.byKey(key);
-    // Hand the last claims of a deleted PikaCluster to the garbage collector. This is not a step, because it needs no object.
+    // Have the garbage collector delete claims that appeared just as their PikaCluster was deleted.
+    // This is not in STEPS, because steps run only while the PikaCluster exists.
     await changeClaims(context.orphans.plan(key, live, caches.claims.byIndex(BY_CLUSTER, key)), context);
     const memory = this.#memories.getOrInsertComputed(key, () => new ClusterMemory(this.#deps));
     if (!live || live.metadata.deletionTimestamp !== undefined) {

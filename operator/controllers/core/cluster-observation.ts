@@ -136,7 +136,7 @@ export interface ClusterObservation {
   readonly claims: readonly Claim[];
   /** `data` of ConfigMap `<c>-manager`. */
   readonly managerConfig: Readonly<Record<string, string>> | undefined;
-  /** Values of our own Secrets, base64; undefined where there is none yet. */
+  /** The base64 values of the Secrets that the operator generates. Each is undefined until it has been generated. */
   readonly clusterSecret: string | undefined;
   readonly adminSecret: string | undefined;
   /** The previous administrator's password, which a user adds to the admin Secret during a rotation. */
@@ -150,14 +150,14 @@ export interface ClusterObservation {
   readonly certificateSecrets: ReadonlyMap<string, Secret>;
   /** The Secrets that the spec names, by name. */
   readonly userSecrets: ReadonlyMap<string, UserSecret>;
-  /** Absent where the cluster neither has nor wants a certificate for clients. */
+  /** The state of the Secrets for client TLS. Absent if the cluster has no certificate for clients, and the spec asks for none. */
   readonly clientTls?: ClientTlsObservation | undefined;
   /** Absent if the cluster neither has nor wants a cert-manager Certificate. */
   readonly issuance?: Issuance | undefined;
   readonly manager: ManagerView;
   /** Tables that no PikaTable declares; undefined while the managers or the PikaTables cannot be read. */
   readonly orphanedTables?: readonly TableReply[] | undefined;
-  /** Whether the restore of a PikaTable has not completed. */
+  /** Whether any of the cluster's PikaTables has an unfinished restore. */
   readonly hasRestores?: boolean;
   /** Whether one of the cluster's PikaTables is a standby that has not been promoted. */
   readonly hasStandbys?: boolean;
@@ -165,9 +165,15 @@ export interface ClusterObservation {
   readonly isNodeBudgetOpen?: boolean;
   /** The zone labels of the machines that nodes run on (machine-zones.ts). */
   readonly machineZones?: MachineZones | undefined;
-  /** The cluster's Services. This and the next three are observed only with `spec.service.announce`. */
+  /**
+   * The cluster's Services. Observed only with `spec.service.announce`, as are `machineAddresses`, `openTables` and
+   * `uncertifiedHosts`.
+   */
   readonly services?: readonly Service[];
-  /** The external addresses of machines, undefined for one that cannot be read now. Absent if the operator reads no Nodes. */
+  /**
+   * The external addresses of each machine. An entry is undefined if its Node object cannot be read now.
+   * The map is absent if the operator reads no Nodes.
+   */
   readonly machineAddresses?: ReadonlyMap<string, readonly string[] | undefined> | undefined;
   /** The tables without a password. */
   readonly openTables?: readonly string[] | undefined;

@@ -1,6 +1,7 @@
 /**
- * Ready, Reconciling and Stalled of all resources, by the rules of kstatus: the last two are present only while true, and
- * never together. A wait becomes Stalled after the deadline without progress, and each edit restarts the deadline. Pure.
+ * Builds the conditions `Ready`, `Reconciling` and `Stalled` by the rules of kstatus. Pure.
+ * `Reconciling` and `Stalled` are present only while true, and never together.
+ * A resource becomes `Stalled` if it makes no progress within the deadline. Each edit of the spec restarts the deadline.
  */
 
 import type { Condition } from "../../kube/core/status-change.ts";
@@ -58,9 +59,10 @@ export function makeCondition(
 }
 
 /**
- * Whether the status stays as it is because the managers have been silent for a few seconds only. Otherwise each election
- * would rewrite the status of every ready object twice. While a new manager is settling, any status stays.
- * A cluster that resumes from a suspension is not covered.
+ * Whether to skip the status write because the managers have been unavailable for only a few seconds.
+ * Otherwise each manager election would rewrite the status of every ready object twice.
+ * While a newly elected manager is still learning the nodes' state, the write is skipped for unready objects too.
+ * It is never skipped for a cluster that resumes from a suspension.
  */
 export function isBriefOutage(
   { before, generation, blocker }: ProgressInput,
@@ -120,8 +122,9 @@ function isOverdue(input: ProgressInput): boolean {
   const { before, blocker, generation, nowMs, deadlineMs, progressedMs } = input;
   if (!hasDeadline(blocker?.reason)) return false;
   const stalled = before?.find(({ type }) => type === "Stalled");
-  // A change to another object has resolved a permanent failure, so the deadline starts now.
-  // If the reason is unchanged, it is a manager's refusal of a request that is being retried, and the resource stays stalled.
+  // If the resource was stalled by a permanent failure and now has a different reason, that failure is resolved, so the deadline
+  // starts again. An unchanged reason means that a request which a manager refused is being retried, so the resource stays
+  // stalled.
   if (stalled && isFinal(stalled.reason) && stalled.reason !== blocker?.reason) return false;
   if (stalled) return stalled.observedGeneration === generation && progressedMs < timeOf(stalled);
   const sinceMs = waitingSinceMs(input);

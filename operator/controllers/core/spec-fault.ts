@@ -1,6 +1,6 @@
 /**
- * A spec that the API server has accepted and this program's schema refuses. Either the CRD cannot express the check, or the
- * CRD is that of a newer operator, as after a rollback. Pure.
+ * Reports a spec that the API server has accepted but the operator's schema refuses. This happens if the CRD cannot express a
+ * check. It also happens if the CRD is newer than the operator, as after a rollback. Pure.
  */
 
 import type { z } from "zod";

@@ -1,8 +1,14 @@
-/** The results of a plan's tasks and of a reconcile's steps, and the choice of the one that `Ready` reports (docs/operator.md, "Flow"). Pure. */
+/**
+ * Defines the results of planning tasks and reconcile steps, and chooses the result that `Ready` reports (docs/operator.md,
+ * "Flow"). Pure.
+ */
 
 import type { AnyReason } from "./reasons/reported-reason.ts";
 
-/** The checks of a cluster's plan. The first incomplete task decides `Ready`, except that `clients` is reported ahead of it. */
+/**
+ * The tasks that a cluster's plan checks. `Ready` reports the first incomplete task.
+ * If the task `clients` is incomplete, clients' commands fail, and that is reported first.
+ */
 export type TaskName =
   | "validate"
   | "identity"
@@ -55,7 +61,10 @@ export function retry(reason: AnyReason, message: string, afterMs: number = POLL
   return { kind: "Retry", reason, message, afterMs };
 }
 
-/** The feature level rises ten minutes after an upgrade, which is as long as the default deadline. So this wait has no deadline. */
+/**
+ * The reason while waiting for the feature level to rise. This wait has no progress deadline, because the level rises ten minutes
+ * after an upgrade, just as the default deadline would expire.
+ */
 export const WAITING_FOR_LEVEL = "WaitingForFeatureLevel";
 
 /** The time to convert a node's storage engine depends on its data, so this wait has no deadline. */
@@ -99,8 +108,8 @@ export function retryDelayMs(result: TaskResult | undefined): number | undefined
 }
 
 /**
- * The delays in ms after which the tasks want another reconcile. After a refusal by the API server there is no immediate
- * retry, because it would be refused again.
+ * Returns the retry delays that the tasks ask for, in ms. If the API server has refused a request, immediate retries are left
+ * out, because the request would be refused again.
  */
 export function retriesOf(outcomes: readonly TaskOutcome[], stepBlocker: Blocker | undefined): number[] {
   const retries = [...outcomes.map(({ result }) => result), stepBlocker].filter((result) => result?.kind === "Retry");
@@ -116,7 +125,8 @@ export function chooseBlocker(outcomes: readonly TaskOutcome[], stepBlocker?: Bl
   const harm = incomplete.find(({ task }) => task === "clients")?.result;
   const first = incomplete.find(({ task }) => task !== "clients");
   const other = first?.task === "validate" ? first.result : (stepBlocker ?? first?.result);
-  // A blocked step or a node pod that is down may be why commands fail, and its reason says what to fix.
+  // A blocked step or a node pod that is down may be why clients' commands fail.
+  // In that case report the reason of that blocker, which says what to fix.
   return putHarmFirst(harm, other, stepBlocker !== undefined || first?.task === "nodes");
 }
 

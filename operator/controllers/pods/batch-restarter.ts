@@ -17,7 +17,10 @@ import type { Pod } from "../core/cluster-observation.ts";
 import { type BatchPlan, findChangedPod } from "./core/plan-batch.ts";
 import type { RestartCall } from "./restart-call.ts";
 
-/** @throws if the API server does not answer, or refuses anything but an eviction. */
+/**
+ * Evicts the other pods of the batch, after `first` has been evicted.
+ * @throws if the API server does not answer, or refuses a request other than an eviction.
+ */
 export async function restartBatch(first: Pod, plan: BatchPlan, call: RestartCall): Promise<void> {
   const alone = (why: string) => recordRestart(call, "Normal", `${podName(first)} restarts alone: ${why}`);
   const reply = await reserve(first, plan, call);

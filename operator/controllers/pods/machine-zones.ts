@@ -15,14 +15,17 @@ import type { ClusterObservation } from "../core/cluster-observation.ts";
 import { podsOf } from "./core/node-sets.ts";
 
 const ZONE_LABEL = "topology.kubernetes.io/zone";
-/** How long an answer or a refusal is reused. Zone labels rarely change. */
+/** How long the result of reading a Node is cached, even if the read was forbidden. Zone labels rarely change. */
 export const REREAD_MS = 5 * 60_000;
 const RETRY_MS = 30_000;
-/** A slow API server must not hold up the rest of a reconcile. */
+/** The timeout for reading a Node. It is short so that a slow API server does not delay the rest of the reconcile. */
 const TIMEOUT_MS = 3000;
 
 interface Reading {
-  /** "" if the Node has no label or may not be read; undefined if the Node is gone or the call failed. */
+  /**
+   * The Node's zone label. It is "" if the label is missing or the read is forbidden.
+   * It is undefined if the Node is gone or the request failed.
+   */
   readonly zone: string | undefined;
   /** Empty if the Node has no external IP or may not be read; undefined if the Node is gone or the call failed. */
   readonly externalIps?: readonly string[] | undefined;

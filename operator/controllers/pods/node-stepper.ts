@@ -56,7 +56,10 @@ async function askWhileDue(step: NodeStep, call: StepCall, plannedEpoch: number)
   }
 }
 
-/** The current epoch, if the step is still valid. The epoch is read before the node, so a change in between makes the retry fail. */
+/**
+ * Returns the current epoch for a retry of the step, or undefined if the step is no longer valid.
+ * The epoch is read before the node. If the node changes in between, the epoch is outdated, and the retry fails safely.
+ */
 async function findEpochIfDue({ node }: NodeStep, { port, cluster, runtime }: StepCall): Promise<number | undefined> {
   const { epoch, generation } = await port.cluster();
   const now = await port.node(node.id);

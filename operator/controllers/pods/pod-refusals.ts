@@ -52,8 +52,8 @@ export async function findRefusal(
 }
 
 /**
- * Cleans up a refusal message. It removes the dry-run request, which no user made, and ephemeral port numbers.
- * A message that differed each time would change the status each time, and each change triggers another reconcile.
+ * Removes the noise from a refusal message: the prefix that names our dry-run request, and ephemeral port numbers.
+ * A changing port would change the status each time, and each status change triggers another reconcile.
  */
 function normalizeRefusal(message: string): string {
   const refusal = message.replace(/^create pods [^:]*: (\d{3} ?\w*: )?/, "");
@@ -81,7 +81,7 @@ export class MissingPods {
       const sinceMs = this.#sinceMs.get(name) ?? nowMs;
       now.set(name, sinceMs);
       if (nowMs - sinceMs < MISSING_MS) continue;
-      // Ignore a failed dry run, because it only costs the explanation.
+      // Ignore a dry run that fails. The status then merely lacks the reason why the pod is missing.
       const refusal = await findRefusal({ set, name: missing }, call).catch(() => undefined);
       if (refusal !== undefined) refusals.set(name, refusal);
     }

@@ -21,7 +21,10 @@ import type { PodRestart } from "./core/plan-update.ts";
 import { findRefusal } from "./pod-refusals.ts";
 import type { RestartCall } from "./restart-call.ts";
 
-/** A refusing webhook or a second budget needs a person, so these are retried slowly. */
+/**
+ * The retry interval for an eviction that a webhook or a second disruption budget refuses.
+ * It is long because a person must fix the cause.
+ */
 const REFUSED_RETRY_MS = 10_000;
 
 /**
@@ -58,7 +61,8 @@ export async function restartPod(step: PodRestart, call: RestartCall): Promise<B
   const name = step.pod.metadata.name ?? "";
   const { blocker, interrupted } = await judgeRestart(step, call);
   if (blocker) return blocker;
-  // A stale cache would restart pods into an old spec. Restarts are rare, so the extra read costs little.
+  // Confirm the spec with the API server, because a stale cache would restart pods with an old spec.
+  // Restarts are rare, so the extra read costs little.
   if (!(await isSpecCurrent(call))) {
     return retry("Updating", "the PikaCluster was changed meanwhile");
   }
@@ -96,8 +100,8 @@ const BUDGET_REFUSAL = /violate the pod's disruption budget/;
 
 /**
  * Evicts the pod, and turns any refusal into a retry.
- * A refusal by the cluster's own budget is normal during an update, because that budget closes after each restart.
- * If the role has a budget, a budget's 429 must come from that one, because Kubernetes answers 500 for a pod with two budgets.
+ * A refusal by the cluster's own disruption budget is normal, because that budget drops to 0 after each restart.
+ * With `hasBudget`, a 429 cannot come from a second budget, because Kubernetes answers 500 for a pod with two budgets.
  */
 async function evict(
   { pod, hasBudget }: PodRestart,

@@ -54,7 +54,7 @@ export async function ensureReplicator(
 /** Turns an API error into a fault. It must not stop the reconcile, which may still have to send a promotion to the managers. */
 function describeFailure(error: unknown): Why | undefined {
   if (!(error instanceof OperatingError)) throw error;
-  // The Deployment has just changed, and the next poll tries again.
+  // A 409 means that the Deployment has just changed. That is no fault, and the next reconcile tries again.
   if (statusOf(error) === 409) return undefined;
   const { reason, message } = refusalOf(error) ?? ({ reason: "Failed", message: messageOf(error) } as const);
   return { reason, message: `${FIELD}: ${message}` };
@@ -99,8 +99,8 @@ class ReplicatorReconciler {
       ({ metadata, status }) => !metadata.deletionTimestamp && status?.containerStatuses?.[0]?.state?.running,
     );
     const call = { owner: live, field: FIELD, secrets: caches.secrets, signal };
-    // Users' claims are not cached, so skip the request while a pod runs.
-    // A running pod has its claim, except perhaps during a promotion.
+    // Checking the archive's volume claim costs an API request, so skip the check while a pod runs.
+    // A running pod proves that the claim exists, except during a promotion, when a replicator may start without the claim.
     const claimFault = isRunning && !replicaOf.promote ? undefined : await this.#findClaimFault(replicaOf);
     const hash = claimFault ?? (await hashArchiveSecrets(replicaOf, call));
     if (typeof hash === "string") return await this.#apply(replicaOf, { location: replicaOf, credentialsHash: hash });
@@ -133,7 +133,8 @@ class ReplicatorReconciler {
     const place = { namespace: this.#namespace, name, spec: ofCluster, image, clusterDomain, omitsUserIds };
     const wanted = replicatorDeployment(place, {
       ...access,
-      // With spec.backup, the pod has all variables of its template already.
+      // Add the proxy variables only if the cluster has no spec.backup.
+      // Otherwise the pod already gets them from the backup's pod template.
       proxyVariables: [...variables, ...(ofCluster.backup ? [] : findProxyVariables(ofCluster))],
       objectName: live.metadata.name ?? "",
       tableName: tableNameOf(live),

@@ -20,7 +20,7 @@ export class PauseReporter {
     this.#events = events;
   }
 
-  /** @param nowMs since 1970. */
+  /** @param nowMs the current time in ms since 1970. */
   report(cluster: KubeObject, nodes: readonly NodeReply[], nowMs: number): void {
     const seen = this.#seen;
     const now = new Map<string, number>();

@@ -75,8 +75,8 @@ class BindingReconciler {
   }
 
   /**
-   * The names of the existing connection Secrets. The cache adds any that the status lacks because the operator died before
-   * writing it.
+   * Lists the names of the existing connection Secrets, from both the status and the cache.
+   * The status can lack a name if the operator crashed just after creating the Secret.
    */
   #listExisting(): Set<string> {
     const { store, owner } = this.#call;
@@ -145,7 +145,7 @@ class BindingReconciler {
   }
 }
 
-/** Returns what the API server refuses, and throws other failures. */
+/** Calls `run`, and converts a refusal by the API server into a blocker. Other errors are thrown. */
 async function attempt(field: string, run: () => Promise<Blocker | undefined>): Promise<Blocker | undefined> {
   try {
     return await run();

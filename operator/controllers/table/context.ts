@@ -33,7 +33,10 @@ export function clusterKeyOf(live: LiveTable): string {
   return objectKey(live.metadata.namespace, clusterNameOf(live));
 }
 
-/** Makes a step of a function that applies children of the table, and returns the plan with their state and blocker. */
+/**
+ * Wraps `ensure` as a step. `ensure` applies some of the table's children, and returns the plan with their state and blocker
+ * added.
+ */
 export function amendPlan(
   ensure: (observation: TableObservation, plan: TablePlan, deps: TableChildDeps) => Promise<TablePlan>,
 ): Step<PlannedTable> {

@@ -5,7 +5,10 @@ import type { TableContext } from "./context.ts";
 import { TABLE_FINALIZER } from "./core/plan-table.ts";
 import type { LiveTable } from "./core/table-observation.ts";
 
-/** Returns the PikaTable as it is stored afterwards. Only the leading operator changes it. */
+/**
+ * Adds or removes the finalizer, and returns the PikaTable as it is stored afterwards.
+ * An operator that is not leading changes nothing.
+ */
 export async function setFinalizer(
   { live, runtime, caches, signal }: TableContext,
   isWanted: boolean,

@@ -6,7 +6,10 @@ import type { Blocker } from "../core/task.ts";
 import { forbiddenOf } from "../forbidden.ts";
 import type { TableObservation, TableSpec } from "./core/table-observation.ts";
 
-/** Throws as `read` does, except for a missing permission. */
+/**
+ * Reads the password Secrets of the table and its users. A missing permission is returned in `unreadable`, and any other error of
+ * `read` is thrown.
+ */
 export async function readPasswordSecrets(
   { passwordSecretRef, users = [] }: TableSpec,
   read: (name: string) => Promise<Secret | undefined>,

@@ -26,7 +26,7 @@ export function textsOf({ data }: Secret): SecretTexts {
   return Object.fromEntries(entries) as Record<string, string>;
 }
 
-/** The certificates of a PEM text, one after another. @throws where there is none, or one cannot be read. */
+/** Splits a PEM text into its certificates. @throws if the text has no certificate, or has an invalid one. */
 export function splitPem(text: string): readonly string[] {
   const found = text.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g);
   if (!found) throw new Error("it has no certificate");
@@ -50,7 +50,7 @@ function fingerprintOf({ fingerprint256 }: X509Certificate): string {
 }
 
 interface ReadSecret {
-  /** The CA's Secret that was used for parsing. It matters because a certificate's issuer may appear only there. */
+  /** The CA's Secret at the time of parsing. `facts` depend on it, because a certificate's issuer may appear only in that Secret. */
   readonly beside: Secret | undefined;
   readonly facts: CaFacts | RoleFacts;
 }

@@ -17,7 +17,10 @@ export class ClientCertificateReader {
   readonly #parsed = new WeakMap<Secret, ReturnType<typeof parse>>();
   readonly #caBundle = new WeakMap<Secret, Map<string, ClientCas>>();
 
-  /** The CAs of client certificates. @param secret the one that `ref` names; undefined if there is none. */
+  /**
+   * Parses the CAs that verify client certificates.
+   * @param secret the Secret that `ref` names, or undefined if it does not exist.
+   */
   readCas(secret: Secret | undefined, ref: SecretKeyRef): ClientCas {
     if (!secret) return { reason: "SecretNotFound", message: `there is no Secret ${ref.name}` };
     const byKey = this.#caBundle.get(secret) ?? new Map<string, ClientCas>();
@@ -30,7 +33,7 @@ export class ClientCertificateReader {
     const parsed = this.#parsed.getOrInsertComputed(secret, () => parse(secret));
     if (typeof parsed === "string") return { kind: "Bad", fault: parsed };
     const { leaf, validity, texts } = parsed;
-    // Clients check only the subject alternative names.
+    // Ignore the certificate's subject, because clients check only the subject alternative names.
     const host = clientHosts(place).find((name) => leaf.checkHost(name, { subject: "never" }) !== undefined);
     return { kind: "Good", validity, host, texts };
   }

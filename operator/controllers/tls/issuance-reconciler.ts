@@ -43,7 +43,7 @@ export async function ensureIssuance(
   if (!certManager && known === undefined) return undefined;
   const { namespace = "", name: cluster = "" } = live.metadata;
   const name = issuedCertificateName(cluster);
-  // With an empty store, the reader asks the API server.
+  // Certificates are not cached, so pass an empty store. Every read then misses, and goes to the API server.
   const call: ChildCall = { owner: ownerOf(live), resource: CERTIFICATES, store: new ObjectStore(), signal };
   try {
     if (!certManager) {

@@ -34,8 +34,9 @@ function refusalOf(error: unknown, { claim: { metadata, spec }, body }: ClaimCha
 }
 
 /**
- * Returns what the API server refused, if anything. A claim that has changed or is gone is left for the next reconcile,
- * which its watch event starts. @throws any other error of the API server.
+ * Patches the claims, and returns a blocker if the API server refuses a patch.
+ * A claim that was changed or deleted meanwhile is skipped, since its watch event starts another reconcile.
+ * @throws any other error of the API server.
  */
 export async function changeClaims(changes: readonly ClaimChange[], call: ChangeCall): Promise<Blocker | undefined> {
   const { runtime, caches, signal } = call;
@@ -71,8 +72,8 @@ export async function changeClaims(changes: readonly ClaimChange[], call: Change
 }
 
 /**
- * Records a refused expansion in an annotation of the claim, because the operator may not read StorageClasses to find out if it
- * can grow.
+ * Records a refused expansion in an annotation of the claim. The operator may not read StorageClasses, so a refusal is its only
+ * evidence that the claim cannot grow.
  */
 async function recordRefusal(claim: Claim, mark: string | undefined, call: ChangeCall): Promise<Blocker | undefined> {
   if (mark === undefined) return undefined;

@@ -16,7 +16,7 @@ import type { UnboundPlan } from "./core/unbound-claims.ts";
 /** Deletes the claims of retired nodes. A claim that has changed since the plan is left for the next reconcile. */
 export async function removeClaims(claims: readonly Claim[], call: ClusterCall): Promise<void> {
   const { runtime, signal } = call;
-  // A newer spec may ask to retain the volumes.
+  // Confirm the spec with the API server first, because a newer spec may ask to retain the volumes.
   if (!(await isSpecCurrent(call))) return;
   for (const claim of claims) {
     const { namespace = "", name = "" } = claim.metadata;
@@ -39,7 +39,7 @@ export async function removeUnbound({ sets, claims }: UnboundPlan, call: Cluster
   }
 }
 
-/** Deletes the object only in the version that was observed. */
+/** Deletes the object, unless it has changed since it was observed. */
 async function remove(
   resource: Resource,
   { metadata }: KubeObject,

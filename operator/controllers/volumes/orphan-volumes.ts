@@ -15,8 +15,8 @@ import { type ClaimChange, ownershipOf } from "./core/plan-claims.ts";
 
 const RECENT_MS = 60_000;
 /**
- * A claim created up to this long after the cluster's deletion is cleaned up. StatefulSets normally disappear within seconds.
- * A slower one may leave an empty volume behind, which loses no data.
+ * A claim created up to this long after the cluster's deletion is cleaned up. The cluster's StatefulSets normally disappear
+ * sooner. If they create a claim later, the only harm is a leftover empty volume.
  */
 const LATE_MS = 10_000;
 /** How long a deleted cluster is remembered. By then its StatefulSets are gone and create no more claims. */

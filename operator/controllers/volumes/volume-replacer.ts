@@ -47,14 +47,14 @@ type Bound = StrandedPod & { readonly claim: Claim };
 
 export class VolumeReplacer {
   readonly #deps: VolumeReplacerDeps;
-  /** Since when each pod is stranded, by its UID. The time is monotonic, and a new operator starts it again. */
+  /** The monotonic time at which each pod was first seen unschedulable, by the pod's UID. A restarted operator counts from zero. */
   #sinceMs = new Map<string | undefined, number>();
 
   constructor(deps: VolumeReplacerDeps) {
     this.#deps = deps;
   }
 
-  /** Takes the next step for each stranded pod. Returns what the first of them waits for. */
+  /** Takes the next step of the volume replacement for each unschedulable pod. Returns the first pod's blocker. */
   async replace(call: ReplacementCall): Promise<Blocker | undefined> {
     const { observation } = call;
     const stranded = findStrandedPods(observation);
@@ -164,7 +164,7 @@ export class VolumeReplacer {
       this.#record(observation.live, "PodRecreated", `deleted the pending pod ${name}, so that it gets a new claim`);
   }
 
-  /** Undefined if the pod is gone, or another one has its name. */
+  /** Reads the pod from the API server. Returns undefined if it has been deleted or recreated. */
   async #readPod({ metadata }: Pod, signal: AbortSignal): Promise<Pod | undefined> {
     const { namespace = "", name = "", uid } = metadata;
     const pod = await this.#deps.runtime.client.get<Pod>(PODS, { namespace, name }, { signal });

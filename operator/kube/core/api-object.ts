@@ -83,7 +83,10 @@ export function isOlderVersion(a: string | undefined, b: string | undefined): bo
   return a.length === b.length ? a < b : a.length < b.length;
 }
 
-/** No reader of the cache needs this annotation, and it is often larger than the rest of the object. */
+/**
+ * This annotation is dropped from cached objects. The operator never reads it, and it is often larger than the rest of the
+ * object.
+ */
 const LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration";
 
 /** A copy of the object without `managedFields` and kubectl's last-applied annotation, to save memory. */

@@ -14,7 +14,7 @@ export type EventVerdict =
 const SERIES_MS = 30 * 60_000;
 /** A series is first updated after a minute, and the interval doubles after each update. */
 const FIRST_UPDATE_MS = 60_000;
-/** A topic may have a burst of this many new events, and after that one per `REFILL_MS`. */
+/** Each pair of object and reason may have a burst of this many new events, and after that one per `REFILL_MS`. */
 export const BURST = 20;
 const REFILL_MS = 5 * 60_000;
 export const MAX_SERIES = 4096;

@@ -28,7 +28,7 @@ function addedTo(own: Metadata, inherited: Metadata): Record<Field, Entries> {
   return { labels, annotations: { ...annotations, [INHERITED_KEYS]: JSON.stringify(keys) } };
 }
 
-/** `own` with the inherited entries. An entry of `own` wins. */
+/** Returns `own` with the inherited labels and annotations added. If both have a key, the value in `own` wins. */
 export function withInherited<T extends Metadata>(own: T, inherited: Metadata | undefined): T {
   const { labels, annotations } = addedTo(own, inherited ?? {});
   if (!has(annotations, INHERITED_KEYS)) return own;
@@ -36,8 +36,8 @@ export function withInherited<T extends Metadata>(own: T, inherited: Metadata | 
 }
 
 /**
- * The patch that updates the inherited labels and annotations of a live object, or undefined if they are up to date.
- * @param own entries that the object gets in another way. Their keys are neither set nor removed.
+ * Returns the patch that updates the inherited labels and annotations of a live object, or undefined if they are up to date.
+ * @param own the object's own entries, such as those from its pod template. The patch neither sets nor removes their keys.
  */
 export function planInheritedPatch(live: ObjectMeta, own: Metadata, inherited: Metadata): MetadataPatch | undefined {
   const wanted = addedTo(own, inherited);

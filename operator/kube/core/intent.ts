@@ -50,7 +50,7 @@ const SELECTORS: ReadonlySet<string> = new Set([
 /** Maps whose values are quantities. `QUANTITY_FIELDS` has the fields that hold a single quantity. */
 const QUANTITY_MAPS = new Set(["limits", "requests", "capacity", "hard", "overhead"]);
 const QUANTITY_FIELDS = new Set(["sizeLimit", "storage", "divisor"]);
-/** The items of a list response lack these fields, which the request's path implies. */
+/** These fields are not compared, because the items of a list response lack them. The request's path implies them anyway. */
 const NOT_COMPARED = new Set(["apiVersion", "kind"]);
 
 type Fields = Readonly<Record<string, unknown>>;
@@ -83,7 +83,7 @@ function differs(intent: unknown, live: unknown, path: readonly string[]): strin
 }
 
 function findForeignKey(intent: object, live: object, path: readonly string[]): string | undefined {
-  // For a label, an empty value counts as a value.
+  // An empty string counts as present, because it is a valid label value.
   const isThere = (value: unknown): boolean =>
     typeof value === "object" ? !isEmpty(value ?? "") : value !== undefined;
   const foreign = Object.entries(live).find(([name, value]) => !Object.hasOwn(intent, name) && isThere(value));
@@ -117,7 +117,8 @@ function keysOf(path: readonly string[]): readonly string[] | undefined {
 /** The keys of a `ports` list. @param list the enclosing list, such as `containers`; undefined for a Service's `spec.ports`. */
 function portKeysOf(list: string | undefined): readonly string[] | undefined {
   if (list === undefined) return SERVICE_PORT_KEYS;
-  // The ports of a NetworkPolicy's rule are one atomic value, so a port that somebody added is closed again.
+  // The ports of a NetworkPolicy rule have no keys, and are compared as a whole.
+  // A manually added port is thus a difference, and gets removed.
   return /containers$/i.test(list) ? CONTAINER_PORT_KEYS : undefined;
 }
 

@@ -38,7 +38,7 @@ export const RELIST_MS = 30 * 60_000;
 export const MAX_STALE_LISTS = 5;
 /**
  * A resource counts as forbidden (403) or missing (404) only after this many such responses in a row.
- * An API server that has just started briefly knows no RBAC roles.
+ * One is not enough, because an API server that has just started has not loaded its RBAC roles yet.
  */
 const MAX_REFUSALS = 3;
 /**
@@ -134,7 +134,7 @@ export class ReflectorState {
     this.#resetBackoffIfHealthy(nowMs);
   }
 
-  /** The server ended the watch, as it does every few minutes. */
+  /** Records that the server ended the watch, as it does every few minutes. */
   watchEnded(nowMs: number): void {
     this.#resetBackoffIfHealthy(nowMs);
     this.#hasEndedCleanly = true;
@@ -190,9 +190,8 @@ export class ReflectorState {
 }
 
 /**
- * Whether a status is transient, rather than a rejection of the request itself: missing permission, a missing resource, or
- * overload.
- * 500 is not transient here: a server with an old etcd uses it to reject a streamed list ("the required storage feature
+ * Whether the same request may succeed later: the status means a missing permission, a missing resource, or overload.
+ * 500 is not transient here, because a server with an old etcd uses it to reject a streamed list ("the required storage feature
  * RequestWatchProgress is disabled").
  */
 function isTransient(status: number): boolean {

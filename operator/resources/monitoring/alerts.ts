@@ -8,7 +8,7 @@ import { CLUSTER, maxBy, type Select, sumBy, TABLE } from "./series.ts";
 export interface Alert {
   readonly name: string;
   readonly expr: string;
-  /** How long the expression must hold. Absent: it fires at once. */
+  /** How long the expression must hold before the alert fires. If absent, the alert fires at once. */
   readonly for?: string;
   readonly severity: "warning" | "critical";
   readonly summary: string;
@@ -85,7 +85,7 @@ function outageAlerts(select: Select): Alert[] {
     },
     {
       name: "PikaPeerUnreachable",
-      // The manager counts a link only after 90 s, and only between nodes that are both ready.
+      // A short `for` is enough, because the manager counts a link as broken only after 90 s, and only between two ready nodes.
       expr: `${manager("peer_links_broken_count")} > 0`,
       for: "1m",
       severity: "critical",
@@ -143,7 +143,8 @@ function redundancyAlerts(select: Select): Alert[] {
     },
     {
       name: "PikaElectionsRepeat",
-      // One failure causes an election in each slot that the node led, so this counts five-minute intervals with elections.
+      // Count the five-minute intervals that had elections, instead of the elections.
+      // A single node failure causes an election in every slot that the node led.
       expr: `count_over_time((${elections} > 0)[1h:5m]) > 6`,
       severity: "warning",
       summary: `Consistent tables of ${THE_CLUSTER} keep electing leaders.`,
@@ -160,7 +161,8 @@ function redundancyAlerts(select: Select): Alert[] {
     },
     {
       name: "PikaProcessCertificateEnds",
-      // Reported by the processes themselves, so it also fires if no operator is active or the spec is invalid.
+      // The cluster's processes export this metric themselves, so the alert fires even if no operator is active or the spec is
+      // invalid.
       expr: `min by (${CLUSTER}) (${select("pika_inner_tls_certificate_expiry_seconds")}) < 14 * 86400`,
       for: "1h",
       severity: "critical",
@@ -278,7 +280,7 @@ function tableAlerts(select: Select): Alert[] {
     },
     {
       name: "PikaTableSlow",
-      // In a table that is almost idle, a single slow command would be the 99th percentile.
+      // Require more than one command per second. In an almost idle table, a single slow command would be the 99th percentile.
       expr: `${latency} > 0.1 and ${rate(TABLE, "command_duration_seconds_count")} > 1`,
       for: "10m",
       severity: "warning",
@@ -287,7 +289,8 @@ function tableAlerts(select: Select): Alert[] {
     },
     {
       name: "PikaReplicationLagging",
-      // A follower on a missing node falls behind too, and PikaNodesMissing reports that once for all tables.
+      // Suppress this alert while a node is missing. Its followers lag in every table, and PikaNodesMissing already reports the
+      // cause.
       expr: `${maxBy(TABLE, select("pika_table_replication_lag_seconds"))} > 30 unless on (${CLUSTER}) ${ofManagers(select)("nodes_alive_count")} < ${ofManagers(select)("nodes_desired_count")}`,
       for: "5m",
       severity: "warning",
@@ -353,7 +356,7 @@ function servingAlerts(select: Select): Alert[] {
     },
     {
       name: "PikaNoLeaderElected",
-      // Reported by the nodes, so it also fires while no manager leads.
+      // The nodes export this metric, so the alert fires even while no manager leads.
       expr: `${node("consensus_groups_leaderless")} > 0`,
       for: "2m",
       severity: "critical",
@@ -362,7 +365,7 @@ function servingAlerts(select: Select): Alert[] {
     },
     {
       name: "PikaWritesLost",
-      // A node can record lost writes before its first scrape, and then the counter shows no increase.
+      // The second term matches a counter that is already above 0 at its first scrape, for which `increase` shows nothing.
       expr: `increase(${lost}[15m]) > 0 or (${lost} > 0 unless ${lost} offset 15m)`,
       severity: "critical",
       summary: `Node ${THE_NODE} had writes that were lost in a failover.`,
@@ -464,7 +467,8 @@ function overloadAlerts(select: Select): Alert[] {
     },
     {
       name: "PikaEventLoopDelayed",
-      // A stall of any length is a single sample, so a few long ones show only in the sum.
+      // Check the sum of the delays too. A stall of any length is a single sample, so a few long stalls do not raise the 99th
+      // percentile.
       expr: `histogram_quantile(0.99, ${delay("bucket")}) > 0.1 or ${delay("sum")} > 0.25`,
       for: "10m",
       severity: "warning",

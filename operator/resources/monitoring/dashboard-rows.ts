@@ -9,14 +9,14 @@ import { CLUSTER, maxBy, POD, type Select, selectWith, sumBy, TABLE } from "./se
 export type Query = readonly [expr: string, legend: string, unit?: string];
 
 export interface Panel {
-  /** `stat` is one current number, `alerts` and `tables` are lists. Default: a chart over time. */
+  /** The panel's type. `stat` shows one current number, and `alerts` and `tables` show lists. The default is a time series chart. */
   readonly kind?: "stat" | "alerts" | "tables";
   readonly title: string;
   readonly description: string;
   /** One of Grafana's unit ids. */
   readonly unit: string;
   readonly queries: readonly Query[];
-  /** The values from which a stat is orange and red. */
+  /** The thresholds at which a `stat` panel turns orange and red. */
   readonly limits?: { readonly warning?: number; readonly critical?: number };
 }
 
@@ -263,7 +263,7 @@ function tableDetails(names: Names): Panel[] {
   ];
 }
 
-/** Makers of queries with one series for each node. */
+/** Returns helpers that build queries with one series per node. */
 function byNode(names: Names) {
   return {
     value: (name: string, note = ""): Query => [maxBy(POD, node(name)), `${names.pod}${note}`],
@@ -275,7 +275,7 @@ function byNode(names: Names) {
 function nodeSymptoms(names: Names): Panel[] {
   const { rated, share } = byNode(names);
   const p99 = (name: string): Query => [quantile(0.99, POD, node(`${name}_bucket`)), names.pod];
-  // Nodes before 0.4.0 count only the commands of their own clients.
+  // Fall back to `commands_total` for nodes before 0.4.0, which count only the commands of their own clients.
   const executed: Query = [`${rated("executed_commands_total")[0]} or ${rated("commands_total")[0]}`, names.pod];
   return [
     chart(

@@ -28,10 +28,10 @@ const NAMES_IN_ALL: Names = {
   table: "{{namespace}}/{{pika_io_cluster}}/{{table}}",
 };
 
-/** @param cluster undefined for all clusters and the operator. */
+/** Builds the dashboard of one cluster. If `cluster` is undefined, the dashboard covers all clusters and the operator. */
 export function dashboardOf(cluster: ClusterName | undefined): Json {
   const key = cluster && `${cluster.namespace}/${cluster.name}`;
-  // A uid has at most 40 characters.
+  // Hash the cluster's name, because Grafana limits a uid to 40 characters.
   const uid = key ? `pika-${createHash("sha256").update(key).digest("hex").slice(0, 16)}` : "pika";
   const rows = cluster ? clusterRows(NAMES_IN_ONE) : [...clusterRows(NAMES_IN_ALL), operatorRow()];
   const failovers = {
@@ -71,7 +71,8 @@ function variablesOf(cluster: ClusterName | undefined): Json[] {
     refresh: 2,
     sort: 1,
     includeAll: true,
-    // Other operators have metrics of the same names, so "All" must list the services.
+    // For the variable `operator`, "All" must expand to the listed values.
+    // `.*` would also match other projects' operators, which export metrics of the same names.
     ...(name === "operator" ? {} : { allValue: ".*" }),
     multi: true,
     current: { text: ["All"], value: ["$__all"] },
@@ -155,7 +156,7 @@ function statOf(panel: Panel): Json {
     ...(warning === undefined ? [] : [{ color: "orange", value: warning }]),
     ...(critical === undefined ? [] : [{ color: "red", value: critical }]),
   ];
-  // Missing data must not look healthy.
+  // Show "no data" in a neutral colour, so that a missing metric does not look healthy.
   const mappings = [{ type: "special", options: { match: "null+nan", result: { text: "no data", color: "text" } } }];
   const defaults = { unit: panel.unit, mappings, thresholds: { mode: "absolute", steps } };
   return {

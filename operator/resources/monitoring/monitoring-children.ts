@@ -25,10 +25,10 @@ const PROMETHEUS_OPERATOR = { group: "monitoring.coreos.com", version: "v1", isN
 const SERVICE_MONITORS: Resource = { ...PROMETHEUS_OPERATOR, plural: "servicemonitors", kind: "ServiceMonitor" };
 const PROMETHEUS_RULES: Resource = { ...PROMETHEUS_OPERATOR, plural: "prometheusrules", kind: "PrometheusRule" };
 
-/** The alerts' shortest windows need two samples in two minutes. */
+/** The interval must give at least two samples within two minutes, the shortest range in the alerts' queries. */
 const SCRAPE_INTERVAL = "30s";
 
-/** Every object that the cluster may have, wanted or not. */
+/** Lists all monitoring objects that the cluster can have, including those that the spec does not enable. */
 export function monitoringChildren(cluster: Cluster, runbookBaseUrl: string): MonitoringChild[] {
   const { namespace, name } = cluster;
   const { monitoring, backup } = cluster.spec;

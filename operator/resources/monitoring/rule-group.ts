@@ -1,6 +1,6 @@
 /**
- * The alerts as a Prometheus rule group, for all clusters or for one. No alert fires twice in a Prometheus that has both
- * groups, or that scrapes a pod twice. Pure.
+ * Builds the alerts as a Prometheus rule group, either for all clusters or for a single cluster. Pure.
+ * No alert fires twice, even if Prometheus loads both kinds of group or scrapes a pod twice.
  */
 
 import { type Alert, clusterAlerts, nodeAlerts } from "./alerts.ts";
@@ -48,7 +48,7 @@ export function ruleGroupOf(cluster: ClusterName | undefined, runbookBaseUrl: st
 }
 
 function unless(alert: Alert, series: string): Alert {
-  // Only `or` binds less tightly than `unless`.
+  // Parenthesize an expression that contains `or`, the only PromQL operator with a lower precedence than `unless`.
   const left = alert.expr.includes(" or ") ? `(${alert.expr})` : alert.expr;
   return { ...alert, expr: `${left} unless ${series}` };
 }

@@ -112,7 +112,7 @@ export class WorkQueue {
     return delayMs;
   }
 
-  /** When the next key is due; undefined where there is none. */
+  /** Returns when the next key is due, or undefined if no key is waiting. */
   nextDueMs(): number | undefined {
     let next: number | undefined;
     for (const { dueMs } of this.#waiting.values()) if (next === undefined || dueMs < next) next = dueMs;

@@ -1,4 +1,4 @@
-/** `spec.service.announce`: its schema, its templates, and what makes it unusable. Pure. */
+/** Defines the schema of `spec.service.announce`, expands its templates, and validates it. Pure. */
 
 import { z } from "zod";
 import { ATOMIC_LIST, boundedMap, withRules } from "../fields.ts";

@@ -5,7 +5,10 @@ import { MAX_FEATURE_LEVEL } from "../../../../node/meta/protocol-version.ts";
 /** The first version whose managers know `featureLevel`. Earlier managers drop the field, and support only level 1. */
 export const HELD_LEVEL_SINCE = "0.2.0";
 
-/** The `featureLevel` field of the managers' ClusterSpec. It is omitted if the level is not held, and so rises automatically. */
+/**
+ * Returns the `featureLevel` field of the managers' ClusterSpec. The field is omitted if the spec does not cap the level, which
+ * then rises automatically.
+ */
 export function heldLevelOf({ featureLevel }: { readonly featureLevel: string }): { readonly featureLevel?: number } {
   return featureLevel === "" ? {} : { featureLevel: Number(featureLevel) };
 }
@@ -15,7 +18,10 @@ export function isKnownLevel(featureLevel: string): boolean {
   return /^[1-9]\d*$/.test(featureLevel) && Number(featureLevel) <= MAX_FEATURE_LEVEL;
 }
 
-/** Why a field that needs `level` can never be applied; undefined unless the spec holds the cluster below that level. */
+/**
+ * Returns an error text if `heldLevel`, the value of `spec.featureLevel`, is below the `level` that a field needs.
+ * Otherwise returns undefined.
+ */
 export function findHeldBelow(level: number, heldLevel: string): string | undefined {
   return heldLevel !== "" && Number(heldLevel) < level ? describeHeldLevel(level, heldLevel) : undefined;
 }

@@ -1,4 +1,4 @@
-/** The fields of a PikaCluster that its own `spec.featureLevel` rules out. Pure. */
+/** Finds the fields of a PikaCluster that need a higher feature level than its `spec.featureLevel` allows. Pure. */
 
 import type { z } from "zod";
 import { REPLACEMENT_LEVEL } from "../../../../node/meta/api/replacement-api.ts";

@@ -1,4 +1,4 @@
-/** The rule between `nodes.storage.maxSize` and `size`, as the API server checks it. */
+/** The CEL rule that compares `nodes.storage.maxSize` with `nodes.storage.size`. */
 
 import type { ValidationRule } from "../fields.ts";
 

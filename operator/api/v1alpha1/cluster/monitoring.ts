@@ -1,4 +1,4 @@
-/** `spec.monitoring` and `status.monitoring` of a PikaCluster: its own objects for Prometheus and Grafana. */
+/** The schemas of `spec.monitoring` and `status.monitoring`, which describe the Prometheus and Grafana objects of one PikaCluster. */
 
 import { z } from "zod";
 import { inheritedMetadata } from "./inherited-metadata.ts";

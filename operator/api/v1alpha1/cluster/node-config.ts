@@ -64,7 +64,7 @@ export interface ConfigFault {
   readonly message: string;
 }
 
-/** The first option that is wrong. */
+/** Returns the error of the first invalid option in `config`, or undefined if all are valid. */
 export function findConfigFault(config: NodeConfig, table: OptionTable): ConfigFault | undefined {
   const given = Object.fromEntries(Object.entries(table).filter(([name]) => !OWN_OPTIONS.has(name)));
   for (const [option, value] of Object.entries(config)) {

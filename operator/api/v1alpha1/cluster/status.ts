@@ -1,6 +1,6 @@
 /**
- * `status` of a PikaCluster: the state that the operator last observed. It holds values that change on events.
- * Rates are left to metrics.
+ * The schema of a PikaCluster's `status`, the state that the operator last observed.
+ * Constantly changing values, such as rates, are in the metrics instead.
  */
 
 import { z } from "zod";

@@ -1,4 +1,4 @@
-/** `spec.nodes.storage.engine`, for the operator and `pika up`. Pure. */
+/** Constants and helpers for `spec.nodes.storage.engine`, shared by the operator and `pika up`. Pure. */
 
 import type { NodeReply } from "../../../../node/meta/api/manager-api.ts";
 import type { StorageEngine } from "../../../../node/meta/storage-engine.ts";

@@ -1,8 +1,14 @@
-/** What an application needs to reach a table, under the names of the Service Binding specification (servicebinding.io). Pure. */
+/**
+ * Builds the connection details of a table for applications. The keys follow the Service Binding specification
+ * (servicebinding.io). Pure.
+ */
 
 export const BINDING_TYPE = "redis";
 
-/** The keys that hold the CA: Kubernetes' customary name, and the specification's. */
+/**
+ * The Secret keys that hold the CA. `ca.crt` is customary in Kubernetes, and `certificates` comes from the Service Binding
+ * specification.
+ */
 const CA_KEYS: readonly string[] = ["ca.crt", "certificates"];
 /** The keys that may have to be removed from an existing connection Secret. */
 export const OPTIONAL_KEYS: readonly string[] = [...CA_KEYS, "ssl"];

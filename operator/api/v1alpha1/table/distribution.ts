@@ -1,6 +1,6 @@
 /**
- * `distribution`, `splitKeys` and `orderedKeys`: which combinations are refused, and what they become in the managers' TableSpec.
- * The CRD, the operator, `pika up` and the managers all take their reasons from here. Pure.
+ * Validates `distribution`, `splitKeys` and `orderedKeys`, and converts them for the managers' TableSpec. Pure.
+ * The CRD, the operator, `pika up` and the managers all use the error messages in this file.
  */
 
 import { isSameData } from "../../../../node/base/plain-data.ts";
@@ -35,7 +35,7 @@ export const RANGE_CANNOT_REDIRECT =
 export const RANGES_ARE_FIXED =
   "cannot be changed: create a new table and copy the data with pika import, or restore a backup into it with spec.restore";
 
-/** Why these fields do not go together. The split keys themselves are checked by their schema. */
+/** Returns an error if the distribution fields contradict each other. The split keys themselves are checked by their schema. */
 export function findDistributionFault(spec: DistributionSpec): DistributionFault | undefined {
   const { splitKeys, distribution = splitKeys ? "Range" : "Hash" } = spec;
   if (distribution === "Hash") return splitKeys && { field: "splitKeys", message: KEYS_NEED_RANGE };
@@ -57,7 +57,10 @@ export function distributionOf({ splitKeys }: Pick<KeyLayout, "splitKeys">): "Ha
   return splitKeys === undefined ? "Hash" : "Range";
 }
 
-/** How the ranges of an existing table differ from the wanted ones. The message follows the table's name. */
+/**
+ * Returns an error if the ranges of an existing table differ from the wanted ranges.
+ * The message is worded to follow the table's name.
+ */
 export function findRangeChange(stored: KeyLayout, wanted: KeyLayout): DistributionFault | undefined {
   const [has, wants] = [stored.splitKeys, wanted.splitKeys];
   if (isSameData(has, wants)) return undefined;

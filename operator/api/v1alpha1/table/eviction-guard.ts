@@ -1,6 +1,9 @@
 /**
- * Decides whether a change of a table's quota waits for a confirmation, for the operator and for `pika up` (decision 56). Pure.
- * Invariants: a quota that evicts no more than the one in force never waits. A table of unknown size counts as a large one.
+ * Decides whether the user must confirm a quota change that could evict most of a table (decision 56).
+ * Shared by the operator and `pika up`. Pure.
+ * Invariants:
+ * - A quota that evicts no more than the current quota needs no confirmation.
+ * - A table of unknown size is treated as large.
  */
 
 import { dropAbsent } from "../../../../node/base/plain-data.ts";
@@ -15,7 +18,7 @@ export type SizedTable = Pick<TableReply, "id" | "spec" | "bytes" | "slots" | "i
 
 export interface QuotaChange {
   readonly wanted: TableQuota | undefined;
-  /** The table as the managers have it, whoever owns it. */
+  /** The managers' record of the table, regardless of its owner. */
   readonly table: SizedTable;
   readonly nodes: readonly Pick<NodeReply, "isAlive" | "leads" | "load">[];
   /** The value of the annotation `pika.io/confirm-eviction`. */
@@ -24,9 +27,9 @@ export interface QuotaChange {
 
 export interface QuotaHold {
   readonly held: HeldQuota;
-  /** The quota to apply meanwhile: the wanted one, with the `maxBytes` and the policy that are in force. */
+  /** The quota to apply until the change is confirmed: the wanted quota, but with the current `maxBytes` and eviction policy. */
   readonly quota: TableQuota | undefined;
-  /** The table has at least this size. */
+  /** A lower bound of the table's size. */
   readonly bytes: number;
 }
 

@@ -1,6 +1,7 @@
 /**
- * `spec.replicaOf` of a PikaTable, and the fields that it excludes. Each constraint is checked twice, by the API server in CEL
- * and here for local manifests, with one message. The rules about changes are in rules.ts. Pure.
+ * The schema of `spec.replicaOf` of a PikaTable, and the checks for fields that cannot be combined with it. Pure.
+ * Each constraint is checked in two places, with the same message: in CEL for the API server, and in code for local manifests.
+ * The rules for updates are in rules.ts.
  */
 
 import { z } from "zod";

@@ -1,10 +1,13 @@
-/** The fields of `spec.restore` that say what is restored, in the form that the managers keep. Pure. */
+/** Converts the fields of `spec.restore` that select the data into the `RestoreSource` that the managers store. Pure. */
 
 import { dropAbsent } from "../../../../node/base/plain-data.ts";
 import type { RestoreSource } from "../../../../node/meta/tables/restore-source.ts";
 import { flagsOfRestore, type RestoreSpec, timeMsOfRestore } from "../backup.ts";
 
-/** An unset `url` stays unset, so that the same manifest has the same source after its cluster's archive has moved. */
+/**
+ * Builds the `RestoreSource` of a restore. A missing `url` is not filled in from the cluster, so that moving the cluster's
+ * archive does not change the source.
+ */
 export function sourceOfRestore(restore: RestoreSpec, tableName: string): RestoreSource {
   const { url, table = tableName, backup, clusterID } = restore;
   const timeMs = timeMsOfRestore(restore);

@@ -60,8 +60,9 @@ export const SPLIT_KEY_RULES: readonly ValidationRule[] = [
 ];
 
 /**
- * A rule about each split key and the one before it, whose message has the index of the first key at fault.
- * The CEL of Kubernetes 1.31 has no loop over indexes, so two literal lists count through them as `BLOCK * a + b`.
+ * Builds a CEL rule that compares each split key with the key before it.
+ * The rule's message has the index of the first invalid key.
+ * CEL in Kubernetes 1.31 cannot loop over indexes. So two nested loops over literal lists generate each index as `BLOCK * a + b`.
  */
 function ofNeighbours(isFault: (key: string, previous: string) => string, reason: string): ValidationRule {
   const digits = JSON.stringify(Array.from({ length: BLOCK }, (_, digit) => digit));
@@ -79,8 +80,8 @@ function ofNeighbours(isFault: (key: string, previous: string) => string, reason
 const BLOCK = Math.ceil(Math.sqrt(MAX_SPLIT_KEYS));
 
 /**
- * These rules use `in` and `isSorted` instead of `==` and `<`. Kubernetes 1.31 assumes that an indexed element is a string of any
- * length, so the operators would exceed its CEL cost budget.
+ * Split keys must be unique and sorted. These rules use `in` and `isSorted`, because `==` and `<` would exceed the CEL cost
+ * budget: Kubernetes 1.31 assumes that an indexed list element is a string of unlimited length.
  */
 export const SPLIT_KEYS_RULES: readonly ValidationRule[] = [
   ofNeighbours((key, previous) => `${key} in [${previous}]`, "repeats the key before it: list each key once"),

@@ -73,7 +73,7 @@ function withStoredLoss(spec: TableSpec, stored: TableSpec): TableSpec {
   return { ...spec, replicaOf: { ...replicaOf, promote } };
 }
 
-/** `wanted` with the stored value of each field of the shape that the manifest omits. */
+/** Returns `wanted`, with the stored slots, split keys and leaders wherever the manifest omits them. */
 export function withAdoptedShape(wanted: TableSpec, shape: StatedShape, stored: TableSpec): TableSpec {
   const isStated = shape.slots !== undefined || shape.splitKeys !== undefined;
   return {
@@ -83,7 +83,10 @@ export function withAdoptedShape(wanted: TableSpec, shape: StatedShape, stored: 
   };
 }
 
-/** Whether the managers have stored `declared`. They fill in the shape of a spec with `replicaOf`. */
+/**
+ * Whether the managers' `stored` spec matches `declared`. For a standby, `slots`, `splitKeys` and `leaders` are not compared,
+ * because the managers fill them in from the source.
+ */
 export function isDeclared(stored: TableSpec, declared: TableSpec): boolean {
   const { slots, splitKeys, leaders } = stored;
   const shape = declared.replicaOf && { slots, splitKeys, leaders, ...(splitKeys && { orderedKeys: true }) };

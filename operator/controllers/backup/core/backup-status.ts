@@ -22,7 +22,7 @@ export type Deployment = KubeObject & Pick<Wire<V1Deployment>, "status">;
 export interface ArchiverFacts {
   /** Why the archiver cannot be created or updated. */
   readonly fault: Blocker | undefined;
-  /** Why PikaBackups do not work. */
+  /** Why the operator cannot declare the cluster's PikaBackups to the managers. */
   readonly holdFault: Blocker | undefined;
   readonly deployment: Deployment | undefined;
   readonly pods: readonly Pod[];
@@ -37,7 +37,7 @@ export function backupPartOf(observation: ClusterObservation): Pick<ClusterStatu
   const reported = reportedBackupOf(observation);
   if (!reported) return dropAbsent({ backup: before });
   const { restorableFromMs, restorableUntilMs, lastBaseCopyMs, lastDamageMs, check } = reported;
-  // Rounded inwards, so that both times can be restored.
+  // Round the window's start up and its end down to whole seconds, so that both reported times can be restored.
   const fromMs = Math.ceil((restorableFromMs ?? Number.NaN) / 1000) * 1000;
   const untilMs = Math.floor((restorableUntilMs ?? Number.NaN) / 1000) * 1000;
   const isNear = (nowMs: number, written = ""): boolean => {
@@ -77,7 +77,8 @@ function judgeHealth(observation: ClusterObservation, facts: ArchiverFacts | und
   const fault = facts?.fault ?? findRefusalOf(observation.refused, "backup");
   if (fault) return condition("False", fault);
   const reported = reportedBackupOf(observation);
-  // A problem that the archiver reports takes precedence over findings, because its codes are this condition's released reasons.
+  // Ignore the findings if the archiver reports a problem itself. Released versions use the archiver's problem code as this
+  // condition's reason, and that must not change.
   const findings = reported?.problem ? [] : findingsOfCondition(healthOfCluster(observation), BACKUP_HEALTHY);
   if (findings[0])
     return condition("False", { reason: reportedReason(findings[0].reason), message: formatFindings(findings) });
@@ -119,7 +120,8 @@ export function diagnoseDeployment(
   }
   const active = pods.filter(({ status }) => status?.phase !== "Failed" && status?.phase !== "Succeeded");
   const staying = active.filter(({ metadata }) => metadata.deletionTimestamp === undefined);
-  // A pod on a dead machine matters until its replacement runs, which may be waiting for its volume.
+  // Until a replacement pod runs, check the terminating pods too. The old pod may be on a dead machine, and still hold the volume
+  // that the replacement needs.
   const suspects = staying.some(({ status }) => status?.phase === "Running") ? staying : active;
   const remedy = "a new pod replaces it once Kubernetes has evicted it and detached its volume, if it has one";
   return [...staying.map(diagnosePod), ...suspects.map((pod) => findUnreachable(pod, nowMs, remedy))].find(

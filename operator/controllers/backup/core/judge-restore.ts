@@ -53,7 +53,8 @@ export function judgeRestore(reported: RestoreStatus | undefined, { job, pods }:
     .filter((pod) => !hasEnded(pod) || createdMsOf(pod) >= createdMsOf(job))
     .toSorted((a, b) => createdMsOf(a) - createdMsOf(b));
   const pod = own.findLast((one) => !hasEnded(one) && one.metadata.deletionTimestamp === undefined);
-  // Ignore reports from before the current Job and pod. They may describe the failure for which the predecessor was replaced.
+  // Ignore progress reports that are older than the current Job or pod.
+  // They may describe the failure of a pod that has since been replaced.
   const sinceMs = Math.max(createdMsOf(job), pod ? createdMsOf(pod) : 0);
   const { progress, reportedMs = 0 } =
     reported && (reported.reportedMs ?? 0) >= sinceMs ? reported : ({} as Partial<RestoreStatus>);
@@ -64,7 +65,8 @@ export function judgeRestore(reported: RestoreStatus | undefined, { job, pods }:
 
   const { state, lastState } = mainStatusOf(pod) ?? {};
   const ended = state?.terminated ?? lastState?.terminated;
-  // An earlier pod that is cut off from Kubernetes may still be restoring and reporting. The current pod then exits repeatedly.
+  // Progress reports can come from the current pod, or from an earlier pod that is cut off from Kubernetes and still restores.
+  // In the second case the current pod exits repeatedly, which must not count as a failed restore.
   const mayReport = state?.running !== undefined || own.some((one) => one !== pod && !hasEnded(one));
   const hasResumed = mayReport && reportedMs > Date.parse(ended?.finishedAt ?? "") + 1000;
   const failure = pod && ended && ended.exitCode !== 0 && !hasResumed ? describeEnd(pod, ended.message) : undefined;
@@ -108,8 +110,8 @@ function findDisruption({ status }: Pod): { readonly message?: string | undefine
 }
 
 /**
- * Reports a pod that was evicted for exceeding its own storage limit, as its replacement would be too.
- * Unlike other evictions, the kubelet sets no DisruptionTarget condition for this one.
+ * Reports a pod that was evicted for exceeding its own storage limit, because its replacement will hit the same limit.
+ * Such an eviction is recognized by the lack of a DisruptionTarget condition, which the kubelet sets for other evictions.
  */
 function findOverflow(pods: readonly Pod[]): string | undefined {
   const pod = pods.findLast(hasEnded);

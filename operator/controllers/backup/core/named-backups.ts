@@ -1,4 +1,4 @@
-/** PikaBackups: which of them the managers must hold, and the status of each. Pure. */
+/** Decides which PikaBackups the managers must protect from retention, and computes the status of each PikaBackup. Pure. */
 
 import type { z } from "zod";
 import { isSameData } from "../../../../node/base/plain-data.ts";
@@ -28,7 +28,10 @@ export interface LiveBackup extends KubeObject {
   readonly status?: BackupStatus;
 }
 
-/** A backup counts as late if its moment is more than this after the PikaBackup's creation time, which has only whole seconds. */
+/**
+ * A backup counts as late if it was taken more than this long after the PikaBackup was created.
+ * The tolerance is needed because Kubernetes stores creation times in whole seconds.
+ */
 const PROMPT_MS = 1000;
 
 /** Whether the backup belongs to an earlier cluster of the same name. It stays in that cluster's archive, which is never pruned. */
@@ -36,7 +39,7 @@ export function isOfOtherCluster({ status }: LiveBackup, cluster: LiveCluster | 
   return status?.clusterID !== undefined && status.clusterID !== cluster?.status?.clusterID;
 }
 
-/** The backups that the cluster holds: the oldest, up to the managers' limit. */
+/** Returns the PikaBackups that retention must keep. If there are more than the managers accept, the oldest are chosen. */
 function listHeld(backups: readonly LiveBackup[], cluster: LiveCluster): LiveBackup[] {
   const ageOf = ({ metadata }: LiveBackup): string => `${metadata.creationTimestamp} ${metadata.uid}`;
   return backups
@@ -52,7 +55,8 @@ export function planHolds(
   known: NamedBackupsReply,
 ): HeldBackup[] | undefined {
   const wanted = listHeld(backups, cluster).map(({ metadata: { uid = "", name = "" }, spec: { tables }, status }) => {
-    // Send the recorded time too. Restored metadata may lack it, and the managers must not assign the backup a later time.
+    // Send the backup's time from its status. If the managers' metadata were restored and lack this backup, they would otherwise
+    // assign it a later time.
     const time = status?.time ?? status?.recordedTime;
     return { id: uid, name, ...(tables && { tables }), ...(time && { timeMs: Date.parse(time) }) };
   });
@@ -81,7 +85,8 @@ export function backupStatusOf(observation: BackupObservation): BackupStatus {
   const time = timeMs === undefined ? undefined : new Date(timeMs).toISOString();
   const recorded = { ...previous, ...(time && { recordedTime: time, clusterID: cluster?.status?.clusterID }) };
   const facts = state === "ready" && time ? { ...recorded, time, sizeBytes, size: sizeText(sizeBytes) } : recorded;
-  // A backup is in the archive whether or not its cluster runs. Only the archiver can say that it is lost.
+  // A finished backup, which has a `time`, stays ready even while its cluster is down, because it is in the archive.
+  // It counts as lost only if the archiver reports so.
   const blocker = findFailure(observation) ?? (facts.time === undefined ? findWait(observation) : undefined);
   const done = { reason: "Ready", message: describeReady(observation, facts.time) } as const;
   // The duration of the first base copy depends on the data size, so it does not count against the deadline.
@@ -97,8 +102,8 @@ export function backupStatusOf(observation: BackupObservation): BackupStatus {
 }
 
 /**
- * The value of `status.problem`. It distinguishes a broken archive from one that is seconds behind, which `Ready`'s reason does
- * not.
+ * Returns `status.problem`: the reason why archiving fails, if it does. `Ready` cannot show this, because its reason is
+ * `WaitingForArchive` both for a broken archive and for a slightly lagging one.
  */
 function findProblem({ cluster, known }: BackupObservation): string | undefined {
   const health = findHealth(cluster);

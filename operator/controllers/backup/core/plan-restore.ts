@@ -1,7 +1,8 @@
 /**
  * Plans `spec.restore` of a PikaTable: whether the table may be created, when the Job is created or deleted, and the progress.
- * The managers report when a restore has finished, and the status records that.
- * Either record prevents a second run, so the Job's own state does not decide whether a restore is complete. Pure.
+ * Pure.
+ * A restore is complete once the managers or the PikaTable's status say so, and then never runs again.
+ * The Job's own state does not decide this.
  */
 
 import { dropAbsent, isSameData } from "../../../../node/base/plain-data.ts";
@@ -36,9 +37,9 @@ import {
 } from "../../table/core/table-observation.ts";
 import { hasEnded, type JobFacts, PROGRESS_POLL_MS, RESTORE_FAILED, RESTORING } from "./judge-restore.ts";
 
-/** The Job stays this long after the restore, for its log. */
+/** The Job is kept this long after the restore, so that users can read its log. */
 const KEEP_JOB_MS = 600_000;
-/** A Job that has ended is replaced if the managers have not seen the restore finish after this time. */
+/** If the managers have not seen the restore finish this long after its Job ended, the Job is replaced. */
 const ENDED_JOB_MS = 30_000;
 
 /** Whether the operator has to run a restore, or go on running it. */
@@ -60,7 +61,10 @@ export function restoreMarkOf(
   return isMarked ? { restore: true } : {};
 }
 
-/** The restore's source, if the managers lack it and can store it. A new cluster raises its feature level in order to store it. */
+/**
+ * Returns the restore's source if it must be sent to the managers. For an existing table, the cluster's feature level must allow
+ * storing it. For a new table it is always sent, since a new cluster raises its level to store it.
+ */
 export function findUnsentSource(
   { live, spec, cluster }: TableObservation,
   known: TableReply | undefined,
@@ -108,13 +112,15 @@ export function findRestoreFault(observation: TableObservation, known: TableRepl
 }
 
 /**
- * Whether an existing table, which has no recorded restore source, is something other than the result of this restore.
- * A recreated PikaTable adopts the table that its predecessor restored.
+ * Whether the existing table was not produced by this `spec.restore`. Used when the managers store no restore source to compare.
+ * A table that an earlier PikaTable restored from the same manifest counts as produced by it, so that a recreated PikaTable can
+ * adopt the table.
  */
 function isOtherTable({ live, spec }: TableObservation, known: TableReply): boolean {
   if (known.restore === undefined) return known.spec.restore !== true && !isRebuilt(live, known);
   if (known.restore.state === "restoring" || known.owner === live.metadata.uid) return false;
-  // With `clock: Store` the times are not comparable: the restored moment is that of a log object before the requested time.
+  // With `clock: Store`, do not compare the requested time with the restored time.
+  // Such a restore ends at a log object before the requested time, so the two differ.
   const timeMs = spec.restore?.clock === "Store" ? undefined : timeMsOfRestore(spec.restore ?? {});
   const restoredMs = known.restore.progress?.timeMs;
   if (timeMs !== undefined && restoredMs !== undefined) return timeMs !== restoredMs;

@@ -5,7 +5,7 @@ import { secretNames } from "../../../resources/child-names.ts";
 import { ADMIN_KEY } from "../../../resources/configuration.ts";
 import type { ClusterObservation } from "../../core/cluster-observation.ts";
 
-/** Undefined while the generated Secret has no password yet. */
+/** Reads the administrator's passwords. Returns undefined while the generated Secret has no password yet. */
 export function readAdminPasswords(observation: ClusterObservation): PasswordsResult | undefined {
   const { live, spec, userSecrets, adminSecret, previousAdminSecret = "" } = observation;
   const ref = spec.auth?.adminSecretRef;

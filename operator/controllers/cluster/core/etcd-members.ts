@@ -16,7 +16,7 @@ interface LostMember {
   readonly message: string;
 }
 
-/** Members that wait because their data are gone. */
+/** Returns the etcd members that have lost their data and are waiting to be replaced. */
 function lostMembers(observation: ClusterObservation): LostMember[] {
   return podsOf(observation, "etcd").flatMap((pod) => {
     const message = whyLost(pod, observation.nowMs);
@@ -32,7 +32,7 @@ const ASKING_MS = 30_000;
 
 function whyLost(pod: Pod, nowMs: number): string | undefined {
   const { state, lastState, restartCount = 0 } = memberStatus(pod) ?? {};
-  // The init container succeeded, so a lost member has already been replaced.
+  // The init container succeeded, so the member either has its data or has already been replaced.
   if (state?.terminated?.exitCode === 0) return undefined;
   const ended = state?.terminated ?? lastState?.terminated;
   const report = decodeReport(ended?.message ?? "");
@@ -93,7 +93,7 @@ export function judgeStore(observation: ClusterObservation): TaskResult {
 
 /**
  * Finds the termination message of a manager that exited because it must not use the metadata in etcd.
- * The manager exits this way at every start, so a message that Kubernetes loses reappears.
+ * It is harmless if Kubernetes loses the message, because the manager writes it again at every start.
  */
 function refusalOf(observation: ClusterObservation) {
   for (const { status } of podsOf(observation, "manager")) {

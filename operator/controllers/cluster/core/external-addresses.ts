@@ -1,6 +1,6 @@
 /**
- * The addresses that nodes announce to external clients (docs/operations/external-access.md): which nodes have a Service, and
- * which address each Service and pod give. It all follows from what is observed, so nothing here is remembered. Pure.
+ * Computes the addresses that nodes announce to external clients (docs/operations/external-access.md).
+ * It decides which nodes get their own Service, and derives each node's address from its Service and pod. Pure and stateless.
  */
 
 import { isSameData } from "../../../../node/base/plain-data.ts";
@@ -26,7 +26,7 @@ import { placeOf, podNameOf } from "../../pods/core/node-places.ts";
 import { podsOf } from "../../pods/core/node-sets.ts";
 import { currentSpread } from "../../pods/core/plan-spread.ts";
 
-/** A node's address, or what it waits for. */
+/** A node's external address, or the reason why the node has none yet. */
 export type Resolution =
   | { readonly pod: string; readonly address: ClientAddress }
   | { readonly pod: string; readonly address?: undefined; readonly awaits: "service" | "load balancer" | "machine" };
@@ -48,7 +48,10 @@ function valuesOf({ live }: Pick<ClusterObservation, "live">, place: NodePlace):
   return templateValuesOf({ namespace: live.metadata.namespace ?? "", name: live.metadata.name ?? "" }, place);
 }
 
-/** What is wrong with `spec.service.announce`. A template must also work for a second node, so a scale-out cannot break it. */
+/**
+ * Returns the error in `spec.service.announce`, if any. Templates are checked for at least two nodes, so that a later scale-out
+ * cannot make them invalid.
+ */
 export function findSpecFault(observation: Pick<ClusterObservation, "live" | "spec">): string | undefined {
   const { live, spec } = observation;
   if (!spec.service.announce) return undefined;
@@ -89,7 +92,8 @@ function resolveAddress(observation: ClusterObservation, values: TemplateValues,
   const { pod } = values;
   if (!service || service.metadata.deletionTimestamp !== undefined) return { pod, awaits: "service" };
   const nodePort = service.spec?.ports?.find(({ port }) => port === PORTS.client)?.nodePort;
-  // A previous NodePort address keeps working while the pod is replaced, and while its Service waits for a load balancer.
+  // Keep the node's previous NodePort address as a fallback. It still works while the pod is replaced, and while the Service
+  // waits for a load balancer.
   const kept = before !== undefined && before.port === nodePort ? { pod, address: before } : undefined;
   if (type === "LoadBalancer") {
     const [ingress] = ingressHostsOf(service);
@@ -131,7 +135,7 @@ function ingressHostsOf({ spec, status }: Service): string[] {
   return entries.map(({ hostname, ip }) => hostname || ip).filter(isUsable);
 }
 
-/** The managers would refuse the whole spec for one bad host. */
+/** Whether the managers accept `host`. Invalid hosts must be dropped, because one would make the managers refuse the whole spec. */
 function isUsable(host: string | undefined): host is string {
   return hostSchema.safeParse(host).success;
 }
@@ -176,7 +180,10 @@ function ownService({ live, services }: ClusterObservation): Service | undefined
   return services?.find(({ metadata }) => metadata.name === live.metadata.name);
 }
 
-/** The external hosts that a certificate for clients needs. A template's names are known before their Services exist. */
+/**
+ * Lists the external hosts that the nodes' certificate must cover. Host names from a template are listed even before their
+ * Services exist.
+ */
 export function listCertifiedHosts(observation: ClusterObservation): string[] {
   const { spec } = observation;
   const { announce } = spec.service;

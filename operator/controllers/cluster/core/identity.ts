@@ -49,7 +49,7 @@ function severalClusters(ids: ReadonlySet<string>): string {
 /** Describes a mismatch between the spec and the volumes to adopt, in a setting that cannot be changed later. */
 function findMisfit(observation: ClusterObservation): string | undefined {
   const { nodes, etcd } = observation.spec;
-  // Claims that were never bound are replaced (unbound-claims.ts).
+  // Ignore claims that were never bound. They hold no data, and unbound-claims.ts replaces them.
   const withData = (role: VolumeRole) => (wasBound(observation, role) ? adoptedClaims(observation, role) : []);
   const members = etcd?.external ? [] : withData("etcd");
   const held = withData("node");
@@ -63,7 +63,10 @@ function findMisfit(observation: ClusterObservation): string | undefined {
 
 const MAKE_AGAIN = "delete this PikaCluster (its volumes are kept) and create it again with";
 
-/** Reports volumes from an etcd with a different member count. The quorum depends on the original members, whatever the spec says. */
+/**
+ * Returns an error if the volumes come from an etcd with a different member count than the spec's.
+ * Such an etcd would still need a quorum of its original members.
+ */
 function findOtherSize(members: readonly Claim[], size: string): string | undefined {
   const other = members.find(({ metadata }) => (metadata.annotations?.[MEMBERS] ?? size) !== size);
   const before = other?.metadata.annotations?.[MEMBERS];
@@ -112,7 +115,7 @@ export function adoptedClaims(observation: ClusterObservation, role: "node" | "e
   });
 }
 
-/** Whether the metadata exist already: managers then refuse an empty store. */
+/** Whether the cluster's metadata have ever been written to etcd. If so, the managers must refuse an empty etcd. */
 export function isBootstrapped(observation: ClusterObservation, clusterId: string): boolean {
   const { live, managerConfig, manager } = observation;
   if (managerConfig?.PIKA_CLUSTER_ID === clusterId) return true;

@@ -22,7 +22,8 @@ export function judgeRebuild(observation: ClusterObservation, settings: Operator
     const message = `the annotation ${REBUILD_METADATA} has no effect, because its value is not status.clusterID`;
     return makeCondition(REBUILD_ALLOWED, false, { reason: "OtherClusterID", message });
   }
-  // An older manager would ignore the environment variable for the rebuild, and start a new cluster in the empty etcd.
+  // Refuse the rebuild for older versions. Their managers would ignore its environment variable, and start a new cluster in the
+  // empty etcd.
   if (!hasSince(observation, settings, BACKUP_SINCE)) {
     const message = `the annotation ${REBUILD_METADATA} needs version ${BACKUP_SINCE}`;
     return makeCondition(REBUILD_ALLOWED, false, { reason: "NotSupported", message });

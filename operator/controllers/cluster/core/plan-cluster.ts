@@ -85,13 +85,16 @@ export interface PlanInput {
   readonly fresh: FreshValues;
   /** SHA-256 of a password in hex. */
   readonly hashPassword: (password: string) => string;
-  /** Set when planning again on the same observation: why the pod that the first plan chose must not be restarted. */
+  /**
+   * Why the pod that was chosen for the next restart must not restart.
+   * Set only when the reconcile plans a second time, without that restart.
+   */
   readonly restartBlocker?: Blocker;
 }
 
 export interface ClusterPlan {
   readonly outcomes: readonly TaskOutcome[];
-  /** Undefined where the cluster's identity cannot be determined. */
+  /** Undefined if the cluster id cannot be determined. */
   readonly clusterId: string | undefined;
   /** The resolved settings from which the children are built. Undefined if the spec must not be applied. */
   readonly blueprint: ClusterBlueprint | undefined;
@@ -163,8 +166,8 @@ export function planCluster(input: PlanInput): ClusterPlan {
   const desired = planDesired(input, clusterId, spread);
   const removals = planClaimRemovals(observation, clusterId);
   outcomes.push(...judge(observation, blueprint, { spread, desired, update, removals }));
-  // StatefulSets wait for the certificates. Pods need them to start, and the CAs in etcd's Secret decide whether its pods
-  // restart.
+  // Apply StatefulSets only once the certificates exist. Pods need the certificates to start.
+  // The CAs in etcd's Secret also decide whether the etcd pods must restart.
   const isDue = ({ resource, object }: PlannedChild): boolean =>
     resource !== STATEFUL_SETS || (certificates.isInPlace && !isHeld(unbound, object));
   const children = [...forClients, ...planned.filter(isDue)];
@@ -176,8 +179,9 @@ export function planCluster(input: PlanInput): ClusterPlan {
 }
 
 /**
- * Whether a child is maintained even while the spec is invalid or the volumes do not match.
- * Besides the certificates, this holds only for disruption budgets, which must follow the health of the slots.
+ * Whether a child is applied even while the spec is invalid or does not match the existing volumes. This is true only for
+ * disruption budgets, which must follow the health of the slots. Certificates are maintained then too, but are planned
+ * separately.
  */
 function isUpkeep({ resource }: PlannedChild): boolean {
   return resource === DISRUPTION_BUDGETS;
@@ -286,8 +290,8 @@ function planChildren(
 }
 
 /**
- * A request that changes only the administrator's password. No other error may delay it, because the old password may have
- * leaked.
+ * Plans a request that changes only the administrator's password. An error elsewhere must not delay that change, because the old
+ * password may have leaked.
  */
 function planPasswordOnly({ observation, hashPassword }: PlanInput, clusterId: string): PutClusterRequest | undefined {
   const { live, manager } = observation;
@@ -371,7 +375,8 @@ function judge(observation: ClusterObservation, blueprint: ClusterBlueprint, jud
   const mismatch = `the metadata belong to the cluster ${manager.kind === "Leads" ? manager.cluster.clusterId : ""}, this one is ${blueprint.clusterId}`;
   const hasStarted = isServing(observation.live.status?.conditions);
   const { harm, wait } = judgeReadiness(healthOfCluster(observation), hasStarted);
-  // While a manager leads, a missing etcd member or manager only reduces redundancy. Missing nodes cost more.
+  // While a manager leads, a missing etcd member or manager only reduces redundancy.
+  // So report it after missing nodes, which do more harm.
   const isSpare = (result: TaskResult): boolean => hasStarted && manager.kind === "Leads" && result.kind !== "Fail";
   const results: [TaskName, TaskResult][] = [
     ["etcd", isSpare(etcd) ? COMPLETE : etcd],
@@ -434,8 +439,9 @@ function judgeScaleIn({ spread, removals }: Judged): TaskResult {
 }
 
 /**
- * Waits until the managers count all nodes and tables as ready. The findings normally report the same problems.
- * This check guards against replies from different moments, and against managers with an older spec.
+ * Returns a blocker until the managers count all nodes and tables as ready.
+ * The findings normally report such problems first. They can miss one if the managers' replies are from different moments, or if
+ * the managers have an older spec.
  */
 function judgeCounts(observation: ClusterObservation): TaskResult {
   const { manager } = observation;

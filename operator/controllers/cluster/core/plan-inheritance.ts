@@ -16,7 +16,10 @@ export interface InheritanceChange {
   readonly patch: MetadataPatch;
 }
 
-/** Leaves out objects that only carry the cluster's label, and those that are being deleted. */
+/**
+ * Plans the patches for the cluster's pods and claims. Skips objects that are being deleted, and objects that have the cluster's
+ * label but do not belong to it.
+ */
 export function planInheritance(observation: ClusterObservation, clusterId: string): InheritanceChange[] {
   const { spec, sets, pods, claims } = observation;
   const inherited = inheritedOf(spec);

@@ -1,4 +1,4 @@
-/** Finds the spec that a reconcile of a PikaCluster works with: the stored one, without the edits that are refused. Pure. */
+/** Computes the effective spec of a PikaCluster, which is the stored spec with all refused edits reverted. Pure. */
 
 import { storedClusterSpec } from "../../../api/v1alpha1/cluster/stored-spec.ts";
 import type { ClusterSpec, LiveCluster, RefusedPart } from "../../core/cluster-observation.ts";
@@ -29,7 +29,7 @@ export function settleSpec(
     return (fault && settleWithout(settled, fault, settings)) ?? settled;
   }
   const blocker = failOnSchema(parsed.error);
-  // An unknown field can change what the known ones mean.
+  // Refuse the whole spec if it comes from a newer CRD, because an unknown field can change the meaning of the known fields.
   if (isOfNewerCrd(parsed.error)) return blocker;
   const fault = { blocker, suspects: [partOf(parsed.error.issues[0]?.path ?? [])] };
   return settleWithout({ live, refused }, fault, settings) ?? blocker;

@@ -17,13 +17,13 @@ export interface SpecFault {
 }
 
 /**
- * These fields fall back together. Otherwise an image could run under the wrong version, or an upgrade could proceed without its
- * pinned feature level.
+ * If an edit of one of these fields is refused, all of them revert to their accepted values.
+ * Otherwise an image could run under the wrong version, or an upgrade could proceed without its pinned feature level.
  */
 const RELEASE = ["version", "image", "featureLevel"];
 /**
- * If one of these fields is refused, `service` falls back too, so that a Service never becomes public without its TLS or
- * password.
+ * If an edit of one of these fields is refused, `service` reverts to its accepted value too.
+ * So a Service never becomes public without its TLS or password.
  */
 const WITH_SERVICE = ["tls", "auth"];
 const SCHEDULE = "backup.schedule";
@@ -56,7 +56,8 @@ export function fallBack(live: LiveCluster, { blocker, suspects }: SpecFault): F
   const acceptedAt = (field: string) => valueAt(accepted, field.split("."));
   const isEdited = (field: string) =>
     canonicalJson([valueAt(live.spec, field.split("."))]) !== canonicalJson([acceptedAt(field)]);
-  // Without an accepted spec, only the backup schedule can fall back, because only its default is always harmless.
+  // If no spec was accepted yet, a field can revert only to its default.
+  // Allow that just for the backup schedule, whose default is always harmless.
   const candidates = accepted === undefined ? suspects.filter((field) => field === SCHEDULE) : suspects;
   const cause = candidates.find((field) => (field === "version" ? RELEASE.some(isEdited) : isEdited(field)));
   if (cause === undefined) return undefined;
@@ -66,8 +67,8 @@ export function fallBack(live: LiveCluster, { blocker, suspects }: SpecFault): F
 }
 
 /**
- * Summarizes the refused parts for `Ready`; undefined if there are none.
- * The reason is preferably that of a fault that needs an edit.
+ * Combines the refused parts of the spec into one blocker for `Ready`, or returns undefined if there are none.
+ * The blocker takes its reason from the first `Fail`, or else from the first refusal.
  */
 export function describeRefused(refused: readonly RefusedPart[] = []): Blocker | undefined {
   const faults = refused.map(({ blocker }) => blocker);
@@ -84,7 +85,7 @@ export function findRefusalOf(refused: readonly RefusedPart[] | undefined, field
   return refused?.find(({ fields }) => fields.some((each) => each.split(".")[0] === field))?.blocker;
 }
 
-/** The value of `status.acceptedSpec` for a spec that is applied. Undefined for one that is too large to keep. */
+/** Serializes an applied spec for `status.acceptedSpec`. Returns undefined if the spec is too large to store there. */
 export function recordSpec({ spec }: LiveCluster): string | undefined {
   const text = canonicalJson(spec);
   return text.length <= MAX_ACCEPTED_SPEC_LENGTH ? text : undefined;

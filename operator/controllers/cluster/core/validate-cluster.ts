@@ -32,7 +32,7 @@ type Declared = Pick<ClusterObservation, "live" | "spec">;
 /** The fields that name Secrets which the cluster needs. */
 export const SECRET_FIELDS = ["auth", "tls", "etcd"];
 
-/** The first fault that shows in the spec itself. */
+/** Returns the first error that can be found in the spec's fields, without reading Secrets. */
 export function findFieldFault(declared: Declared, settings: OperatorSettings): SpecFault | undefined {
   const { spec } = declared;
   const blame = (reason: Parameters<typeof fail>[0], message: string | undefined, suspects: readonly string[]) =>
@@ -59,7 +59,10 @@ export function findFieldFault(declared: Declared, settings: OperatorSettings): 
   );
 }
 
-/** The first Secret that the spec names and that cannot be used. The administrator's comes last, because no pod needs it. */
+/**
+ * Returns the error of the first unusable Secret that the spec names.
+ * The administrator's Secret is checked last, because no pod needs it.
+ */
 export function findSecretFault(observation: ClusterObservation): SpecFault | undefined {
   const blame = (blocker: Blocker | undefined, field: string) => blocker && { blocker, suspects: [field] };
   return (
@@ -204,8 +207,8 @@ function findOwnPasswordFault(observation: ClusterObservation): Blocker | undefi
 }
 
 /**
- * Validates the TLS Secret of an external etcd. With a malformed one, a starting manager would exit and a running one would
- * ignore it.
+ * Validates the TLS Secret of an external etcd. If the Secret is malformed, a starting manager would exit, and a running manager
+ * would ignore the change.
  */
 function findTlsFault(secret: NonNullable<UserSecret>): string | undefined {
   const texts = ["ca.crt", "tls.crt", "tls.key"].map((key) =>

@@ -16,8 +16,8 @@ import { readUncached } from "../presence.ts";
 export async function applyChildren(context: PlannedCluster): Promise<StepResult> {
   const { runtime, caches, settings, live, observation, plan, signal } = context;
   const ownerExists = async (): Promise<boolean> => (await readUncached(live, runtime, signal)) !== undefined;
-  // The caches may show that a deleted cluster's children are gone before they show that the cluster is.
-  // The Secrets of certificates are not among the plan's children, and may be deleted first.
+  // A missing child may mean that the PikaCluster was deleted, even if the cache still has the PikaCluster. Pending certificate
+  // work counts as a missing child, because the certificates' Secrets are not in `plan.children` and may be deleted first.
   const hasCertificateWork = plan.certificates?.ca !== undefined || (plan.certificates?.steps.length ?? 0) > 0;
   const isAnyMissing = plan.children.some(({ resource, object }) => !storeOf(caches, resource).byKey(keyOf(object)));
   if ((hasCertificateWork || isAnyMissing) && !(await ownerExists())) return stop(OWNER_GONE);

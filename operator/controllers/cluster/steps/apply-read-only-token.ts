@@ -1,6 +1,6 @@
 /**
- * Applies the Secret with a cluster's read-only token. The cluster does not need that Secret, and an operator that may use
- * only named Secrets may lack its name. So a refusal is reported once as an event, and never makes the cluster unready.
+ * Applies the Secret with a cluster's read-only token. An operator whose role lists Secrets by name may not be allowed to write
+ * it. The cluster runs without this Secret, so a refusal only causes one event, and never makes the cluster unready.
  */
 
 import { OperatingError } from "../../../../node/base/errors.ts";
@@ -33,7 +33,8 @@ export async function applyReadOnlyToken(context: PlannedCluster): Promise<StepR
     if (message !== last?.message) recordEvent(context, { type: "Warning", reason, action: "Reconcile", message });
   };
   try {
-    // The caches may show that a deleted cluster's Secret is gone before they show that the cluster is.
+    // If the Secret is missing, confirm with the API server that the PikaCluster still exists.
+    // The caches may see the Secret's deletion before the cluster's.
     if (!store.byKey(keyOf(secret.object)) && !(await readUncached(live, runtime, signal))) return;
     const call = { owner: ownerOf(live), resource: SECRETS, store, inherited: inheritedOf(observation.spec), signal };
     const result = await runtime.children.apply(secret.object, call);

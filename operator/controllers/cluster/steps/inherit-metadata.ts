@@ -13,7 +13,8 @@ import { planInheritance } from "../core/plan-inheritance.ts";
 const REFUSED_RETRY_MS = 10_000;
 
 /**
- * Returns the first refusal. An object that has changed or gone is skipped, since its event starts another reconcile.
+ * Patches the pods and claims, and returns a blocker for the first patch that is refused.
+ * An object that was changed or deleted meanwhile is skipped, since its watch event starts another reconcile.
  * @throws if the API server does not answer.
  */
 export async function inheritMetadata(context: PlannedCluster): Promise<StepResult> {

@@ -36,8 +36,9 @@ export async function observeAndPlan(context: ClusterContext): Promise<StepResul
 }
 
 /**
- * Observes the cluster. If an edit names an unusable Secret, it refuses that edit and observes again without it.
- * @param issuing the observation with the refused edit, whose Certificate must stay until cert-manager has issued it.
+ * Observes the cluster. If an edit of the spec names an unusable Secret, reverts that edit and calls itself again.
+ * @param issuing the observation from before the edit was reverted.
+ * Its Certificate is kept, so that cert-manager can still issue the missing Secret.
  */
 async function observe(
   context: ClusterContext,

@@ -17,7 +17,7 @@ export async function pruneChildren({ runtime, caches, live, plan, signal }: Pla
     const kept = new Set(plan.children.filter((one) => one.resource === resource).map(({ object }) => keyOf(object)));
     for (const child of store.byIndex(BY_CLUSTER, keyOf(live))) {
       const isOurs = controllerUidOf(child) === live.metadata.uid && child.metadata.deletionTimestamp === undefined;
-      // The only Services that are pruned are those of single nodes.
+      // Among Services, only the per-node Services are pruned.
       const isPrunable = resource !== SERVICES || child.metadata.labels?.[NODE_LABEL] !== undefined;
       if (!isOurs || !isPrunable || kept.has(keyOf(child))) continue;
       await runtime.children.remove(child, { owner: ownerOf(live), resource, store, signal }).catch((error) => {

@@ -1,4 +1,4 @@
-/** Evicts the next outdated pod and its batch, or else an etcd pod that cannot start until it is recreated. */
+/** Evicts the next pods of a rolling update. If there are none, evicts an etcd pod that cannot start until it is recreated. */
 
 import { restartPod } from "../../pods/pod-restarter.ts";
 import type { RestartCall } from "../../pods/restart-call.ts";

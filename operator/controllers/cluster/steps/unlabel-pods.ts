@@ -1,4 +1,7 @@
-/** Puts the pods of an abandoned batch back under the disruption budget, which counts them as down until then. */
+/**
+ * Removes the label that an interrupted batch restart has left on pods.
+ * The disruption budget counts a pod with that label as down.
+ */
 
 import { RESTARTING_LABEL } from "../../../resources/child-names.ts";
 import { setRestartingLabel } from "../../pods/batch-restarter.ts";

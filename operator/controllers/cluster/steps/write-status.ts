@@ -13,7 +13,8 @@ import { type ClusterContext, isPlanned, type PlannedCluster } from "../context.
 
 export async function writeClusterStatus(context: ClusterContext): Promise<void> {
   const { live, caches, metrics, outcome, deadlineMs } = context;
-  // If no certificates were planned, the expiry in the status keeps the metric alive, even in a restarted operator.
+  // If the plan has no certificates, take their expiry from the status.
+  // The metric is then still exported, even after the operator restarts.
   const certificates = isPlanned(context) ? context.plan.certificates : undefined;
   const notAfterMs = certificates?.notAfterMs ?? Date.parse(live.status?.tls?.notAfter ?? "");
   if (!Number.isNaN(notAfterMs)) metrics.setCertificateExpiry(keyOf(live), notAfterMs);
@@ -21,7 +22,7 @@ export async function writeClusterStatus(context: ClusterContext): Promise<void>
   if (isPlanned(context)) await writePlanned(context);
   else outcome.requeue(await publish(context, refuse(context, { blocker: outcome.blocker, deadlineMs })));
 
-  // A new cluster can get its children as soon as its id is stored.
+  // Requeue at once if the cluster id has just been stored, because the children can now be created.
   const hasId = caches.clusters.byKey(keyOf(live))?.status?.clusterID !== undefined;
   if (hasId && live.status?.clusterID === undefined) outcome.requeue(0);
 }
@@ -33,6 +34,7 @@ async function writePlanned(context: PlannedCluster): Promise<void> {
   const input = { ...context, blocker: chooseBlocker(plan.outcomes, outcome.blocker) };
   const progress = progressOf(input);
   const retryMs = isBriefOutage(progress, manager) ? POLL_MS : await publish(context, reportCluster(input));
+  // The status was not written, so requeue for the next attempt and ignore the tasks' retry delays.
   // The next plan depends on the stored status, so an earlier reconcile would gain nothing.
   if (retryMs !== undefined) return outcome.requeue(retryMs);
   const retriesMs = retriesOf(plan.outcomes, outcome.blocker);

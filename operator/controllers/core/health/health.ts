@@ -21,14 +21,14 @@ export type Health = readonly ShownFinding[];
 
 const MAX_LINES = 8;
 
-/** Empty while no manager leads. */
+/** Returns the cluster's findings, or an empty list while no manager leads. */
 export function healthOfCluster({ live, manager }: ClusterObservation): Health {
   if (manager.kind === "Unavailable") return [];
   const { status, nodes, tables } = manager;
   return route(readFindings({ status, nodes, tables, previous: listPrevious(live.status, []) }), "PikaCluster");
 }
 
-/** Empty while the managers do not report the table. */
+/** Returns the table's findings, or an empty list while the managers do not report the table. */
 export function healthOfTable({ live, cluster, manager }: TableObservation, known: TableReply | undefined): Health {
   if (manager.kind === "Unavailable" || known === undefined) return [];
   const previous = [...listPrevious(cluster?.status, []), ...listPrevious(live.status, [known.name])];
@@ -39,7 +39,10 @@ function route(findings: readonly Finding[], kind: ResourceKind): Health {
   return findings.map((finding) => ({ ...finding, route: routeFinding(finding, kind) }));
 }
 
-/** The findings that the last status recorded. The operator needs them to apply hysteresis, which managers before 0.4.0 do not. */
+/**
+ * Returns the findings in the previous status. Managers before 0.4.0 apply no hysteresis to findings, so the operator applies it
+ * from this list.
+ */
 function listPrevious(status: ReportedStatus | undefined, tables: string[]): PreviousFinding[] {
   return [
     ...(status?.conditions ?? []).map(({ reason }) => ({ reason, tables })),

@@ -1,7 +1,7 @@
 /**
- * Which problems have had their Warning event. Pure.
- * `status.reported` records each by its condition, reason and subjects. So an event is repeated neither after a restart of
- * the operator nor when its wording changes, and no message is ever compared.
+ * Tracks which problems have already caused a Warning event. Pure.
+ * `status.reported` identifies each problem by its condition, reason and subjects, and never by its message.
+ * So an event is not repeated when the operator restarts or the wording changes.
  */
 
 import { MAX_REPORTED, MAX_SUBJECTS, type ReportedProblem } from "../../../api/v1alpha1/conditions.ts";
@@ -19,7 +19,10 @@ export interface Notice {
   readonly message: string;
 }
 
-/** Conditions, and the problems in them. A condition that is carried over unchanged has no notices. */
+/**
+ * A set of conditions, with a notice for each problem that they show.
+ * A condition that is copied from the previous status has no notices.
+ */
 export interface Report {
   readonly conditions: readonly Condition[];
   readonly notices?: readonly Notice[];
@@ -51,7 +54,7 @@ export function joinReports(reports: readonly Report[]): Required<Report> {
   };
 }
 
-/** `status.reported` after this report. */
+/** Computes the new value of `status.reported`, the list of problems that have had their event. */
 export function reportedPartOf(
   previous: ReportedStatus | undefined,
   { notices = [], kept = [] }: Report,
@@ -81,7 +84,10 @@ export function findNewNotices(
   });
 }
 
-/** An operator before 0.4.0 kept no record, but sent the event when it set the condition. */
+/**
+ * Whether an operator before 0.4.0 has already sent this notice's event.
+ * Such an operator wrote no `status.reported`, but sent the event when it set the condition.
+ */
 function wasReportedByOlder(before: ReportedStatus | undefined, { condition, reason }: Notice): boolean {
   return before?.conditions?.some((one) => one.type === condition && one.reason === reason) ?? false;
 }

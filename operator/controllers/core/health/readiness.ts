@@ -60,8 +60,8 @@ export function judgeAvailable(health: Health, { total, withLeader }: SlotCounts
 }
 
 /**
- * Builds `ReplicationHealthy`. Lag is judged by the slot count, because a table with a worse fault gets no finding about its
- * followers.
+ * Builds the condition `ReplicationHealthy`. Lagging replicas are detected from `underReplicated` instead of the findings,
+ * because a table with a worse fault gets no `ReplicasBehind` finding.
  */
 export function judgeReplication(health: Health, { underReplicated }: SlotCounts): Condition {
   const findings = findingsOfCondition(health, "ReplicationHealthy");

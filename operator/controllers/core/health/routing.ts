@@ -75,7 +75,10 @@ export function routeFinding(finding: Routed, kind: ResourceKind): Route {
   };
 }
 
-/** A node's fault is not repeated on each of a thousand tables, and a table's fault is not repeated on its cluster. */
+/**
+ * Whether a resource of this `kind` shows the finding in the condition `type`.
+ * This keeps a node's fault off every PikaTable, and a table's fault off its PikaCluster.
+ */
 function hasCondition(kind: ResourceKind, type: string, { reason, tables }: Routed): boolean {
   if (type !== DEGRADED && isConditionType(type)) return [kind, "both"].includes(CONDITIONS[type].on);
   return kind === "PikaTable" ? tables.length > 0 : rowOf(reason)?.about !== "table";

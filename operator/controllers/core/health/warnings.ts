@@ -88,7 +88,8 @@ export function listNotices(condition: string, findings: Health): Notice[] {
 }
 
 function subjectsOf({ reason, nodes, tables, slots }: ShownFinding): string[] {
-  // The slot count is a subject, so that each further loss triggers a new event, even in the same table.
+  // Include the number of lost slots in the subjects. A new subject triggers a new event, so each further loss is reported, even
+  // in the same table.
   if (reason === "SlotsLost") return [`${slots} slots`, ...tables];
   return rowOf(reason)?.about === "table" || nodes.length === 0 ? tables : nodes;
 }

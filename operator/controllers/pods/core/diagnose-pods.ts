@@ -47,7 +47,10 @@ export function diagnosePods(observation: ClusterObservation, role: Role): Diagn
 
 /** The scheduler's message for an unbound claim. It also appears if the claim's StorageClass does not exist. */
 const UNBOUND_CLAIM = /unbound immediate PersistentVolumeClaims/;
-/** Kubernetes sets this on a claim once it has found the StorageClass. The operator has no right to read classes. */
+/**
+ * Kubernetes sets this annotation on a claim once it has found the StorageClass.
+ * The operator may not read StorageClasses, so it uses the annotation to see whether the class exists.
+ */
 const PROVISIONER = "volume.kubernetes.io/storage-provisioner";
 
 function describeUnbound(observation: ClusterObservation, role: VolumeRole, { metadata, spec }: Claim): string {
@@ -134,8 +137,8 @@ export function lastLineOf(text: string): string {
 export const MISSING_MS = 10_000;
 
 /**
- * Reports a StatefulSet that has lacked pods for a while although its controller has seen it, as when a quota or Pod Security
- * refuses them.
+ * Reports a StatefulSet whose controller has not created all its pods for a while.
+ * Typically a quota or Pod Security refuses the pods.
  */
 function missingPods(observation: ClusterObservation, role: Role): Diagnosis | undefined {
   const sets = setsOf(observation, role);

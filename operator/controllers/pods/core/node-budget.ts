@@ -5,25 +5,31 @@ import { memberNamed } from "./node-places.ts";
 import { becameReadyMs, isReady, podsOf } from "./node-sets.ts";
 
 /**
- * How long a new pod must be ready if no manager can confirm that its peers reach it: twice Kubernetes' usual DNS cache time of
- * 30 s.
+ * If no manager can confirm that the other nodes reach a new pod, the pod counts as reachable once it has been ready this long.
+ * This is twice Kubernetes' usual DNS cache time of 30 s.
  */
 const DNS_CACHE_MS = 60_000;
-/** The longest wait for peers to reach a new pod. A link that stays broken must not block draining the machine that may cause it. */
+/**
+ * The longest time that the disruption budget waits for the other nodes to reach a new pod.
+ * Without a limit, a machine with a broken network could never be drained.
+ */
 const MAX_LINK_WAIT_MS = 5 * 60_000;
 
 /**
- * Whether all slots are in sync, and every node is ready and reachable by its peers.
- * A new pod dials its leaders and can be in sync before its peers' DNS has its address.
- * Until then it cannot take over their slots.
- * The budget closes as soon as a pod is not ready, so it is already closed when the pod becomes ready.
- * Closing early costs nothing, because the unready pod has used up the budget anyway.
+ * Whether the disruption budget may allow an eviction: all slots are in sync, and every node is ready and reachable by its peers.
+ * A new pod connects to its leaders, so it can be in sync before its peers' DNS has its address.
+ * Until they can reach it, it cannot take over their slots.
+ * The result is false as soon as a pod is unready, so that the budget is already 0 when that pod becomes ready.
+ * This costs nothing, because the unready pod has used up the budget anyway.
  */
 export function mayLoseNode(observation: ClusterObservation): boolean {
   return areSlotsInSync(observation) && podsOf(observation, "node").every((pod) => isReached(observation, pod));
 }
 
-/** During a manager outage of a few seconds, this uses the slot counts from the last status. */
+/**
+ * Whether every slot has enough replicas in sync. During a manager outage of a few seconds, the slot counts come from the last
+ * status.
+ */
 function areSlotsInSync({ live, manager }: ClusterObservation): boolean {
   if (manager.kind === "Leads") return weakSlots(manager.status.slots).behind === 0;
   return !manager.isBrief || (live.status?.slots?.underReplicated ?? 0) === 0;
@@ -33,7 +39,8 @@ function isReached(observation: ClusterObservation, pod: Pod): boolean {
   if (!isReady(pod)) return false;
   const { manager, nowMs } = observation;
   const readyForMs = nowMs - becameReadyMs(pod);
-  // If the budget is open, the managers had confirmed the peer links before they became unavailable.
+  // No manager can confirm that the peers reach the pod. If the budget already allows an eviction, the managers confirmed that
+  // earlier. Otherwise wait for DNS caches to expire.
   if (manager.kind === "Unavailable") return observation.isNodeBudgetOpen === true || readyForMs >= DNS_CACHE_MS;
   if (readyForMs >= MAX_LINK_WAIT_MS) return true;
   const member = memberNamed(observation, pod.metadata.name ?? "");

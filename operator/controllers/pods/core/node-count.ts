@@ -27,6 +27,7 @@ export function keptNodeCount({ status }: Pick<LiveCluster, "status">, replicas:
 function countExpected({ live, manager }: Observed): number {
   if (manager.kind === "Unavailable" || manager.cluster.clusterId !== live.status?.clusterID) return 0;
   if (manager.cluster.spec) return manager.cluster.spec.nodes;
-  // The metadata were rebuilt. If the status is new too, only the members are left to count.
+  // The managers have no spec, so their metadata were rebuilt. If the PikaCluster's status is new too, neither has the node
+  // count, so count the active nodes.
   return live.status.epoch === undefined ? manager.nodes.filter(({ state }) => state === "active").length : 0;
 }

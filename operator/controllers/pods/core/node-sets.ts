@@ -32,15 +32,15 @@ export function isReady(pod: Pod): boolean {
   return pod.status?.conditions?.some(({ type, status }) => type === "Ready" && status === "True") ?? false;
 }
 
-/** Milliseconds since 1970; 0 for a pod that is not ready. */
+/** Returns when the pod became ready, in ms since 1970, or 0 if it is not ready. */
 export function becameReadyMs(pod: Pod): number {
   const ready = pod.status?.conditions?.find(({ type, status }) => type === "Ready" && status === "True");
   return ready?.lastTransitionTime === undefined ? 0 : Date.parse(ready.lastTransitionTime);
 }
 
 /**
- * The desired settings of each zone's StatefulSet. No StatefulSet is created while no manager can report the nodes and their
- * replicas.
+ * Returns the desired settings of each zone's StatefulSet. A missing StatefulSet is left out until a manager can report the nodes
+ * and their replicas.
  */
 export function nodeChoices(
   observation: ClusterObservation,
@@ -58,7 +58,7 @@ export function nodeChoices(
   return choices;
 }
 
-/** The choices for one StatefulSet. Its claim template stays as it is, since it cannot be changed. */
+/** Returns the desired settings of one StatefulSet. An existing claim template is kept, because it is immutable. */
 export function setChoice(
   { spec }: ClusterObservation,
   set: StatefulSet | undefined,

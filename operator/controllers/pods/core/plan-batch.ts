@@ -30,7 +30,10 @@ export function planBatch(
   return { candidates, peers: pods.filter((pod) => pod !== first), maxUnavailable };
 }
 
-/** Whether a scale-in may be stopping nodes now. The managers would wrongly count those nodes as staying up during the batch. */
+/**
+ * Whether a scale-in may be stopping nodes now. No batch may start then, because the managers would assume that those nodes stay
+ * up.
+ */
 function mayScaleInStop(observation: ClusterObservation, pods: readonly Pod[]): boolean {
   if (pods.length <= wantedNodeCount(observation)) return false;
   const members = pods.map(({ metadata }) => memberNamed(observation, metadata.name ?? ""));

@@ -1,6 +1,7 @@
 /**
- * Which engine the nodes' pods are started with, and which pods are converting their data (docs/operator.md, "Storage
- * engines"). Pure. The flag is an input of the pods, so an ordinary rolling update does the conversion.
+ * Chooses the storage engine for the node pods, and finds the pods that are converting their data (docs/operator.md, "Storage
+ * engines"). Pure.
+ * A change of the engine flag makes the pods outdated, so an ordinary rolling update does the conversion.
  */
 
 import { engineOf } from "../../../../node/meta/reports/engine-report.ts";
@@ -67,14 +68,15 @@ function hasOtherEngine(observation: ClusterObservation, { metadata: { name = ""
   if (requested === undefined) return false;
   const member = memberNamed(observation, name);
   if (member?.load) return (engineOf(member.load) ?? requested) !== requested;
-  // A manager that was elected meanwhile has never heard the node, so the status is the only record.
+  // A manager that was elected during the conversion has no report from the node.
+  // Fall back to the list of converting nodes in the PikaCluster's status.
   return member?.isAlive !== true && wasConverting(observation.live.status, name);
 }
 
 function wasConverting(status: ClusterStatus | undefined, pod: string): boolean {
   const names = status?.nodes?.converting;
   if (names) return names.includes(pod);
-  // An operator of 0.3.0 recorded only that some node was converting.
+  // An operator of 0.3.0 did not list the converting nodes in the status, so fall back to the reason of `Ready`.
   return status?.conditions?.some(({ type, reason }) => type === "Ready" && reason === CONVERTING_ENGINE) ?? false;
 }
 

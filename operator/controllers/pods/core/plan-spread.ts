@@ -83,7 +83,8 @@ export function planSpread(observation: ClusterObservation): SpreadPlan {
   const wantedCount = wantedNodeCount(observation);
   const grown = growSpread(current, zones, wantedCount + replaced);
   const { spread, lacking, unfilled } = planZoneFill(observation, grown);
-  // Without a manager, a zone whose StatefulSet was deleted cannot be distinguished from one that is added.
+  // Give an added zone its share of the nodes only while a manager leads.
+  // Without the manager's node list, a zone whose StatefulSet was deleted would look newly added.
   const mayFill = hasMoves && manager.kind === "Leads";
   const joined = placedMembers(observation).filter(({ place }) => zones.includes(place.zone)).length;
   let awaited: string | undefined;
@@ -93,7 +94,7 @@ export function planSpread(observation: ClusterObservation): SpreadPlan {
 }
 
 /**
- * Counts the nodes in zones that the spec no longer lists. If replicas can move, that many new nodes are added before these are
+ * Counts the nodes in zones that the spec no longer lists. If replicas can move, each such node gets a replacement before it is
  * removed.
  */
 function countUnlisted(current: NodeSpread, zones: readonly string[]): number {
@@ -180,10 +181,9 @@ function planGoing(observation: ClusterObservation, grown: NodeSpread, places: r
 }
 
 /**
- * How many more members may be stopped now. A stopped member still counts as a lease voter until it is retired.
- * Enough voters must keep running to replace a leader that dies meanwhile.
- * That many can also keep their leases without a manager.
- * One member may always stop, because otherwise a small cluster could never shrink.
+ * Returns how many more nodes a scale-in may stop now. A stopped node still counts as a lease voter until it is retired.
+ * Enough voters must keep running to replace a leader that dies meanwhile. The same number lets the running nodes keep their
+ * leases without a manager. One node may always stop, because otherwise a small cluster could never shrink.
  */
 function countAllowedStops(observation: ClusterObservation, spread: NodeSpread): number {
   const { manager } = observation;
@@ -194,7 +194,10 @@ function countAllowedStops(observation: ClusterObservation, spread: NodeSpread):
   return Math.max(1, otherCount - countNeededPromises(otherCount)) - stopped.length;
 }
 
-/** Counts the members that may be down for a batch of restarts. Batches and scale-ins share the same margin above a majority. */
+/**
+ * Counts the nodes that may be down because of a batch restart. A scale-in must stop that many fewer nodes, so that a majority
+ * keeps running.
+ */
 function countRestarting(observation: ClusterObservation, spread: NodeSpread): number {
   if ((observation.spec.update.maxUnavailable ?? 1) === 1) return 0;
   const pods = podsOf(observation, "node").filter(isReady);
@@ -245,7 +248,7 @@ function isMarked({ claims }: ClusterObservation, claim: string, nodeId: string)
   return claims.some(({ metadata }) => metadata.name === claim && metadata.annotations?.[RETIRING_NODE] === nodeId);
 }
 
-/** Why the replicas of a draining node do not move, if they do not. */
+/** Returns the reason why the replicas of a draining node cannot move, or undefined if nothing blocks them. */
 function findBlocker({ manager }: ClusterObservation, node: NodeReply, total: number): string | undefined {
   if (manager.kind === "Unavailable" || manager.status.featureLevel < FAILOVER_LEVEL)
     return describeHoldings(node, total);

@@ -1,8 +1,10 @@
 /**
- * Chooses the next pod of a rolling update (docs/operator.md, "Rolling updates"): etcd, then managers, then nodes. Within a role a
- * broken pod goes first. A healthy pod goes only while its role and the earlier ones are ready.
- * Only that pod's StatefulSet gives new pods the newest revision, until they exist. So a batch of nodes stays within that set.
- * Pure. It remembers nothing, and reads the progress from the pods and StatefulSets.
+ * Chooses the next pod of a rolling update (docs/operator.md, "Rolling updates").
+ * Pure: the progress is read from the pods and StatefulSets.
+ * The roles restart in order: etcd, then managers, then nodes. Within a role, a broken pod restarts first.
+ * A healthy pod restarts only while all pods of its role and of the earlier roles are ready.
+ * Only the chosen pod's StatefulSet creates pods from the newest revision, and only until the replacements exist.
+ * So all pods of a batch belong to that StatefulSet.
  */
 
 import { INPUT_HASH, type Role } from "../../../resources/child-names.ts";
@@ -26,7 +28,7 @@ const REVISION_LABEL = "controller-revision-hash";
 export interface PodRestart {
   readonly pod: Pod;
   readonly role: Role;
-  /** The pod serves nothing and will not recover, so the managers are not asked. */
+  /** The pod serves nothing and will not recover, so it restarts without the managers' safety check. */
   readonly isBroken: boolean;
   /** The cluster has a disruption budget for this role, because the role has several pods. */
   readonly hasBudget?: boolean;
@@ -49,8 +51,9 @@ export interface UpdatePlan {
 }
 
 /**
- * @param restartBlocker why the pod whose turn it is may not go. Its StatefulSet is not opened then, since that may last: any other
- * pod that is made again meanwhile would get the newest revision.
+ * Plans the next step of the rolling update.
+ * @param restartBlocker why the next pod must not restart. If set, the pod's StatefulSet is not added to `openSets`.
+ * The blocker may last long, and any pod that was recreated meanwhile would get the newest revision.
  */
 export function planUpdate(
   observation: ClusterObservation,
@@ -183,10 +186,10 @@ function findRefused(observation: ClusterObservation, blueprint: ClusterBlueprin
 }
 
 /**
- * Why even a broken pod must not be restarted now.
- * If an updated pod is failing too, the rollout pauses, and pods that are recreated meanwhile keep their revision.
- * The exception is an updated pod that is merely starting while no pod of the broken pod's revision is ready.
- * It may be waiting for the broken pod, as an etcd member waits for its quorum.
+ * Returns the reason why the `broken` pod must not be restarted now, or undefined.
+ * If an already updated pod is unready too, the rollout pauses. Pods that are recreated meanwhile keep their revision.
+ * There is one exception: the updated pod is still starting, and no pod of the old revision is ready.
+ * The updated pod may then be waiting for the broken pod, as an etcd member waits for its quorum.
  */
 function findRepairBlocker(
   observation: ClusterObservation,

@@ -93,7 +93,8 @@ export function planScaleOut(
   const nextCount = Math.min(fullCount, spec.nodes.maxReplicas);
   const grown = growSpread(plan.spread, zones, nextCount);
   const getsNode = ({ node }: Need) => (grown.get(node.zone) ?? 0) > (plan.spread.get(node.zone) ?? 0);
-  // A table with a replica in every zone moves only within a zone.
+  // If a table has a replica in every zone, its replicas can move only within their zones.
+  // A new node then helps only the nodes in its own zone.
   const isBoundToZones = manager.tables.some(({ replicas, spec }) => replicas >= zones.length || spec.placement?.zones);
   if (nextCount <= nodeCount || (nextCount < fullCount && isBoundToZones && !helped.every(getsNode))) {
     const remedy = `raise spec.nodes.maxReplicas to ${fullCount} or more`;
@@ -108,8 +109,8 @@ export function planScaleOut(
 }
 
 /**
- * The conditions to report while the cluster is changing. The previous ones are kept, and a full disk that they do not explain is
- * reported as `NotSettled`.
+ * Returns the scale-out conditions while the cluster is still changing. The previous conditions are kept.
+ * If a disk is full and they do not explain why no node is added, the reason is `NotSettled`.
  */
 function reportWait(
   observation: ClusterObservation,
@@ -143,7 +144,8 @@ function isSettled(observation: ClusterObservation, plan: SpreadPlan): boolean {
     members.length,
     members.filter(({ state, isAlive, isReady, load }) => state === "active" && isAlive && isReady && load).length,
   ];
-  // A node miscalculates its usable disk space until it has applied the spec's watermark.
+  // Require that all nodes have applied the spec's options. Without the spec's watermark, a node miscalculates its usable disk
+  // space.
   const hasOptions = !manager.status.behind?.config.length;
   return counts.every((count) => count === nodeCount) && hasOptions && plan.steps.length === 0 && !plan.progress;
 }
@@ -159,7 +161,8 @@ function listDiskNeeds(observation: ClusterObservation, manager: LeadingManager,
     const need = findDiskNeed(node);
     return need && need.usedBytes >= FORECAST_FROM_SHARE * need.usableBytes ? { node, need } : [];
   });
-  // If even the new nodes are filling, do not wait for compaction: they show how full the old nodes will be afterwards.
+  // After moves, a scale-out normally waits for compaction to free space on the old nodes.
+  // Skip that wait if even the new nodes are filling, because the old nodes will end up just as full.
   const movedAgoMs =
     filling.length < holders.length ? measureSinceMoves(observation, manager) : Number.POSITIVE_INFINITY;
   return filling.flatMap(({ node, need }) => {
@@ -198,12 +201,16 @@ function explainReclaim(node: NodeReply, movedAgoMs: number): Why | undefined {
   };
 }
 
-/** The time since the last move, in ms. Any moves count, also those after a replacement or after a person has added nodes. */
+/**
+ * Returns the time since the last replica move, in ms. Moves of any cause count, including a node replacement and a manual
+ * scale-out.
+ */
 function measureSinceMoves(observation: ClusterObservation, { status }: LeadingManager): number {
   const movedMs = status.moves?.progressedMs;
   if (movedMs !== undefined) return observation.nowMs - movedMs;
   if (!observation.live.status?.nodes?.added) return Number.POSITIVE_INFINITY;
   // A manager that was elected after the moves does not know when they ended.
+  // Use the creation time of the newest node pod instead.
   const createdMs = podsOf(observation, "node").map(
     ({ metadata }) => Date.parse(metadata.creationTimestamp ?? "") || 0,
   );

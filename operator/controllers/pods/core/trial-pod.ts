@@ -47,7 +47,10 @@ export function trialPod({ metadata, spec, status }: StatefulSet, name: string):
   return pod;
 }
 
-/** `exceeded quota: q, requested: limits.memory=2Gi, used: limits.memory=5Gi, limited: limits.memory=6Gi` */
+/**
+ * Matches a quota's refusal, such as
+ * `exceeded quota: q, requested: limits.memory=2Gi, used: limits.memory=5Gi, limited: limits.memory=6Gi`.
+ */
 const QUOTA_WORDS = /exceeded quota: [^,]+, requested: (\S+), used: (\S+), limited: (\S+)/;
 
 /**
@@ -83,7 +86,8 @@ function usageOf({ containers, initContainers = [], overhead }: PodSpec, resourc
     return nanosOf(amounts?.[name] ?? "0") ?? 0n;
   };
   const sum = containers.reduce((total, container) => total + amountOf(container), 0n);
-  // Init containers that end before the others start need their resources only until then.
+  // Init containers finish before the main containers start. So a quota charges the largest init container or the sum of the main
+  // containers, whichever is more.
   const most = initContainers.reduce((max, container) => (amountOf(container) > max ? amountOf(container) : max), sum);
   return most + (nanosOf((overhead as Readonly<Record<string, string>> | undefined)?.[name] ?? "0") ?? 0n);
 }

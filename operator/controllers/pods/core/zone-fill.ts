@@ -19,8 +19,8 @@ export interface ZoneFill {
   /** The added zones whose new nodes have not all joined yet. */
   readonly lacking: readonly string[];
   /**
-   * The zones whose StatefulSets are to be marked as unfilled: those in `lacking`, and those removed from the spec, which may
-   * return.
+   * The zones whose StatefulSets get the mark that they lack their share of the nodes.
+   * Besides `lacking`, this includes zones that were removed from the spec, because they may be added again.
    */
   readonly unfilled: ReadonlySet<string>;
 }
@@ -41,7 +41,8 @@ export function planZoneFill(observation: ClusterObservation, grown: NodeSpread)
   const lacking: string[] = [];
   for (const zone of added) {
     const [count = 0, share = 0] = [grown.get(zone), shares.get(zone)];
-    // A zone that gets its share by the cluster's growth, as in a new cluster, replaces no node.
+    // Skip a zone that already gets its share because the node count grows, as in a new cluster.
+    // No nodes have to shift to it from other zones.
     if (share <= count && !marked.includes(zone)) continue;
     spread.set(zone, Math.max(count, share));
     if (Array.from({ length: share }, (_, ordinal) => hasJoined(zone, ordinal)).includes(false)) lacking.push(zone);

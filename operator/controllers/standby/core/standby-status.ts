@@ -1,6 +1,7 @@
 /**
- * What a PikaTable's status says about its standby: `status.standby`, the conditions Replicating and Promoted, and what
- * `Ready` waits for. A standby is ready while it serves reads, so the loss of its source changes only Replicating. Pure.
+ * Computes the status of a standby PikaTable: `status.standby`, the conditions `Replicating` and `Promoted`, and the blocker for
+ * `Ready`. Pure.
+ * A standby is ready while it serves reads, so the loss of its source changes only `Replicating`.
  */
 
 import { dropAbsent } from "../../../../node/base/plain-data.ts";
@@ -40,7 +41,8 @@ export function standbyPartOf(
   const reachedTime = reachedMs === undefined ? undefined : new Date(reachedMs).toISOString();
   if (phase === "Promoted")
     return { standby: dropAbsent({ phase, reachedTime, promotedTime: formatMoment(promotedMs) }) };
-  // A newly elected manager does not know the standby's position until the replicator reports, so keep the previous one.
+  // A newly elected manager does not know the standby's `reachedTime` until the replicator reports, so keep the values from the
+  // previous status.
   if (reachedMs === undefined && standby.reportedMs === undefined) return { standby: { ...before, phase } };
   const updateTime = reachedTime && formatMoment(observation.nowMs);
   return { standby: dropAbsent({ phase, reachedTime, lagSeconds, updateTime }) };

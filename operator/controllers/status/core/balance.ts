@@ -69,7 +69,7 @@ function findSkewAtFirstLevel({ nodes, status }: LeadingManager): Why | undefine
   return { reason: "LeadersUneven", message: `${counts}; leaders are spread from feature level ${FAILOVER_LEVEL} on` };
 }
 
-/** Why the table's `placement` or `leaders: Together` is not true yet. */
+/** Returns a blocker while the table's replicas do not yet satisfy `placement` or `leaders: Together`. */
 export function findUnplaced(known: TableReply, moves: MoveSummary | undefined): Blocker | undefined {
   if (known.spec.placement && known.misplaced === undefined)
     return retry("WaitingForNodes", "the table has not been placed on nodes yet");

@@ -208,16 +208,17 @@ function countNodes(
   const spread = plan.spread?.spread ?? currentSpread(observation);
   const converting = findConverting(observation);
   const hash = plan.blueprint && inputHash(plan.blueprint, "node");
-  // The managers notice a dead machine in seconds. Kubernetes shows its pods as ready for almost a minute.
+  // Count a pod as ready only if the managers do not report its node as down.
+  // They notice a dead machine in seconds, while Kubernetes takes almost a minute.
   const ready = pods.filter(
     (pod) => isReady(pod) && memberNamed(observation, pod.metadata.name ?? "")?.isAlive !== false,
   );
-  // A zone that was removed leaves an empty StatefulSet.
+  // Hide a zone that was removed from the spec and has no nodes left. Its empty StatefulSet still exists.
   const isShown = (zone: string, nodes: number) => nodes > 0 || spec.nodes.zones.some(({ name }) => name === zone);
   const zones = [...spread]
     .filter(([zone, nodes]) => zone !== "" && isShown(zone, nodes))
     .toSorted(([a], [b]) => (a < b ? -1 : 1))
-    // With zones that are still being emptied, the list could exceed the limit for the spec's zones.
+    // Cap the list, because removed zones that still have nodes could take it beyond `MAX_ZONES`.
     .slice(0, MAX_ZONES)
     .map(([zone, nodes]) => ({ name: zone, nodes, ready: ready.filter((pod) => zoneOf(pod) === zone).length }));
   return {
@@ -305,8 +306,8 @@ function aspects({ observation, plan, settings }: StatusInput, health: Health): 
 }
 
 /**
- * The `Updating` condition. It keeps its previous value if no update was planned, or if no manager can report which nodes lack
- * options.
+ * Builds the `Updating` condition. It keeps its previous value if the plan has no `update`, or if no manager can report whether
+ * the nodes have applied their options.
  */
 function judgeUpdate(observation: ClusterObservation, plan: ClusterPlan): Condition | undefined {
   const { live, spec, manager } = observation;

@@ -68,7 +68,10 @@ function judgeAdvice(health: Health): Condition[] {
     );
 }
 
-/** The message's first line has the progress. Each further line is the blocker of one node. */
+/**
+ * Builds the `EngineApplied` condition. The first line of its message has the conversion's progress, and each further line has
+ * the blocker of one node.
+ */
 function reportApplied(observation: ClusterObservation, manager: LeadingManager, health: Health): Report {
   const wait = findEngineWait(observation);
   if (wait) return { conditions: [makeCondition("EngineApplied", false, wait)] };

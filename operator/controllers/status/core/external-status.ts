@@ -19,7 +19,7 @@ import { ACCESS_AT_RISK } from "../../table/core/table-conditions.ts";
 
 const ADDRESSES_ANNOUNCED = "AddressesAnnounced";
 
-/** Complete once every node has an address and knows those of the others. */
+/** Returns `Complete` once every node has an external address and knows the addresses of the other nodes. */
 export function judgeExternalAccess(observation: ClusterObservation, spread: NodeSpread): TaskResult {
   const { spec, manager } = observation;
   if (!spec.service.announce || manager.kind === "Unavailable") return COMPLETE;

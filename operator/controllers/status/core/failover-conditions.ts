@@ -10,7 +10,7 @@ import { joinReports, keepConditions, type Report } from "../../core/health/noti
 /** The condition for each kind of incident. Its message has one line for each incident. */
 const INCIDENT_CONDITIONS = { Failover: "FailedOver", LostWrites: "WritesSetAside" } as const;
 
-/** While no manager leads, the conditions stay as they were. */
+/** Builds `FailoverEnabled`, `FailedOver` and `WritesSetAside`. They keep their previous values while no manager leads. */
 export function reportFailovers({ live, manager }: ClusterObservation): Report {
   const types: string[] = ["FailoverEnabled", ...Object.values(INCIDENT_CONDITIONS)];
   if (manager.kind === "Unavailable") return keepConditions(live.status, (type) => types.includes(type));
@@ -18,7 +18,7 @@ export function reportFailovers({ live, manager }: ClusterObservation): Report {
     const found = manager.status.incidents?.filter((one) => one.kind === kind) ?? [];
     if (found.length === 0) return { conditions: [] };
     const notices = found.map(({ atMs, text }, index) => {
-      // Several tables can fail over in the same millisecond.
+      // Number the incidents that share a timestamp, because several tables can fail over in the same millisecond.
       const ordinal = found.slice(0, index + 1).filter((one) => one.atMs === atMs).length;
       return {
         condition: type,

@@ -9,7 +9,7 @@ export const MONITORING_APPLIED = "MonitoringApplied";
 export interface MonitoringFacts {
   /** The names of uncached monitoring objects that may exist. They are needed to delete an object when its field is switched off. */
   readonly names: MonitoringStatus;
-  /** The objects that are as the spec wants them, as `Kind name`. */
+  /** The monitoring objects that match the spec, each as `Kind name`. */
   readonly applied: readonly string[];
   readonly faults: readonly Why[];
 }

@@ -1,4 +1,7 @@
-/** Tables that still serve although no PikaTable declares them, as after a prune with `deletionPolicy: Retain`. Pure. */
+/**
+ * Reports orphaned tables, which still serve clients although no PikaTable declares them.
+ * Deleting a PikaTable with `deletionPolicy: Retain` leaves such a table. Pure.
+ */
 
 import type { TableReply } from "../../../../node/meta/api/manager-api.ts";
 import type { ClusterObservation } from "../../core/cluster-observation.ts";
@@ -15,7 +18,7 @@ const MAX_LISTED = 8;
 export function reportOrphans({ live, orphanedTables }: ClusterObservation): Report {
   if (orphanedTables === undefined) return keepConditions(live.status, (type) => type === TABLES_ORPHANED);
   if (orphanedTables.length === 0) return { conditions: [] };
-  // The newest first, so that old leftovers do not hide a table that was just pruned.
+  // Sort the newest tables first. The list is truncated, and old orphans must not hide a table whose PikaTable was just deleted.
   const listed = orphanedTables.toSorted((a, b) => b.id - a.id);
   const lines = listed.slice(0, MAX_LISTED).map((table) => ({ subjects: [table.name], message: describe(table) }));
   const rest = listed.slice(MAX_LISTED).map(({ name }) => name);

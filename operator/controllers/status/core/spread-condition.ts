@@ -8,7 +8,7 @@ import { findingsOfCondition, formatFindings, type Health } from "../../core/hea
 import { reportedReason } from "../../core/reasons/reported-reason.ts";
 
 /**
- * The condition is absent while no node reports its machine, and does not affect `Ready`.
+ * Builds `ReplicasSpread`, which does not affect `Ready`. The condition is absent while no node reports its machine.
  * It keeps its previous value while no manager answers or the managers lack the cluster's spec.
  */
 export function spreadConditions({ live, manager }: ClusterObservation, health: Health): Condition[] {

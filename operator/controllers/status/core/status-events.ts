@@ -1,4 +1,4 @@
-/** The events of a resource, from the difference between its old and its new status. Pure. No message is compared. */
+/** Derives a resource's events from the difference between its old and new status. A changed message alone causes no event. Pure. */
 
 import type { RequestedSpec } from "../../../../node/meta/api/manager-api.ts";
 import { rowOf } from "../../../diagnosis/reasons.ts";
@@ -192,7 +192,7 @@ function eventsOfBackup(before: ReportedStatus | undefined, after: ReportedStatu
 function eventsOfMajority(before: ReportedStatus | undefined, after: ReportedStatus): StatusEvent[] {
   const is = find(after, "Available");
   const wasLost = find(before, "Available")?.reason === MAJORITY_LOST;
-  // A suspension stops the nodes on purpose.
+  // Emit no event for a suspended cluster, whose nodes were stopped on purpose.
   if (is === undefined || is.status === "Unknown" || find(after, "Suspended")) return [];
   if (wasLost === (is.reason === MAJORITY_LOST)) return [];
   const common = { action: "Reconcile" };
@@ -260,7 +260,7 @@ export function eventsOfCluster(
       add(reportedReason(is.reason), is.message, "Warning");
   }
   const level = find(after, "FailoverEnabled");
-  // A new cluster also rises from level 1, but before any slot has a leader. That rise gets no event.
+  // Emit no event when a new cluster leaves feature level 1. That rise is recognized by happening before any slot has a leader.
   const hasRisen = Number(after.featureLevel) > Number(before?.featureLevel || Number.NaN);
   if (level?.status === "True" && hasRisen && before?.slots?.withLeader) add("FeatureLevelRaised", level.message);
   const updated = find(before, "Updating");

@@ -56,19 +56,19 @@ export function settleUsage<T extends Readonly<Record<string, number>>>(
   return { values, time: `${new Date(nowMs).toISOString().slice(0, 19)}Z` };
 }
 
-/** For a column of `kubectl get`: `1.2GiB`. It has no space, because scripts split the columns there. */
+/** Formats a size for a column of `kubectl get`, such as `1.2GiB`. The text has no space, because scripts split columns at spaces. */
 export function sizeText(roundedBytes: number): string {
   return formatBytes(roundedBytes).replace(" ", "");
 }
 
-/** Bytes that all members' data take on their disks; undefined until each has measured them. */
+/** Returns the total size of the nodes' data on disk, or undefined until every node has reported its size. */
 export function diskBytesOf(nodes: readonly NodeReply[]): number | undefined {
   const members = nodes.filter(({ state }) => state !== "retired");
   if (members.length === 0 || members.some(({ load }) => (load?.diskBytes ?? 0) === 0)) return undefined;
   return members.reduce((sum, { load }) => sum + (load?.diskBytes ?? 0), 0);
 }
 
-/** Keys and bytes of a table; undefined while not all leaders of its slots have reported theirs. */
+/** Returns a table's key count and size, or undefined until the leaders of all its slots have reported. */
 export function tableUsageOf(
   table: TableReply | undefined,
   nodes: readonly NodeReply[],

@@ -8,7 +8,7 @@ import { makeCondition, type Why } from "../../core/conditions.ts";
 import type { TableObservation, TableStatus } from "./table-observation.ts";
 
 export const ORDERED_KEYS_READY = "OrderedKeysReady";
-/** The reason from when the index is switched on until it is complete for the first time. */
+/** The reason of `OrderedKeysReady` while the ordered index is built for the first time. */
 export const INDEX_BUILDING = "IndexBuilding";
 
 /** The status fields of the ordered index. They keep their previous values while no manager answers. */

@@ -162,8 +162,8 @@ function planSpec(observation: TableObservation, known: TableReply | undefined, 
     if (fault) return { blocker: fault, desired: undefined, known };
     const unplaced = findUnplaced(known, manager.status.moves);
     const { harm, wait } = readinessOf(observation, known);
-    // A lack of nodes is reported first, because it explains slots without leaders or followers.
-    // A move does not, so it comes later.
+    // Report a lack of nodes before unhealthy slots, because it explains them.
+    // Report a pending move after them, because it does not.
     const waiting =
       unplaced?.reason === "InsufficientCapacity"
         ? unplaced
@@ -182,8 +182,8 @@ function planSpec(observation: TableObservation, known: TableReply | undefined, 
 }
 
 /**
- * Checks the key distribution, also against an existing table that the PikaTable adopts, which the API server cannot do.
- * For a standby, the managers make that comparison.
+ * Validates the table's key distribution. If the PikaTable adopts an existing table, this also compares their distributions,
+ * which the API server cannot do. For a standby, the managers make that comparison.
  */
 function judgeDistribution(
   { spec }: TableObservation,
@@ -311,8 +311,8 @@ function requestOf(observation: TableObservation, passwordHashes: string[]): Tab
 
 /** The replica count if the spec has none. Null lets the managers choose. */
 function defaultReplicasOf({ consistency, minInSyncReplicas }: TableObservation["spec"]): number | null {
-  // On a single node the managers would choose one replica, and a table that requires an in-sync follower would then refuse all
-  // writes.
+  // Ask for enough replicas to satisfy `minInSyncReplicas`. On a single node the managers would choose one replica, and the table
+  // would then refuse all writes.
   return consistency === "Asynchronous" && minInSyncReplicas ? minInSyncReplicas + 1 : null;
 }
 
@@ -321,8 +321,8 @@ function isApplied(known: TableReply, { owner, generation, spec }: TableDeclarat
 }
 
 /**
- * Returns a blocker until `readOnly` is enforced, except during a restore, when `Ready` must show the restore's progress or
- * failure.
+ * Returns a blocker until `readOnly` is enforced. It returns none during a restore, because `Ready` must then show the restore's
+ * progress or failure.
  */
 function awaitReadOnly({ readOnly, restore }: TableReply): Blocker | undefined {
   if (readOnly === undefined || readOnly.state === "Enforced" || restore?.state === "restoring") return undefined;
@@ -330,8 +330,9 @@ function awaitReadOnly({ readOnly, restore }: TableReply): Blocker | undefined {
 }
 
 /**
- * Waits until the table is ready and all nodes have its credentials. The findings normally report the same problems.
- * This check guards against replies from different moments, and against a node that is down and has old credentials.
+ * Returns a blocker until the table is ready and all nodes have its credentials.
+ * The findings normally report such problems first. They can miss one if the managers' replies are from different moments, or if
+ * a node with old credentials is down.
  */
 function judgeCounts({ isReady, slots, behind = [], spec }: TableReply): Blocker | undefined {
   if (!isReady)

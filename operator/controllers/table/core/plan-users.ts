@@ -80,9 +80,10 @@ export function planUsers(
 }
 
 /**
- * Requests for when the rest of the spec cannot be applied, to be tried in order. Both have the table's new password. The first
- * changes the users. The second only removes users, in case the managers refuse the new list for its size.
- * Empty if users and password are as wanted.
+ * Plans the requests that change only credentials, for use when the rest of the spec cannot be applied.
+ * They are tried in order, and both have the table's new password.
+ * The first request sets the desired users. The second only removes users, in case the managers refuse the desired list as too
+ * large. Returns no request if the users and the password are up to date.
  */
 export function planCredentialsOnly(
   observation: TableObservation,
@@ -91,7 +92,7 @@ export function planCredentialsOnly(
 ): TableDeclaration[] {
   if (!isOwn(observation, known)) return [];
   const { users: stored = [], ...rest } = known.spec;
-  // Without stored users there is nothing to revoke, and the cluster may lack the feature level for them.
+  // If the managers store no users, send none. There is nothing to revoke, and the cluster's feature level may not allow users.
   const wanted = stored.length === 0 ? [] : (features.users ?? []);
   const remaining = stored.filter(({ name }) => wanted.some((user) => user.name === name));
   const specs = [wanted, remaining].map((users) => ({

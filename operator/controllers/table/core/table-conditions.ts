@@ -27,7 +27,7 @@ export function reportUsers({ live, spec }: TableObservation, { users }: TablePl
       "the table has users but no password, so anybody can log in as the table with all rights: set spec.passwordSecretRef";
     conditions.push(makeCondition(ACCESS_AT_RISK, true, { reason: "NoTablePassword", message }));
   }
-  // After an edit, a field that is still refused is reported again.
+  // Include the generation, so that a field that is still refused after an edit gets a new event.
   const subjects = faults.map(({ field }) => `${field} of generation ${live.metadata.generation}`);
   const notices = conditions
     .filter(({ type }) => type === FIELDS_REFUSED)

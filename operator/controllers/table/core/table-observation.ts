@@ -37,8 +37,8 @@ export type TablesView =
       /** The managers do not have the cluster's spec yet. */
       readonly isUndeclared?: boolean;
       /**
-       * The highest feature level that a table may need. It can exceed the level of an empty cluster, which then rises for such a
-       * table.
+       * The highest feature level that the managers accept in a table's spec.
+       * In an empty cluster it can exceed the current level, because the managers raise the level for such a table.
        */
       readonly acceptedLevel?: number;
       readonly status: StatusReply;

@@ -136,7 +136,7 @@ export function tableProgressOf(observation: TableObservation, { blocker, known 
     done: isSuspended(manager)
       ? { reason: SUSPENDED, message: `${manager.message}; the data is kept` }
       : { reason: "Ready", message: "every slot has a leader, and every follower is in sync" },
-    // For a table this is never a startup stage: it means that etcd refused a leading manager's request.
+    // `EtcdUnavailable` is a failure even for a new table, because it means that etcd refused a request of the leading manager.
     failures: ["EtcdUnavailable"],
   };
 }

@@ -15,7 +15,8 @@ import { callManagers, pollManagers } from "../manager-calls.ts";
 export async function deleteTable(context: ParsedTable): Promise<StepResult> {
   const { live, caches, outcome } = context;
   const cluster = caches.clusters.byKey(clusterKeyOf(live));
-  // Without a cluster, the finalizer remains only if this operator may not list clusters or has lost its Lease.
+  // If the PikaCluster is missing, `releaseFinalizer` has normally ended the reconcile already.
+  // It has not if this operator may not list PikaClusters or has lost its Lease.
   const blocker = cluster ? await deleteData(context, cluster) : (findForbiddenClusters(caches) ?? "postponed");
   if (blocker === "postponed") outcome.requeue(POLL_MS);
   else if (blocker) return stop(blocker);
@@ -23,7 +24,10 @@ export async function deleteTable(context: ParsedTable): Promise<StepResult> {
   return stop();
 }
 
-/** Returns undefined if this PikaTable has no data left to delete, and "postponed" for a wait too brief to report. */
+/**
+ * Deletes the table from the cluster. Returns undefined once no data are left to delete.
+ * Otherwise returns a blocker, or "postponed" if the wait is too brief to report.
+ */
 async function deleteData(context: ParsedTable, cluster: LiveCluster): Promise<Blocker | "postponed" | undefined> {
   const { live, spec, runtime, caches, signal } = context;
   if (spec.deletionPolicy !== "Delete") return undefined;

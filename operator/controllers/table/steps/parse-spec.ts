@@ -30,8 +30,8 @@ export async function parseSpec(context: TableContext): Promise<StepResult> {
 }
 
 /**
- * Applies the users and the password of a spec whose other fields this operator does not understand.
- * Newer managers are left alone, because they may store fields that this operator's request would erase.
+ * Applies only the users and the password of a spec that this operator cannot fully parse.
+ * Sends nothing to managers that are newer than the operator, because the request could erase fields that only they know.
  */
 async function applyCredentials(context: TableContext): Promise<void> {
   const { live, runtime, poller, settings, outcome } = context;

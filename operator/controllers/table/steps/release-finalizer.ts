@@ -13,7 +13,8 @@ export async function releaseFinalizer(context: TableContext): Promise<StepResul
   const { deletionPolicy } = (live.spec ?? {}) as { readonly deletionPolicy?: unknown };
   const isRetained = isBeingDeleted(context) && deletionPolicy !== "Delete";
   const cluster = caches.clusters.byKey(clusterKeyOf(live));
-  // A cluster that the operator may not list can still exist. Without the finalizer, the data would stay in it forever.
+  // If the operator may not list PikaClusters, do not treat a missing cluster as gone.
+  // It may still exist, and removing the finalizer would leave the table's data in it forever.
   const isClusterGone = cluster ? cluster.metadata.deletionTimestamp !== undefined : !findForbiddenClusters(caches);
   if (isRetained || isClusterGone) context.live = await setFinalizer(context, false);
   if (isBeingDeleted(context) && !hasFinalizer(context.live)) return stop();

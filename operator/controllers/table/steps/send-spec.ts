@@ -1,6 +1,6 @@
 /**
- * Sends a PikaTable's spec to the managers, unless they already have it.
- * The status first marks the generation as in progress, so that an operator that takes over after a crash sees it begun.
+ * Sends a PikaTable's spec to the managers, unless they already have it. Before that, it marks the generation as in progress in
+ * the status. After a crash, the next operator can thus see that the change has begun.
  */
 
 import type { StepResult } from "../../step-runner.ts";

@@ -14,7 +14,7 @@ import { type TableStatus, tableNameOf } from "../core/table-observation.ts";
 import { reportTable, tableDeadlineMs, tableProgressOf } from "../core/table-status.ts";
 import { callManagers } from "../manager-calls.ts";
 
-/** A reconcile that was stopped without a blocker has nothing to report, and leaves the status unchanged. */
+/** Writes the table's status. If a step has stopped the reconcile without a blocker, the status is left unchanged. */
 export async function writeTableStatus(context: TableContext): Promise<void> {
   const { isStopped, blocker } = context.outcome;
   try {

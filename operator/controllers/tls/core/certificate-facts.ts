@@ -46,7 +46,7 @@ export interface KnownCertificate {
   readonly bundle: readonly CertificateFacts[] | undefined;
   /** When the CA bundle last changed, in ms since 1970; 0 if unknown. */
   readonly bundleSinceMs: number;
-  /** Undefined where certificate or key cannot be read, or do not belong together. */
+  /** Undefined if the certificate or its key cannot be parsed. Also undefined if the key does not match the certificate. */
   readonly certificate:
     | (CertificateFacts & { readonly issuer: string | undefined; readonly names: string })
     | undefined;

@@ -29,17 +29,23 @@ interface Choice {
 type ClientsStatus = NonNullable<ClusterStatus["tls"]>["clients"];
 
 const WARNING_MS = 14 * 86_400_000;
-/** The expiry warning also waits until only this share of the lifetime is left, because cert-manager renews when a third is left. */
+/**
+ * A certificate gets no expiry warning while more than this share of its lifetime is left.
+ * cert-manager renews when a third is left, so a timely renewal causes no warning.
+ */
 const WARNING_SHARE = 0.25;
 
-/** What is wrong with the certificate for clients or with the CAs of their certificates, even if the nodes keep earlier ones. */
+/**
+ * Returns the error in the nodes' certificate or in the CAs that verify clients.
+ * It is returned even if the nodes keep running with the last good copy.
+ */
 export function findClientTlsFault(observation: ClusterObservation): Blocker | undefined {
   return chooseClientCertificate(observation).fault ?? chooseCas(observation).fault;
 }
 
 /**
  * Returns a blocker if the nodes have no usable certificate or client CAs to start with.
- * After a bad renewal they keep the previous ones.
+ * A bad renewal is no blocker, because the nodes keep the last good copy.
  */
 export function findClientTlsBlocker(observation: ClusterObservation): Blocker | undefined {
   const { certificate, fault } = chooseClientCertificate(observation);
@@ -136,8 +142,8 @@ export function tlsConfigOf(observation: ClusterObservation): { readonly tlsMode
 }
 
 /**
- * Computes `status.tls.clients`. Connection Secrets follow it, so it reports TLS only once every node serves TLS, and reports
- * `Disabled` immediately.
+ * Computes `status.tls.clients`, from which the connection Secrets are built. Enabling TLS shows only once every node serves TLS.
+ * Disabling TLS shows immediately.
  */
 export function clientsStatusOf(observation: ClusterObservation): ClientsStatus {
   const { spec, live, manager, clientTls } = observation;

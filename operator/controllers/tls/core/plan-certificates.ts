@@ -26,8 +26,8 @@ export const CERTIFICATE_LIFE_MS = 90 * DAY_MS;
 /** Certificates are backdated by this much to tolerate clock skew. */
 export const BACKDATED_MS = HOUR_MS;
 /**
- * If the current CA has lost its key, the next CA takes over this long before a certificate expires, even if some processes do
- * not trust it yet.
+ * If the issuing CA has lost its key, it cannot renew certificates. Its replacement then takes over this long before a
+ * certificate expires, even if some processes do not trust the replacement yet.
  */
 const LAST_MS = 10 * DAY_MS;
 /**
@@ -39,8 +39,8 @@ const SPREAD_MS = DAY_MS;
 export type CaStep =
   | { readonly kind: "create"; readonly version: string | undefined }
   /**
-   * The CA's Secret was lost. Its certificate is recovered from a role's bundle, and stays trusted without a key until the next
-   * CA issues.
+   * The CA's Secret was lost. This step recovers the CA's certificate, without its key, from a role's CA bundle.
+   * The recovered CA stays trusted while a new CA is introduced.
    */
   | { readonly kind: "adopt"; readonly version: string | undefined; readonly fingerprint: string }
   | { readonly kind: "stage"; readonly version: string }
@@ -63,7 +63,7 @@ export interface CertificatePlan {
   readonly result: TaskResult;
   readonly ca: CaStep | undefined;
   readonly steps: readonly RoleStep[];
-  /** Every role has a certificate and a bundle that can be read: pods can start. */
+  /** Whether every role has a readable certificate and CA bundle, so that pods can start. */
   readonly isInPlace: boolean;
   /** The earliest expiry among the roles' certificates. */
   readonly notAfterMs: number | undefined;
@@ -96,7 +96,7 @@ export function planCertificates(input: CertificateInput): CertificatePlan {
     return { ...idle, result: waitFor("CertificatesInvalid", fault ?? "") };
   }
   const step = planCa(ca, input);
-  // A CA step changes the CAs that the roles are checked against, so the roles wait for the next reconcile.
+  // If this reconcile changes the CAs, plan the roles' certificates in the next reconcile, against the changed CAs.
   const steps = step ? [] : roles.flatMap((facts) => planRole(facts, ca, input) ?? []);
   const isDone = isInPlace && !steps.some(({ role }) => isDead(roles, role, nowMs));
   const result = isDone ? COMPLETE : retry("Creating", "creating the internal certificates", 0);
@@ -193,7 +193,8 @@ function planRole(facts: RoleFacts, ca: KnownCa, input: CertificateInput): RoleS
   const known = facts.kind === "Known" ? facts : undefined;
   const why = whyIssued(known, ca, { names: input.namesOf(facts.role), nowMs });
   const { current, next } = ca;
-  // If the current CA has no key, only urgent certificates are issued. They come from the next CA, which peers may not trust yet.
+  // If the current CA has lost its key, issue only urgent certificates.
+  // They must be signed by its replacement, which peers may not trust yet.
   const mayIssue = current.hasKey || why?.isUrgent === true;
   const isBundled = known !== undefined && hasCaBundle(known, ca);
   if (isBundled && (why === undefined || !mayIssue)) return undefined;

@@ -15,7 +15,7 @@ export interface DiskMeasure {
   /** The size of the file system. */
   readonly sizeBytes: number;
   readonly usedBytes: number;
-  /** What is used, plus what the node may write before it refuses writes. */
+  /** `usedBytes` plus the bytes that the node can still write before it refuses writes. */
   readonly usableBytes: number;
 }
 
@@ -25,8 +25,8 @@ export interface DiskNeed extends DiskMeasure {
 }
 
 /**
- * Undefined for a node that is down, silent or older than 0.3.0.
- * It takes the file system's figures, because `load.diskBytes` is up to 30 s old.
+ * Returns the node's disk usage, or undefined if the node is down, has not reported recently, or is older than 0.3.0.
+ * The figures come from the file system, because `load.diskBytes` is up to 30 s old.
  */
 export function measureDisk({ state, isAlive, silentMs, load }: NodeReply): DiskMeasure | undefined {
   if (state === "retired" || !isAlive || silentMs === null || silentMs > FRESH_MS) return undefined;
@@ -44,7 +44,10 @@ export function hasOptions({ cluster, status }: LeadingManager, { name }: NodeRe
   return cluster.spec !== null && !status.behind?.config.includes(name);
 }
 
-/** Defined if the node has used `share` of its usable space, or will within a day. */
+/**
+ * Returns the node's disk figures if it has used `share` of its usable space, or is forecast to within a day.
+ * Otherwise returns undefined.
+ */
 export function findDiskNeed(node: NodeReply, share: number = NEED_SHARE): DiskNeed | undefined {
   const measure = measureDisk(node);
   if (measure === undefined) return undefined;

@@ -28,7 +28,7 @@ const MAX_REFUSAL_LENGTH = 500;
  */
 const REFUSAL_REFRESH_MS = 5 * 60_000;
 
-/** Undefined if the annotation is absent or malformed. */
+/** Parses a JSON annotation of the claim. Returns undefined if the annotation is absent or malformed. */
 function readMark<T>({ metadata }: Claim, name: string, schema: z.ZodType<T>): T | undefined {
   const text = metadata.annotations?.[name];
   return text === undefined ? undefined : schema.safeParse(parseJson(text)).data;
@@ -42,7 +42,10 @@ export function refusalOf(claim: Claim): string | undefined {
   return readMark(claim, GROWTH_REFUSED, refusalSchema)?.message;
 }
 
-/** The annotation's next value. Undefined if the claim has this refusal already, or a recent one. */
+/**
+ * Returns the new value of the `GROWTH_REFUSED` annotation. Returns undefined if the annotation already has this message, or was
+ * written recently.
+ */
 export function markRefusal(claim: Claim, refusal: string, nowMs: number): string | undefined {
   const message = refusal.slice(0, MAX_REFUSAL_LENGTH);
   const known = readMark(claim, GROWTH_REFUSED, refusalSchema);

@@ -1,6 +1,7 @@
 /**
- * The condition `VolumeGrowthBlocked`: nodes that need more disk space, and whose volumes cannot give it. Pure.
- * Its message has no figure that changes with the data, so a blocked volume causes no status writes.
+ * Builds the condition `VolumeGrowthBlocked`, which lists the nodes that need more disk space but whose volumes cannot grow.
+ * Pure.
+ * The message omits usage figures, because each change of them would cause a status write.
  */
 
 import { listSome } from "../../../../node/base/text/list-some.ts";

@@ -38,10 +38,16 @@ export interface MachinePin {
 }
 
 const HOSTNAME_LABEL = "kubernetes.io/hostname";
-/** The scheduler's note of the machine for which a volume was provisioned. Network volumes have it too. */
+/**
+ * The annotation in which the scheduler names the machine for which a volume was provisioned.
+ * Network volumes have it too, so it does not prove that a volume is local.
+ */
 const SELECTED_NODE = "volume.kubernetes.io/selected-node";
 
-/** Empty unless the spec asks for replacements. A pod whose claim belongs to another cluster, or was never bound, is left out. */
+/**
+ * Lists the unschedulable pods whose volumes may be lost. The list is empty unless the spec enables automatic replacement.
+ * A pod is left out if its claim belongs to another cluster or was never bound.
+ */
 export function findStrandedPods(observation: ClusterObservation): StrandedPod[] {
   const { live, spec, claims } = observation;
   const isEnabled =
@@ -71,7 +77,7 @@ export function isNodeReplaced(observation: ClusterObservation, { pod }: Strande
   return memberNamed(observation, pod.metadata.name ?? "")?.drainedBy === REPLACEMENT_OWNER;
 }
 
-/** Why the volume is still needed, or may be; undefined if it can be given up. */
+/** Returns the reason why the pod's volume may still be needed, or undefined if the volume can be replaced. */
 export function findVolumeNeed(observation: ClusterObservation, { pod, role }: StrandedPod): string | undefined {
   const { live, manager } = observation;
   if (role === "etcd") {

@@ -91,7 +91,10 @@ export function planRelease(live: LiveCluster, claims: readonly Claim[]): ClaimC
   });
 }
 
-/** Marks a claim that will be deleted with its node, and removes the mark if that no longer holds. */
+/**
+ * Plans the annotation that marks a claim for deletion with its node.
+ * The annotation is removed if the claim is no longer to be deleted.
+ */
 function markOf(
   observation: ClusterObservation,
   { metadata }: Claim,
@@ -124,7 +127,7 @@ export function planClaimRemovals(observation: ClusterObservation, clusterId: st
   });
 }
 
-/** Whether a StatefulSet has a pod of that name, or may have one. A missing StatefulSet counts as having it. */
+/** Whether a StatefulSet has or could create a pod of this name. To be safe, this is true if the StatefulSet is missing. */
 function hasPlace(observation: ClusterObservation, pod: string): boolean {
   const place = placeOf(observation, pod);
   const setName = place && nodeSetName(observation.live.metadata.name ?? "", place.zone);
@@ -136,15 +139,15 @@ function hasPlace(observation: ClusterObservation, pod: string): boolean {
 }
 
 /**
- * Whether a claim has or will have a node. It is true for etcd's claims. A retained claim grows only when a node uses it
- * again, because a file system is resized only while it is mounted.
+ * Whether a current or planned node uses the claim. Always true for etcd's claims.
+ * Unused claims are not expanded, because a file system is resized only while it is mounted.
  */
 function hasNode(observation: ClusterObservation, { metadata }: Claim, spread: NodeSpread): boolean {
   const place = placeOf(observation, podOf(metadata.name));
   return place === undefined || place.ordinal < (spread.get(place.zone) ?? 0);
 }
 
-/** Whether every volume that is in use has the size that the spec says. */
+/** Returns `Complete` once every volume in use has the size in the spec. */
 export function judgeClaims(observation: ClusterObservation, clusterId: string, spread: NodeSpread): TaskResult {
   const small = ownClaims(observation, clusterId).find(
     (claim) => isSmall(observation, claim) && hasNode(observation, claim, spread),
@@ -166,7 +169,7 @@ function isSmall(observation: ClusterObservation, claim: Claim): boolean {
   return capacity !== "" && toBytes(capacity) < toBytes(wantedSize(observation, claim));
 }
 
-/** Empty until there is a volume. */
+/** Returns the claim's capacity, or "" until the claim is bound. */
 function capacityOf({ status }: Claim): string {
   return status?.capacity?.storage ?? "";
 }

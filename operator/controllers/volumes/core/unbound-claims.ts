@@ -1,7 +1,7 @@
 /**
- * Claims that were never bound hold no data, so their StorageClass may still change. Pure.
- * Neither a claim nor a StatefulSet's claim template can be edited. The operator deletes both and creates them again.
- * Invariant: nothing of a role is deleted once a claim of that role was bound, or one of its pods has run.
+ * Plans a change of the StorageClass for claims that were never bound, and so hold no data. Pure.
+ * The class is immutable in both a claim and a StatefulSet's claim template, so the operator deletes and recreates both.
+ * Invariant: a role's claims and StatefulSets are never deleted once one of its claims was bound, or one of its pods has run.
  */
 
 import { etcdReplicas } from "../../../resources/addresses.ts";
@@ -14,7 +14,7 @@ export type VolumeRole = "node" | "etcd";
 
 type VolumeStatus = NonNullable<NonNullable<ClusterStatus["volumes"]>["nodes"]>;
 
-/** A deleted StatefulSet may still create a claim for a moment. */
+/** How long after its deletion a StatefulSet may still create a claim. */
 const LATE_CLAIM_MS = 10_000;
 
 export const CLASS_FIELDS: Readonly<Record<VolumeRole, string>> = {
@@ -119,7 +119,8 @@ function isOutdated(observation: ClusterObservation, { metadata, spec }: Claim, 
   if (role === "node" && hasZone !== observation.spec.nodes.zones.length > 0) return true;
   const wanted = wantedClass(observation, role);
   if (spec?.storageClassName === wanted) return false;
-  // Kubernetes writes the default class into a claim, so only its age shows that it comes from an earlier spec.
+  // Compare creation times to see whether the claim comes from an earlier spec.
+  // Its StorageClass does not show that, because Kubernetes fills in the default class.
   const createdMs = Date.parse(metadata.creationTimestamp ?? "") - (wanted === undefined ? 0 : LATE_CLAIM_MS);
   return setsOf(observation, role).every((set) => Date.parse(set.metadata.creationTimestamp ?? "") > createdMs);
 }

@@ -22,11 +22,11 @@ const GIB = 1024 ** 3;
 const STEP_FACTOR = 1.5;
 /** From this size on, a new size is rounded up to whole GiB, the unit of most providers' volumes. */
 const WHOLE_GIB_FROM = 4 * GIB;
-/** An expansion goes straight to `maxSize` if the one after it would grow the volume by less than this factor. */
+/** An expansion goes straight to `maxSize` if it would otherwise end within this factor of `maxSize`. */
 const LEAST_FACTOR = 1.1;
 /**
- * A fully resized file system has at least this share of its volume's size.
- * If the last expansion has not reached it, it has two thirds.
+ * A file system counts as resized once it has this share of its volume's size.
+ * Before the resize, it has only two thirds of the expanded volume.
  */
 const FILE_SYSTEM_SHARE = 0.75;
 /** A file system more than this many times the claim's size is taken to be shared, rather than the claim's own. */
@@ -85,7 +85,7 @@ export function judgeGrowth(observation: ClusterObservation, node: NodeReply, fa
   return isDue && !facts.refused.has(name) ? "unconfirmed" : "stuck";
 }
 
-/** Undefined if the claim is missing or lacks the operator's labels. */
+/** Returns the node's data claim, or undefined if the claim is missing or lacks the operator's labels. */
 export function findNodeClaim({ claims }: ClusterObservation, nodeName: string): Claim | undefined {
   return claims.find((claim) => claim.metadata.name === claimNameOf(nodeName) && isNodeClaim(claim));
 }
@@ -122,7 +122,7 @@ export function findGrowthStep(
     return undefined;
   if (isExpanding(claim, node) || isShared(claim, node) || (node && !hasOptions(manager, node))) return undefined;
   const share = refusalOf(claim) === undefined ? NEED_SHARE : RELIEF_SHARE;
-  // A node that is being drained is about to lose its data, so it grows only when it is short of space.
+  // A draining node's data are about to move away, so expand its volume only if it is already short of space.
   const need = node && (node.state !== "draining" || isShort(node)) ? findDiskNeed(node, share) : undefined;
   const peerBytes = Math.min(maxBytes, inheritedBytes(claim, peers, node));
   if (need === undefined && peerBytes <= bytes) return undefined;
@@ -152,8 +152,9 @@ export function nodeOf(observation: ClusterObservation, { metadata }: Claim): No
 }
 
 /**
- * The size to which a new claim grows in order to match the other nodes' claims, or 0.
- * A claim is new if its node has not joined, or if it has never grown and was created after another claim's first expansion.
+ * Returns the size to which a new claim must grow to match the other nodes' claims, or 0 if the claim is not new.
+ * A claim is new if its node has not joined yet. A claim that has never grown is also new if it was created after another claim's
+ * first expansion.
  */
 function inheritedBytes(claim: Claim, peers: readonly Claim[], node: NodeReply | undefined): number {
   if (node !== undefined && (lastGrowthOf(claim) !== undefined || measureDisk(node) === undefined)) return 0;
@@ -178,7 +179,8 @@ function isOverdue(observation: ClusterObservation, claim: Claim): boolean {
   if (isInfeasible(claim)) return true;
   const mark = pendingMarkOf(claim);
   if (mark === undefined) return isShort(nodeOf(observation, claim));
-  // A time far ahead comes from a clock that was wrong, and must not hide the delay.
+  // Use the absolute difference. A start time far in the future comes from a wrong clock, and must not keep the expansion from
+  // becoming overdue.
   return Math.abs(observation.nowMs - Date.parse(mark.time)) > EXPANSION_DEADLINE_MS;
 }
 
