@@ -38,7 +38,7 @@ export function describeForbidden({ plural }: Resource, store: Pick<ObjectStore,
   return retry("Forbidden", text, FORBIDDEN_RETRY_MS);
 }
 
-/** Converts a 403 from the API server into a blocker. Undefined for any other error. */
+/** Converts a 403 from the API server into a blocker. Returns undefined for any other error. */
 export function forbiddenOf(error: unknown): Blocker | undefined {
   return statusOf(error) === 403 ? retry("Forbidden", messageOf(error), FORBIDDEN_RETRY_MS) : undefined;
 }

@@ -34,7 +34,7 @@ export class ApiError extends OperatingError {
   }
 }
 
-/** The HTTP status of an ApiError; undefined for any other error. */
+/** Returns the HTTP status of an ApiError, or undefined for any other error. */
 export function statusOf(thrown: unknown): number | undefined {
   return thrown instanceof ApiError ? thrown.status : undefined;
 }

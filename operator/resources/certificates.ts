@@ -112,7 +112,7 @@ export function clientCertificateSecret(place: Place, texts: SecretTexts): Plann
 
 type TlsSpec = ClusterBlueprint["spec"]["tls"];
 
-/** The Secret that the certificate for clients comes from; undefined if the spec names none. */
+/** Returns the Secret that the certificate for clients comes from, or undefined if the spec names none. */
 export function sourceSecretName(cluster: string, { secretRef, certManager }: TlsSpec): string | undefined {
   return certManager ? secretNames.issued(cluster) : secretRef?.name;
 }

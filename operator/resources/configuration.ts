@@ -32,8 +32,8 @@ function opaqueSecret(
 }
 
 /**
- * The Secrets with the cluster secret and the admin password. @param choices `admin` is undefined if the user supplies that
- * Secret.
+ * Returns the Secrets with the cluster secret and the admin password.
+ * @param choices `admin` is undefined if the user supplies that Secret.
  */
 export function secrets(
   blueprint: ClusterBlueprint,
@@ -47,9 +47,9 @@ export function secrets(
 }
 
 /**
- * The Secret `<cluster>-read-only-token`, with the token derived from the current cluster secret, and the CA that verifies the
- * managers.
- * Undefined if the cluster secret is empty. @param sources both values are in base64.
+ * Returns the Secret `<cluster>-read-only-token`, with the token derived from the current cluster secret, and the CA that
+ * verifies the managers. Returns undefined if the cluster secret is empty.
+ * @param sources both values are in base64.
  */
 export function readOnlyTokenSecret(
   place: Pick<ClusterBlueprint, "namespace" | "name">,

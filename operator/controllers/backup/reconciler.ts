@@ -50,8 +50,8 @@ export class BackupReconciler implements Reconciler {
   }
 
   /**
-   * Fetches the managers' record of the backup. Undefined if there is none, or if no manager answers (the cluster's status
-   * reports that).
+   * Fetches the managers' record of the backup. Returns undefined if there is none, or if no manager answers (the cluster's
+   * status reports that).
    */
   async #ask(live: LiveBackup, cluster: LiveCluster, signal: AbortSignal): Promise<NamedBackup | undefined> {
     const { observer, poller } = this.#deps;

@@ -161,7 +161,10 @@ class RestoreReconciler {
     return secret && restoreTokenOf(secret, tableNameOf(live));
   }
 
-  /** The Job's TLS settings, or undefined for plain TCP. Optional TLS is used only if the nodes' certificate is sure to verify. */
+  /**
+   * Returns the Job's TLS settings, or undefined for plain TCP. Optional TLS is used only if the nodes' certificate is sure to
+   * verify.
+   */
   async #readTls(): Promise<TargetTls | undefined> {
     const { spec, cluster } = this.#observation;
     const { mode = "Disabled", host } = cluster?.status?.tls?.clients ?? {};

@@ -83,14 +83,14 @@ export class ClusterObserver {
     };
   }
 
-  /** The table names that the cluster's PikaTables declare. Undefined while the PikaTables cannot be listed. */
+  /** Returns the table names that the cluster's PikaTables declare, or undefined while the PikaTables cannot be listed. */
   #declaredTables(live: LiveCluster): ReadonlySet<string> | undefined {
     const { tables } = this.#deps.caches.of(live.metadata.namespace ?? "");
     if (!tables.hasSynced || tables.forbidden !== undefined) return undefined;
     return new Set(tables.byIndex(BY_CLUSTER, keyOf(live)).map(tableNameOf));
   }
 
-  /** Returns a client for the cluster's managers. Undefined until the cluster secret and the operator's certificate exist. */
+  /** Returns a client for the cluster's managers, or undefined until the cluster secret and the operator's certificate exist. */
   connect(live: LiveCluster, spec: ClusterSpec, clusterSecret: string | undefined): ManagerPort | undefined {
     if (clusterSecret === undefined) return undefined;
     const { namespace = "", name = "" } = live.metadata;
@@ -111,8 +111,8 @@ export class ClusterObserver {
   }
 
   /**
-   * The operator's client certificate, and the CA bundle that verifies the managers.
-   * Undefined if the Secret is missing or invalid.
+   * Returns the operator's client certificate, and the CA bundle that verifies the managers.
+   * Returns undefined if the Secret is missing or invalid.
    */
   #ownCertificate(live: LiveCluster): TlsMaterial | undefined {
     const { namespace = "", name = "" } = live.metadata;
@@ -250,7 +250,10 @@ export class ClusterObserver {
     return (await this.#child(live, { resource: SECRETS, name }, signal)) as Secret | undefined;
   }
 
-  /** Reads a child of the cluster. Undefined if it is missing or has another owner, such as an earlier cluster of the same name. */
+  /**
+   * Reads a child of the cluster. Returns undefined if it is missing or has another owner, such as an earlier cluster of the same
+   * name.
+   */
   async #child(
     live: LiveCluster,
     child: { readonly resource: Resource; readonly name: string },

@@ -110,7 +110,7 @@ export function weakSlots({ total, withLeader, underReplicated, lost }: StatusRe
   return { leaderless: total - withLeader - lost, behind: underReplicated - lost };
 }
 
-/** When a replica last caught up with its leader anywhere in the cluster, in ms since 1970; 0 if unknown. */
+/** Returns when a replica last caught up with its leader anywhere in the cluster, in ms since 1970; 0 if unknown. */
 export function lastSyncMs(manager: { readonly kind: "Unavailable" } | Pick<LeadingManager, "kind" | "nodes">): number {
   return manager.kind === "Leads" ? Math.max(0, ...manager.nodes.map((node) => node.lastSyncMs ?? 0)) : 0;
 }

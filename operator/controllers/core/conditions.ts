@@ -132,7 +132,7 @@ function isOverdue(input: ProgressInput): boolean {
 }
 
 /**
- * When the current wait began or last made progress. Undefined if the resource was not waiting.
+ * Returns when the current wait began or last made progress. Returns undefined if the resource was not waiting.
  * An edit restarts the wait now, because status-change.ts is about to reset `lastTransitionTime`.
  */
 function waitingSinceMs({ before, generation, nowMs, progressedMs }: ProgressInput): number | undefined {
@@ -146,8 +146,8 @@ function timeOf({ lastTransitionTime }: Condition): number {
 }
 
 /**
- * The delay for a requeue just after the progress deadline. Undefined if the resource is not waiting, or waits without a
- * deadline.
+ * Returns the delay for a requeue just after the progress deadline.
+ * Returns undefined if the resource is not waiting, or waits without a deadline.
  */
 export function deadlineLeftMs(input: ProgressInput): number | undefined {
   const sinceMs = waitingSinceMs(input);

@@ -52,7 +52,7 @@ export class MachineZoneReader {
   }
 
   /**
-   * The zones to send to the managers; undefined if none is known, or if the leading manager would drop them.
+   * Returns the zones to send to the managers. Returns undefined if none is known, or if the leading manager would drop them.
    * A machine whose Node cannot be read now keeps the zone that the managers have.
    */
   async read(observation: ClusterObservation, signal: AbortSignal): Promise<MachineZones | undefined> {

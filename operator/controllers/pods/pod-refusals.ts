@@ -19,8 +19,8 @@ interface Call {
 }
 
 /**
- * Why Kubernetes would refuse a pod from the set's newest template.
- * Undefined if it would accept the pod, or the dry run is not allowed.
+ * Returns the reason why Kubernetes would refuse a pod from the set's newest template.
+ * Returns undefined if it would accept the pod, or the dry run is not allowed.
  * @param leaving the pod that is being replaced, if any. Quotas still count it.
  */
 export async function findRefusal(
@@ -90,7 +90,7 @@ export class MissingPods {
   }
 }
 
-/** The name of the StatefulSet's first missing pod. Undefined while one of its pods is terminating. */
+/** Returns the name of the StatefulSet's first missing pod, or undefined while one of its pods is terminating. */
 function findMissing(set: StatefulSet, pods: ClusterObservation["pods"]): string | undefined {
   const own = pods.filter(({ metadata }) => metadata.ownerReferences?.some(({ uid }) => uid === set.metadata.uid));
   if (own.some(({ metadata }) => metadata.deletionTimestamp !== undefined)) return undefined;

@@ -28,8 +28,8 @@ import type { RestartCall } from "./restart-call.ts";
 const REFUSED_RETRY_MS = 10_000;
 
 /**
- * Why the pod may not restart now: the managers or a disruption budget forbid it, or Kubernetes would refuse its replacement.
- * Changes nothing. An error during the check is returned, so that it blocks only this pod.
+ * Returns the reason why the pod may not restart now: the managers or a disruption budget forbid it, or Kubernetes would refuse
+ * its replacement. Changes nothing. An error during the check is returned, so that it blocks only this pod.
  */
 export async function findRestartBlocker(step: PodRestart, call: RestartCall): Promise<Blocker | undefined> {
   try {
@@ -127,7 +127,7 @@ async function evict(
 /** The answer for a node that has not registered, and so has no replicas. */
 const UNKNOWN: RestartSafetyReply = { isSafe: true, blockers: [], blockerCount: 0 };
 
-/** Asks the managers whether the node is safe to restart. Undefined while they are temporarily unavailable. */
+/** Asks the managers whether the node is safe to restart. Returns undefined while they are temporarily unavailable. */
 async function askSafety(port: ManagerPort, node: string): Promise<RestartSafetyReply | undefined> {
   try {
     return await port.restartSafety(node);

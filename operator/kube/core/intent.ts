@@ -55,7 +55,7 @@ const NOT_COMPARED = new Set(["apiVersion", "kind"]);
 
 type Fields = Readonly<Record<string, unknown>>;
 
-/** The path of the first field of the intent that differs in the live object; undefined if all fields match. */
+/** Returns the path of the first field of the intent that differs in the live object, or undefined if all fields match. */
 export function findDifference(intent: object, live: object): string | undefined {
   for (const [name, value] of Object.entries(intent)) {
     if (NOT_COMPARED.has(name)) continue;

@@ -10,7 +10,7 @@ const BINARY: Readonly<Record<string, number>> = { Ki: 10, Mi: 20, Gi: 30, Ti: 4
 const PATTERN = /^([+-]?)(\d{0,30})(?:\.(\d{0,30}))?(?:([numkMGTPE]|[KMGTPE]i)|[eE]([+-]?\d{1,2}))?$/;
 const NANO_DIGITS = 9;
 
-/** The value in billionths, rounded away from zero as the API server does; undefined where the text is no quantity. */
+/** Returns the value in billionths, rounded away from zero as the API server does, or undefined if the text is no quantity. */
 export function nanosOf(text: string): bigint | undefined {
   const match = PATTERN.exec(text);
   const [, sign, whole = "", fraction = "", suffix = "", exponent] = match ?? [];

@@ -42,7 +42,7 @@ export class RetryBudget {
 }
 
 /**
- * The delay in ms before a request is retried, or undefined if it must not be retried.
+ * Returns the delay in ms before a request is retried, or undefined if it must not be retried.
  * @param options.tries the number of attempts so far, at least 1.
  * @param options.isRepeatable whether the request is idempotent.
  * @param options.random in [0, 1).

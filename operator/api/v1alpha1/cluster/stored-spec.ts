@@ -30,7 +30,7 @@ export function findStoredAnnounceFault(spec: unknown): string | undefined {
   return issue && `${[ANNOUNCE_FIELD, ...issue.path].join(".")}: ${issue.message}; correct or remove this field`;
 }
 
-/** Parses `status.acceptedSpec`, without filling in defaults. Undefined if the field is absent or is not valid JSON. */
+/** Parses `status.acceptedSpec`, without filling in defaults. Returns undefined if the field is absent or is not valid JSON. */
 export function readAcceptedSpec({ status }: StoredCluster): unknown {
   return parseJson(status?.acceptedSpec ?? "");
 }

@@ -58,7 +58,10 @@ export function backupPartOf(observation: ClusterObservation): Pick<ClusterStatu
   return Object.keys(backup).length === 0 ? {} : { backup };
 }
 
-/** The backup status that the leading manager reports. Undefined while no manager leads or the backup's health is unknown. */
+/**
+ * Returns the backup status that the leading manager reports, or undefined while no manager leads or the backup's health is
+ * unknown.
+ */
 function reportedBackupOf({ manager }: ClusterObservation): BackupStatus | undefined {
   const reported = manager.kind === "Leads" ? manager.status.backup : undefined;
   return reported?.health === "unknown" ? undefined : reported;
@@ -104,7 +107,7 @@ function judgeHealth(observation: ClusterObservation, facts: ArchiverFacts | und
   );
 }
 
-/** Why the pod of the archiver or of a replicator does not run. */
+/** Returns the reason why the pod of the archiver or of a replicator does not run. */
 export function diagnoseDeployment(
   { deployment, pods }: Pick<ArchiverFacts, "deployment" | "pods">,
   nowMs: number,

@@ -48,7 +48,7 @@ function listHeld(backups: readonly LiveBackup[], cluster: LiveCluster): LiveBac
     .slice(0, MAX_NAMED_BACKUPS);
 }
 
-/** The complete list of held backups to send to the managers. Undefined if they already have this list. */
+/** Returns the complete list of held backups to send to the managers, or undefined if they already have this list. */
 export function planHolds(
   backups: readonly LiveBackup[],
   cluster: LiveCluster,

@@ -141,8 +141,8 @@ function isUsable(host: string | undefined): host is string {
 }
 
 /**
- * The external addresses to send to the managers. Undefined without `spec.service.announce`, or if the leading manager is too old
- * to store them.
+ * Returns the external addresses to send to the managers. Returns undefined without `spec.service.announce`, or if the leading
+ * manager is too old to store them.
  */
 export function planExternalAccess(observation: ClusterObservation, spread: NodeSpread): ExternalAccess | undefined {
   const { spec, manager } = observation;

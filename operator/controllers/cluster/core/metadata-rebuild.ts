@@ -13,7 +13,7 @@ import { hasSince } from "./release.ts";
 
 export const REBUILD_ALLOWED = "MetadataRebuildAllowed";
 
-/** The `MetadataRebuildAllowed` condition. Undefined if the annotation is not set. */
+/** Builds the `MetadataRebuildAllowed` condition. Returns undefined if the annotation is not set. */
 export function judgeRebuild(observation: ClusterObservation, settings: OperatorSettings): Condition | undefined {
   const { metadata, status } = observation.live;
   const given = metadata.annotations?.[REBUILD_METADATA];

@@ -243,8 +243,8 @@ function resolve({ observation, settings }: PlanInput, clusterId: string): Clust
 }
 
 /**
- * The nodes' default memory limit. Undefined if the cluster was created by an operator that set no limit, so that upgrading the
- * operator leaves its pods unchanged. Also undefined for an invalid `nodes.config`, which validation reports.
+ * Returns the nodes' default memory limit. Returns undefined if the cluster was created by an operator that set no limit, so that
+ * upgrading the operator leaves its pods unchanged. Also undefined for an invalid `nodes.config`, which validation reports.
  */
 function memoryOf(observation: ClusterObservation, { nodeOptions }: OperatorSettings): number | undefined {
   const sets = setsOf(observation, "node");

@@ -48,7 +48,7 @@ function etcdImageOf(status: LiveCluster["status"], { etcdImage }: OperatorSetti
   return before !== undefined && next !== undefined && isNewer(before, next) ? had : etcdImage;
 }
 
-/** Why the cluster cannot change to `spec.version`. Undefined if it can. */
+/** Returns the reason why the cluster cannot change to `spec.version`. Returns undefined if it can. */
 export function findVersionFault({ live, spec }: Observed, { programVersion }: OperatorSettings): string | undefined {
   const { version } = spec;
   if (version === "" || version === live.status?.version) return undefined;

@@ -35,7 +35,7 @@ export function settleSpec(
   return settleWithout({ live, refused }, fault, settings) ?? blocker;
 }
 
-/** The spec without the edit that caused `fault`. Undefined if no edit did. */
+/** Returns the spec without the edit that caused `fault`, or undefined if no edit did. */
 export function settleWithout(
   { live, refused }: Pick<SettledSpec, "live" | "refused">,
   fault: SpecFault,

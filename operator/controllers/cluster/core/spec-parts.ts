@@ -47,9 +47,8 @@ export interface Fallback {
 }
 
 /**
- * Reverts the first edited field in `suspects` to its accepted value.
- * Undefined if none was edited, or if no spec was accepted yet.
- * Each call removes a difference from the accepted spec, so repeated calls terminate.
+ * Reverts the first edited field in `suspects` to its accepted value. Returns undefined if none was edited, or if no spec was
+ * accepted yet. Each call removes a difference from the accepted spec, so repeated calls terminate.
  */
 export function fallBack(live: LiveCluster, { blocker, suspects }: SpecFault): Fallback | undefined {
   const accepted = readAcceptedSpec(live);
@@ -80,7 +79,7 @@ export function describeRefused(refused: readonly RefusedPart[] = []): Blocker |
   return { ...decisive, message: [...messages, rest].join("; ") };
 }
 
-/** Why the edit of a top-level field, or of a part of it, is refused. */
+/** Returns the reason why the edit of a top-level field, or of a part of it, is refused. */
 export function findRefusalOf(refused: readonly RefusedPart[] | undefined, field: string): Blocker | undefined {
   return refused?.find(({ fields }) => fields.some((each) => each.split(".")[0] === field))?.blocker;
 }

@@ -24,7 +24,7 @@ const CRASH_REASONS: ReadonlySet<string> = new Set([
   "RunContainerError",
 ]);
 
-/** The first problem among the role's pods. Undefined if they are just starting normally. */
+/** Returns the first problem among the role's pods, or undefined if they are just starting normally. */
 export function diagnosePods(observation: ClusterObservation, role: Role): Diagnosis | undefined {
   const unready = podsOf(observation, role).filter((pod) => !isReady(pod));
   const found = unready.map(diagnosePod).find((diagnosis) => diagnosis !== undefined);
@@ -74,7 +74,7 @@ function statusesOf({ status }: Pod) {
   return [...(status?.initContainerStatuses ?? []), ...(status?.containerStatuses ?? [])];
 }
 
-/** Why a pod is not ready. Undefined if it is just starting normally. */
+/** Returns the reason why a pod is not ready, or undefined if it is just starting normally. */
 export function diagnosePod(pod: Pod): Diagnosis | undefined {
   const name = pod.metadata.name ?? "";
   const scheduled = pod.status?.conditions?.find(({ type }) => type === "PodScheduled");

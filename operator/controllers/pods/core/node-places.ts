@@ -15,7 +15,7 @@ export function claimNameOf(pod: string): string {
   return `${DATA_CLAIM}-${pod}`;
 }
 
-/** The zone and ordinal of a pod name. Undefined if the name is not that of one of this cluster's nodes. */
+/** Returns the zone and ordinal of a pod name, or undefined if the name is not that of one of this cluster's nodes. */
 export function placeOf(observation: ClusterObservation, pod: string): NodePlace | undefined {
   const [, set = "", digits] = /^(.+)-(\d+)$/.exec(pod) ?? [];
   const zone = zoneOfSet(observation, set);

@@ -41,8 +41,8 @@ function mayScaleInStop(observation: ClusterObservation, pods: readonly Pod[]): 
 }
 
 /**
- * Why the rest of a batch must no longer restart. The operator checks this because the managers do not notice a terminating pod
- * until its node stops.
+ * Returns the reason why the rest of a batch must no longer restart.
+ * The operator checks this because the managers do not notice a terminating pod until its node stops.
  * @param pods the current node pods, listed after the first pod was evicted.
  */
 export function findChangedPod(first: Pod, { peers }: BatchPlan, pods: readonly Pod[]): string | undefined {

@@ -20,9 +20,8 @@ export const ENGINE_APPLIED = "EngineApplied";
 const FAILING_RESTART_COUNT = 3;
 
 /**
- * The value of the nodes' engine flag, or undefined for no flag.
- * RocksDB is set only once the feature level allows it and a node has to convert.
- * A new cluster gets RocksDB without the flag, and is therefore not restarted.
+ * Returns the value of the nodes' engine flag, or undefined for no flag. RocksDB is set only once the feature level allows it and
+ * a node has to convert. A new cluster gets RocksDB without the flag, and is therefore not restarted.
  * The pod template records the choice, so the flag stays after the conversion and while no manager answers.
  */
 export function chooseEngine(observation: ClusterObservation): StorageEngine | undefined {

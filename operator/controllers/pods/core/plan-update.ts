@@ -235,8 +235,8 @@ function findDyingVolume({ claims }: ClusterObservation, { metadata }: Pod): str
 }
 
 /**
- * Why no healthy pod of `role` may be restarted now. Roles later in the update order are ignored: their pods may be broken until
- * this update reaches them, and they can run without the earlier roles for a while.
+ * Returns the reason why no healthy pod of `role` may be restarted now. Roles later in the update order are ignored: their pods
+ * may be broken until this update reaches them, and they can run without the earlier roles for a while.
  */
 function findInstability(observation: ClusterObservation, role: Role): string | undefined {
   const roles = ROLES.slice(0, ROLES.indexOf(role) + 1);

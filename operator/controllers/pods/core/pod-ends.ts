@@ -57,7 +57,7 @@ function mainStatus({ metadata, status }: Pod): ContainerStatus | undefined {
   return status?.containerStatuses?.find(({ name }) => name === metadata.labels?.[COMPONENT_LABEL]);
 }
 
-/** Describes how a container was last killed. Undefined if it exited by itself or has never terminated. */
+/** Describes how a container was last killed. Returns undefined if it exited by itself or has never terminated. */
 export function endOf(pod: Pod, { name, state, lastState }: ContainerStatus): ProcessEnd | undefined {
   const terminated = state?.terminated ?? lastState?.terminated;
   const words = terminated && describe(pod, name, terminated);

@@ -14,7 +14,7 @@ import { type Blocker, fail } from "../../core/task.ts";
 import { isOwn } from "../../table/core/plan-users.ts";
 import { awaitsPromotion, type TableObservation, tableNameOf } from "../../table/core/table-observation.ts";
 
-/** What the managers report about this PikaTable's standby. */
+/** Returns what the managers report about this PikaTable's standby. */
 export function ownStandbyOf(observation: TableObservation, known: TableReply | undefined): StandbyStatus | undefined {
   return isOwn(observation, known) ? known.standby : undefined;
 }

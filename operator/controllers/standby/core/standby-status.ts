@@ -156,7 +156,10 @@ export function awaitStandby(observation: TableObservation, { known, replicatorF
   return retry(reason, message, FILL_POLL_MS);
 }
 
-/** When the replicator last reported copying slots without a problem, or 0. This keeps a long copy from counting as `Stalled`. */
+/**
+ * Returns when the replicator last reported copying slots without a problem, or 0.
+ * This keeps a long copy from counting as `Stalled`.
+ */
 export function lastCopiedMs(known: TableReply | undefined): number {
   const { copy, problem, reportedMs = 0 } = known?.standby ?? {};
   return copy && !problem ? reportedMs : 0;

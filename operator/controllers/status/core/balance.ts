@@ -86,7 +86,7 @@ export function findUnplaced(known: TableReply, moves: MoveSummary | undefined):
   return known.spec.placement && judgeBlockers(lacks);
 }
 
-/** The `Placed` condition. Only a table with `placement` or `leaders: Together` has it. */
+/** Builds the `Placed` condition. Only a table with `placement` or `leaders: Together` has it. */
 export function judgePlaced(known: TableReply, moves: MoveSummary | undefined): Condition[] {
   if (known.spec.placement === undefined && known.isTogether === undefined) return [];
   const why = findUnplaced(known, moves);

@@ -325,7 +325,10 @@ function judgeUpdate(observation: ClusterObservation, plan: ClusterPlan): Condit
     : makeCondition("Updating", true, { reason: "ApplyingOptions", message: missing });
 }
 
-/** A message that says where the nodes' live options are not applied yet. Undefined if they are applied everywhere. */
+/**
+ * Returns a message that says where the nodes' live options are not applied yet.
+ * Returns undefined if they are applied everywhere.
+ */
 function optionsMissing(manager: LeadingManager, { desired }: ClusterPlan): string | undefined {
   const stored = manager.cluster.spec?.nodeConfig ?? {};
   if (manager.cluster.spec && desired && !isSameData(desired.spec.nodeConfig ?? {}, stored)) {
@@ -336,8 +339,8 @@ function optionsMissing(manager: LeadingManager, { desired }: ClusterPlan): stri
 }
 
 /**
- * The `CredentialsApplied` condition: whether every node uses the current administrator and table passwords, and the current
- * cluster secret.
+ * Builds the `CredentialsApplied` condition: whether every node uses the current administrator and table passwords, and the
+ * current cluster secret.
  */
 function judgeCredentials(observation: ClusterObservation, { desired }: ClusterPlan): Condition | undefined {
   const { manager, secretIds } = observation;

@@ -18,7 +18,7 @@ export function monitoringPartOf(facts: MonitoringFacts | undefined): { monitori
   return facts && Object.keys(facts.names).length > 0 ? { monitoring: facts.names } : {};
 }
 
-/** The `MonitoringApplied` condition. It is absent if the cluster neither has nor wants monitoring objects. */
+/** Builds the `MonitoringApplied` condition. It is absent if the cluster neither has nor wants monitoring objects. */
 export function monitoringConditions(facts: MonitoringFacts | undefined): Condition[] {
   const { applied = [], faults = [] } = facts ?? {};
   const [first] = faults;

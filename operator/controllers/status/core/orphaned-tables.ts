@@ -12,8 +12,8 @@ const TABLES_ORPHANED = "TablesOrphaned";
 const MAX_LISTED = 8;
 
 /**
- * The `TablesOrphaned` condition, with one line per table. It keeps its previous value while the managers or PikaTables cannot be
- * read.
+ * Builds the `TablesOrphaned` condition, with one line per table. It keeps its previous value while the managers or PikaTables
+ * cannot be read.
  */
 export function reportOrphans({ live, orphanedTables }: ClusterObservation): Report {
   if (orphanedTables === undefined) return keepConditions(live.status, (type) => type === TABLES_ORPHANED);

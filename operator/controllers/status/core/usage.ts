@@ -35,7 +35,7 @@ function roundUsage(exact: number, reported = Number.NaN): number {
 }
 
 /**
- * The usage to write to the status.
+ * Returns the usage to write to the status.
  * @param exact the current figures. If undefined, the previous usage is kept.
  */
 export function settleUsage<T extends Readonly<Record<string, number>>>(

@@ -24,7 +24,10 @@ export function orderedKeysPartOf(
   return { distribution: distributionOf(known.spec), orderedKeys: { percent: known.orderedKeys.percent } };
 }
 
-/** The `OrderedKeysReady` condition, present while the table has ordered keys. The percentage is only in `status.orderedKeys`. */
+/**
+ * Builds the `OrderedKeysReady` condition, present while the table has ordered keys.
+ * The percentage is only in `status.orderedKeys`.
+ */
 export function judgeOrderedKeys({ live, manager }: TableObservation, known: TableReply | undefined): Condition[] {
   const before = live.status?.conditions?.find(({ type }) => type === ORDERED_KEYS_READY);
   if (manager.kind === "Unavailable") return before ? [before] : [];

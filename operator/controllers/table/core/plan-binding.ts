@@ -101,7 +101,10 @@ function guardOf({
   };
 }
 
-/** The name of the Secret with the certificate that nodes present to clients. Undefined unless every node serves TLS. */
+/**
+ * Returns the name of the Secret with the certificate that nodes present to clients.
+ * Returns undefined unless every node serves TLS.
+ */
 export function servedCertificateOf({ spec, cluster }: TableObservation): string | undefined {
   const { mode = "Disabled" } = cluster?.status?.tls?.clients ?? {};
   return mode === "Disabled" ? undefined : secretNames.clients(spec.clusterRef.name);

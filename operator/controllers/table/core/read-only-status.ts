@@ -10,8 +10,8 @@ import type { TableObservation } from "./table-observation.ts";
 export const READ_ONLY = "ReadOnly";
 
 /**
- * The `ReadOnly` condition, present while `spec.readOnly` is set. Its `observedGeneration` keeps `kubectl wait` from accepting
- * the result for an earlier spec.
+ * Builds the `ReadOnly` condition, present while `spec.readOnly` is set.
+ * Its `observedGeneration` keeps `kubectl wait` from accepting the result for an earlier spec.
  */
 export function judgeReadOnly(observation: TableObservation, plan: TablePlan): Condition[] {
   if (!observation.spec.readOnly) return [];

@@ -11,7 +11,10 @@ export interface Certificate extends KubeObject {
 /** Certificates are polled, because a watch would need their CRD in every installation. */
 export const ISSUANCE_POLL_MS = 5000;
 
-/** Why the Certificate is not ready for its current spec, or undefined if it is. It stays ready while cert-manager renews it. */
+/**
+ * Returns the reason why the Certificate is not ready for its current spec, or undefined if it is.
+ * It stays ready while cert-manager renews it.
+ */
 export function findIssuanceFault({ metadata, status }: Certificate): Blocker | undefined {
   const { name, generation } = metadata;
   const find = (wanted: string) =>

@@ -114,7 +114,10 @@ function planBirth(roles: readonly RoleFacts[], version: string | undefined, now
   return youngest ? { kind: "adopt", version, fingerprint: youngest.fingerprint } : { kind: "create", version };
 }
 
-/** The CA that issued a role's certificate, taken from the role's own bundle. Undefined unless both are currently valid. */
+/**
+ * Returns the CA that issued a role's certificate, taken from the role's own bundle.
+ * Returns undefined unless both are currently valid.
+ */
 function issuerInUse(facts: RoleFacts, nowMs: number): CertificateFacts | undefined {
   if (facts.kind !== "Known" || facts.certificate === undefined || !isAlive(facts.certificate, nowMs)) return undefined;
   const { issuer } = facts.certificate;
@@ -125,7 +128,7 @@ function isAlive({ notBeforeMs, notAfterMs }: CertificateFacts, nowMs: number): 
   return notBeforeMs <= nowMs && nowMs < notAfterMs;
 }
 
-/** Why the CA must not be used. Undefined if it is usable. */
+/** Returns the reason why the CA must not be used, or undefined if it is usable. */
 function findFault({ current, next }: KnownCa, { roles, nowMs }: CertificateInput): string | undefined {
   const remedy = "delete the Secret to get a new CA";
   if (current.notBeforeMs > nowMs) {

@@ -95,7 +95,7 @@ export function findVolumeNeed(observation: ClusterObservation, { pod, role }: S
 }
 
 /**
- * The machines that can mount the volume; undefined if it is not local.
+ * Returns the machines that can mount the volume, or undefined if it is not local.
  * CSI drivers of local disks use a label of their own, which is recognized by having the machine's name as its value.
  */
 export function findMachinePins(volume: Volume, claim: Claim): MachinePin[] | undefined {

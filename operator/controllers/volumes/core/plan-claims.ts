@@ -194,9 +194,8 @@ function growthOf(observation: ClusterObservation, claim: Claim): object | undef
 }
 
 /**
- * The patch that adds or removes the PikaCluster as the claim's owner. Undefined if nothing changes.
- * With `deletionPolicy: Delete`, ownership lets the garbage collector delete the claims without a finalizer or a running
- * operator.
+ * Returns the patch that adds or removes the PikaCluster as the claim's owner, or undefined if nothing changes. With
+ * `deletionPolicy: Delete`, ownership lets the garbage collector delete the claims without a finalizer or a running operator.
  */
 export function ownershipOf(live: LiveCluster, { metadata }: Claim, isWanted: boolean): object | undefined {
   const uid = live.metadata.uid ?? "";

@@ -90,7 +90,7 @@ export function findNodeClaim({ claims }: ClusterObservation, nodeName: string):
   return claims.find((claim) => claim.metadata.name === claimNameOf(nodeName) && isNodeClaim(claim));
 }
 
-/** Why the claim cannot be expanded again, whether or not an expansion is due. */
+/** Returns the reason why the claim cannot be expanded again, whether or not an expansion is due. */
 export function findGrowthBlocker(
   observation: ClusterObservation,
   claim: Claim | undefined,
