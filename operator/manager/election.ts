@@ -45,8 +45,8 @@ const RENEWALS_PER_LEASE = 4;
 const STOP_TIMEOUT_MS = 2000;
 
 /**
- * A manager that loses its lease twice within this time counts as starved.
- * It then uses the longer `STARVED_TTL_MS` for `STARVED_FOR_MS`.
+ * If a manager loses its election lease twice within this time, it switches to the longer lease TTL `STARVED_TTL_MS`.
+ * It keeps that TTL for `STARVED_FOR_MS`.
  */
 const STARVED_WITHIN_MS = 60_000;
 const STARVED_TTL_MS = 6000;
@@ -82,7 +82,7 @@ export class Election implements Service {
     this.#deps = deps;
   }
 
-  /** Whether this manager leads, by its own clock. */
+  /** Whether this manager has won the election, and its lease has not expired according to the local clock. */
   get isLeading(): boolean {
     return this.#token !== undefined && this.#deps.clock.monotonicMs() < this.#validUntilMs;
   }
@@ -160,7 +160,7 @@ export class Election implements Service {
         this.#isAnotherRoundWanted = false;
         this.#runSoon();
       } else {
-        // Count from the start of the round, so that a slow store does not delay the next renewal.
+        // Count the wait from the start of this election round, so that a slow store does not delay the next lease renewal.
         const waitMs = Math.max(0, nextMs - this.#deps.clock.monotonicMs());
         this.#timer = this.#deps.clock.after(waitMs, () => this.#runSoon());
       }
@@ -169,8 +169,8 @@ export class Election implements Service {
 
   async #runRound(): Promise<void> {
     const { logger, clock } = this.#deps;
-    // A round can hang on an unresponsive etcd member for a whole lease TTL.
-    // Meanwhile, keep renewing the lease through the other members.
+    // This election round can hang on an unresponsive etcd member for a whole lease TTL.
+    // A separate timer keeps renewing the lease through the other members meanwhile.
     const renewals = every(clock, this.#options.leaseTtlMs / RENEWALS_PER_LEASE / 2, () => {
       if (this.#isCandidate && clock.monotonicMs() < this.#validUntilMs) this.#keepAlive().catch(() => undefined);
     });
@@ -221,8 +221,8 @@ export class Election implements Service {
     try {
       await store.commit({ compares: [], writes: [{ kind: "put", key, value, lease }] });
     } catch (error) {
-      // Drop the lease, so that the next round starts over. Otherwise that round would only renew the lease, and never register
-      // the address.
+      // Registering the address failed, so revoke the lease and let the next election round take a new one.
+      // If the lease were kept, that round would only renew it and never register the address.
       lease.revoke().catch(() => undefined);
       throw error;
     }
@@ -274,9 +274,10 @@ export class Election implements Service {
   }
 
   /**
-   * Resumes leading with the same token when the leader key still names this manager.
-   * The key may be attached to an earlier lease that could not be revoked, and would then expire while this manager leads.
-   * Only in that case is the key rewritten, because a full store refuses writes.
+   * Resumes leading with the same fencing token when the leader key still names this manager.
+   * If the key is attached to an earlier lease that could not be revoked, it is rewritten under the current lease. Otherwise it
+   * would expire while this manager leads. A key under the current lease is not rewritten, because a full store would refuse the
+   * write.
    */
   async #leadAgain(token: number): Promise<void> {
     if (this.#keyLease === this.#lease) this.#lead(token);

@@ -19,7 +19,7 @@ export interface NodeObservation extends NodeReport {
   readonly isReady: boolean;
   readonly load: NodeLoad | undefined;
   readonly secretIds: readonly string[] | undefined;
-  /** See HeartbeatRequest. */
+  /** The names of the tables whose data the node still holds, although their ids now belong to other tables. See HeartbeatRequest. */
   readonly displacedTables: readonly string[];
   /** The last time that one of the node's replicas finished its first catch-up since the node started. −Infinity if none has. */
   readonly lastSyncMs: number;
@@ -28,11 +28,11 @@ export interface NodeObservation extends NodeReport {
 interface Entry extends NodeObservation {
   readonly startId: string;
   readonly sequence?: number | undefined;
-  /** The replicas whose positions the node has reported. */
+  /** The replicas whose log positions the node has reported. */
   readonly replicas: Set<ReplicaId>;
   /** The replicas that have been in sync at least once since the node started. */
   readonly synced: Set<ReplicaId>;
-  /** Whether the node has sent a full report of its positions. */
+  /** Whether the node has reported the log positions of all its replicas. */
   readonly isComplete: boolean;
 }
 
@@ -44,7 +44,10 @@ const BREAK_MS = 2000;
 export class HeartbeatBook {
   readonly histories = new ReplicaHistories();
   readonly #entries = new Map<NodeId, Entry>();
-  /** One map holds the positions of all nodes, because every plan and status looks up every replica. */
+  /**
+   * The log positions of the replicas of all nodes. A single map keeps lookups cheap, because every planning pass and status
+   * reads every replica's position.
+   */
   readonly #positions = new Map<ReplicaId, ObservedPosition>();
   readonly #grantedUntilMs = new Map<NodeId, number>();
 
@@ -79,7 +82,7 @@ export class HeartbeatBook {
     this.#record(node, start.positions);
   }
 
-  /** Records a heartbeat. Returns whether all of the node's positions are now known. */
+  /** Records a heartbeat. Returns whether the log positions of all the node's replicas are now known. */
   heartbeat(request: HeartbeatRequest, nowMs: number): boolean {
     const before = this.#entries.get(request.nodeId);
     const isSameStart = before?.startId === request.startId;
@@ -117,7 +120,7 @@ export class HeartbeatBook {
         ),
       secretIds: request.secretIds,
       displacedTables: request.displacedTables ?? [],
-      // Only an incremental report shows a recent catch-up. A full report also lists replicas that caught up long ago.
+      // Update `lastSyncMs` only for an incremental report. A full report also lists replicas that caught up long ago.
       lastSyncMs: isMerged && caughtUp.length > 0 ? nowMs : (before?.lastSyncMs ?? Number.NEGATIVE_INFINITY),
       replicas: isMerged ? before.replicas : new Set(),
       synced,
@@ -138,7 +141,7 @@ export class HeartbeatBook {
     return this.#grantedUntilMs.get(node) ?? Number.NEGATIVE_INFINITY;
   }
 
-  /** Whether the node has reported all its positions, so that its state is fully known. */
+  /** Whether the node has reported the log positions of all its replicas. */
   isComplete(node: NodeId): boolean {
     return this.#entries.get(node)?.isComplete ?? false;
   }

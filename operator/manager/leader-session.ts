@@ -88,13 +88,16 @@ export interface SessionDeps {
   readonly keys: MetadataKeys;
   /** The members of the store, if it is a managed etcd. */
   readonly members?: StoreMembers | undefined;
-  /** Why the store takes no writes; undefined while it does. */
+  /** Returns the reason why the store refuses writes, or undefined if it accepts them. */
   readonly storeFault?: () => string | undefined;
   readonly clock: Clock;
   readonly logger: Logger;
   /** Random bytes as hex. */
   readonly randomHex: (sizeBytes: number) => string;
-  /** Whether this manager still leads by its own clock. It grants leases to nodes only while it does. */
+  /**
+   * Whether this manager still leads: its election lease has not expired according to the local clock.
+   * Only then may it grant leases to nodes.
+   */
   readonly isLeading: () => boolean;
   readonly managerUrls: () => readonly string[];
   /** The highest feature level that each registered manager knows, this one included. */
@@ -102,14 +105,14 @@ export interface SessionDeps {
   /** Called with the length of the outage when a restarted node serves its slots again. */
   readonly onPause?: (pause: LeadPause) => void;
   readonly probeLiveness: ProbeLiveness;
-  /** See BusyWatchDeps. */
+  /** Probes a node for a blocked event loop. See BusyWatchDeps. */
   readonly findStall?: FindStall;
   readonly onFailover?: (failover: Failover) => void;
   /** Called when the session cannot continue, so that the manager resigns. */
   readonly onFailed: (reason: string) => void;
 }
 
-/** The interval of periodic planning, which advances work that waits for a timeout or for log positions. */
+/** The interval of periodic planning. It advances work that waits for a timeout, or for replicas to report their log positions. */
 const TICK_MS = 500;
 /** The pause before the next periodic planning pass is at least this many times the duration of the last pass. */
 const TICK_SHARE = 20;
@@ -267,8 +270,9 @@ export class LeaderSession {
   /** Reads or creates the cluster's metadata, and starts planning. @param isRebuilding rebuild an empty store from the nodes. */
   async load(clusterId: ClusterId, isRebuilding?: true): Promise<void> {
     const { gaps, nodes } = await this.#executor.load({ clusterId, nowMs: this.#deps.clock.wallMs(), isRebuilding });
-    // Managers of 0.1.0 may have used the current epoch for two different topologies. Force a new epoch, with which all nodes get
-    // the full topology. If the store refuses writes now, the session's first change does the same.
+    // Metadata without epoch gaps was written by 0.1.0 managers, which may have used the current epoch for two different
+    // topologies. Commit an empty change to force a new epoch, so that all nodes get the full topology.
+    // A failure can be ignored, because the session's first real change has the same effect.
     if (gaps.epochs.length === 0 && nodes.size > 0)
       this.#executor.mutate((state) => ({ ...state })).catch(() => undefined);
     this.liveness.begin();
@@ -299,7 +303,7 @@ export class LeaderSession {
     };
   }
 
-  /** See `Liveness.findUnheard`. */
+  /** The members that may be alive but have not reported to this manager yet. See `Liveness.findUnheard`. */
   get unheard(): readonly NodeId[] {
     return this.liveness.findUnheard(this.state);
   }
@@ -336,7 +340,7 @@ export class LeaderSession {
     return this.#reports.heartbeat(request);
   }
 
-  /** A node reports a topology that is newer than the metadata. */
+  /** Handles a topology that a node has sent because it is newer than the metadata. */
   async takeTopology(request: ReportTopologyRequest): Promise<ApiReply> {
     if (this.rebuilder.isRunning) return this.rebuilder.offer(request, this.#loaded.clusterId);
     const reply = await this.found.take(request);
@@ -408,7 +412,8 @@ export class LeaderSession {
       await this.#executor.mutate((state) => {
         const startMs = clock.monotonicMs();
         const isSettled = this.settlingReason === undefined;
-        // A node replacement starts or ends its drain in a separate epoch, just like a manual drain.
+        // If an automatic node replacement starts or ends a drain, commit only that change.
+        // It then gets its own epoch, like a manual drain.
         const replaced = this.replacer.plan(state, isSettled);
         if (replaced !== state) return replaced;
         const confirmed = isSettled ? this.readOnly.plan(state, clock.wallMs()) : state;

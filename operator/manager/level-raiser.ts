@@ -20,8 +20,8 @@ export interface LevelRaiserDeps {
   /** The highest level that each registered manager knows. */
   readonly managerLevels: () => readonly number[];
   /**
-   * The highest level that the archivers support. An older archiver would label data of a new format with its own lower level,
-   * and older releases would then accept that data.
+   * Returns the highest feature level that the archivers support. The cluster's level must not rise above it. An older archiver
+   * would label data in a newer format with its own lower level, so older releases would wrongly accept that data.
    */
   readonly archiverLevel: () => number;
   /** Whether all nodes and replicas are healthy. Called only while the level could rise. */
@@ -74,9 +74,10 @@ export class LevelRaiser {
 }
 
 /**
- * Whether the cluster holds no data yet, and all expected nodes have registered with their levels.
- * If a table needs a higher level, missing nodes are not awaited. Otherwise one late node would let another table be placed
- * first, and the level could then rise only after ten healthy minutes.
+ * Whether the cluster is new, so that its feature level may rise at once: no table is placed yet, and all expected nodes have
+ * registered.
+ * If a table needs a higher level, the cluster counts as new even with nodes missing. Otherwise another table could be placed
+ * during the wait for a late node. The level could then rise only after ten healthy minutes.
  */
 function isNew(state: ClusterState): boolean {
   const { desired } = state.settings;

@@ -46,7 +46,10 @@ export class Liveness {
     return this.#wasHeardWithin(node, this.longestSilenceMs);
   }
 
-  /** Like `mayBeAlive`, with the normal timeout. Used before removing a node that holds no data that could be lost. */
+  /**
+   * Like `mayBeAlive`, but with the shorter timeout of `isAlive`. That is enough before a node is removed if no data can be lost
+   * with it.
+   */
   wasHeardLately(node: NodeId): boolean {
     return this.#wasHeardWithin(node, this.#aliveMs);
   }

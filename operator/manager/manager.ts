@@ -88,7 +88,10 @@ export interface ManagerDeps {
 const PAUSE_BUCKETS_SECONDS = [0.1, 0.25, 0.5, 1, 2, 4, 8, 15, 30, 60, 300];
 const DEFAULT_LEASE_TTL_MS = 5000;
 const DEFAULT_HEARTBEAT_MS = 500;
-/** With a heartbeat every 500 ms, three can be lost before a node must stop serving the slots that it leads. */
+/**
+ * The default duration of a node's lease. With a heartbeat every 500 ms, three heartbeats can be lost before the node must stop
+ * serving the slots that it leads.
+ */
 const DEFAULT_GRANT_MS = 2000;
 /** The delay between attempts to reach an unavailable store. Each attempt may also wait for its own timeout. */
 const CHECK_AGAIN_MS = 500;
@@ -205,7 +208,8 @@ export class Manager implements Service {
     this.#isStopped = true;
     this.#checkTimer?.cancel();
     await this.#space?.stop();
-    // Withdraw before stopping the server, so that it can forward its pending requests to the next leader.
+    // Leave the election before stopping the server, so that the server can still forward its pending requests to the next
+    // leader.
     await this.#election?.withdraw();
     await this.#server.stop();
     await this.#election?.stop();

@@ -172,7 +172,10 @@ export class NodeReports {
     return answer(reply);
   }
 
-  /** A failed write needs no retry here: the next heartbeat repeats the report. */
+  /**
+   * Assigns new terms to the slots whose leader reports that its term was already used.
+   * A failed commit is not retried here, because the next heartbeat repeats the report.
+   */
   #replaceUsedTerms({ nodeId, usedTerms }: HeartbeatRequest): void {
     if (usedTerms === undefined) return;
     this.#parts

@@ -31,8 +31,8 @@ import { diagnoseSession, linkReportsOf } from "./cluster-diagnosis.ts";
 
 const MAX_TABLES_OF_NODE = 100;
 /**
- * How long restarts wait for peers to reach a node that has just come back: twice the usual 30 s of DNS caching in Kubernetes.
- * The wait is limited so that a permanently broken link cannot block an update forever.
+ * After a node comes back, restarts of other nodes wait at most this long for its peers to reach it. This is twice the usual 30 s
+ * of DNS caching in Kubernetes. Without a limit, a permanently broken link would block an update forever.
  */
 const DIALABLE_WITHIN_MS = 60_000;
 
@@ -186,7 +186,7 @@ function allNodes(question: Question): NodeReply[] {
     .map((record) => nodeOf(question, record, holdings.get(record.node.id)));
 }
 
-/** All nodes, each with the same `liveness` that the timeline and the live figures show. */
+/** Describes all nodes. Each node's `liveness` is the same as in the time line and in `GET /v1/live`. */
 function watchedNodes(question: Question): NodeReply[] {
   const { session, state } = question;
   const conditions = session.insight.nodes.watch(state, session.leadership.viewOf(state));
@@ -220,8 +220,8 @@ export function answerRestartSafety(question: Question, idOrName: string): ApiRe
   const { session, state } = question;
   const verdict = judgeRestart(state, record.node.id, session.shown);
   const { settlingReason } = session;
-  // The restart may only look unsafe because some nodes have not reported to this new leader yet.
-  // Do not report false interruptions to a caller that would accept them and go ahead.
+  // Until all nodes have reported to a newly elected manager, a safe restart can look unsafe. Make the caller retry instead of
+  // returning that verdict, because a caller that accepts interruptions would restart at once.
   if (!verdict.isSafe && settlingReason !== undefined) return fault("ManagerSettling", settlingReason);
   const undialable = findUndialable(question).find(({ id }) => id !== record.node.id);
   if (undialable !== undefined) return fault("ManagerSettling", `not all peers have a link to ${undialable.name} yet`);
@@ -251,7 +251,7 @@ export function answerCluster({ state }: Question): ApiReply {
   return answer(reply);
 }
 
-/** The links that the status reports as `PeerUnreachable`. */
+/** Counts the broken peer links, which the status reports as `PeerUnreachable`. */
 export function countBrokenLinks(question: Question): number {
   const members = allNodes(question).filter((node) => node.state !== "retired");
   return listBrokenLinks(members, linkReportsOf(question)).length;
@@ -308,14 +308,17 @@ export function answerStatus(question: Question): ApiReply {
   return answer(reply);
 }
 
-/** Slot counts over all tables, for the metrics. All are zero until the new leader has heard from the nodes. */
+/** Returns the slot counts over all tables, for the metrics. All are zero until a newly elected manager has heard from the nodes. */
 export function countAllSlots(session: LeaderSession): SlotCounts {
   const { state } = session;
   if (state === undefined || session.settlingReason !== undefined) return sumSlots([]);
   return sumSlots([...state.tables.values()].map((record) => countSlots(state, record, session.shown)));
 }
 
-/** The numbers of desired and live nodes, for the metrics. Both are zero until the new leader has heard from the nodes. */
+/**
+ * Returns the numbers of desired and live nodes, for the metrics. Both are zero until a newly elected manager has heard from the
+ * nodes.
+ */
 export function countAllNodes(session: LeaderSession): ReturnType<typeof countNodes> {
   const { state } = session;
   if (state === undefined || session.settlingReason !== undefined) return { desired: 0, alive: 0 };

@@ -57,7 +57,7 @@ export async function answerCreateBackup({ session, wallMs }: Question, request:
 }
 
 export async function answerDeleteBackup({ session, state }: Question, name: string): Promise<ApiReply> {
-  // After the metadata was restored, it may not show that this backup is held.
+  // Restored metadata may not show that a PikaBackup holds this backup. Refuse the deletion until the held backups are known.
   if (!session.backups.isHeldKnown(state))
     return fault("ManagerSettling", "this manager does not know yet which backups are held: try again in a moment");
   let refusal: BackupRefusal | undefined;

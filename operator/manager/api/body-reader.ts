@@ -1,15 +1,18 @@
 /**
  * Reads request bodies within two size limits: one for each body, and one for the bodies of all requests in progress.
- * A request's proof covers its body, so the caller is unauthenticated until the whole body has arrived.
- * The limits keep such callers from exhausting the memory.
+ * A request's proof of the cluster secret is computed over its body, so the caller is unauthenticated until the whole body has
+ * arrived. The limits keep such callers from exhausting the memory.
  * A refused body is discarded, and Node.js drops the rest of it as it arrives.
  */
 
 import type { IncomingMessage } from "node:http";
 
-/** The size limit of one body. The largest heartbeat (200,000 positions) fits. */
+/** The size limit of one body. It fits the largest heartbeat, which reports the log positions of 200,000 replicas. */
 export const MAX_BODY_BYTES = 16 * 1024 * 1024;
-/** The limit for all bodies together: eight of the largest, or one heartbeat of 64 KiB from each node of the largest cluster. */
+/**
+ * The size limit of all buffered bodies together. It fits eight bodies of the maximum size.
+ * It also fits a 64 KiB heartbeat from every node of the largest cluster.
+ */
 const MAX_HELD_BYTES = 128 * 1024 * 1024;
 /**
  * Bodies up to this size may use a reserved part of `MAX_HELD_BYTES`, so that a few large and possibly unauthenticated requests

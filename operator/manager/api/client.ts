@@ -123,7 +123,10 @@ export interface ManagerClientOptions extends CallerOptions {
   readonly tls?: TlsMaterial;
   /** Reloads the cluster secret. Called when a manager does not know the client's current secret, as after a rotation. */
   readonly rereadSecret?: () => Promise<string>;
-  /** Why `secret` is only the read-only token, such as a missing permission. This text is appended to read-only errors. */
+  /**
+   * Explains why the client has only the read-only token, for example because a permission is missing.
+   * This text is appended to the error when a call needs more than that token.
+   */
   readonly readOnlyCause?: string;
 }
 
@@ -144,8 +147,8 @@ const nodePath = (node: string) => `/v1/nodes/${encodeURIComponent(node)}`;
 const tablePath = (name: string) => `/v1/tables/${encodeURIComponent(name)}`;
 
 /**
- * Older managers silently drop fields that they do not know. If the spec has such a field, returns that field and a spec with
- * `slots: 0`, which older managers refuse. Otherwise returns undefined.
+ * Keeps an older manager from silently dropping a spec field that it does not know. If the spec uses such a field, returns the
+ * field and a copy of the spec with `slots: 0`. Older managers refuse that copy. Otherwise returns undefined.
  */
 function guardSpec(spec: RequestedSpec): (FieldLevel & { readonly spec: RequestedSpec }) | undefined {
   const { splitKeys, distribution, ...rest } = spec;
@@ -319,12 +322,12 @@ export class ManagerClient {
     return this.#ask({ method: "POST", path, body: request }, replaceMemberReplySchema);
   }
 
-  /** The archiver's report, once a second. */
+  /** Sends the archiver's report. The archiver calls this once a second. */
   reportBackup(body: BackupReport, signal?: AbortSignal): Promise<BackupReportReply> {
     return this.#ask({ method: "POST", path: "/v1/backup/report", body, signal }, backupReportReplySchema);
   }
 
-  /** A replicator's report. `NotFound` means that there is no such table, or that it is not a standby. */
+  /** Sends a replicator's report. The error `NotFound` means that the table does not exist or is not a standby. */
   reportStandby(table: string, body: StandbyReport, signal?: AbortSignal): Promise<StandbyReply> {
     return this.#ask({ method: "POST", path: `${tablePath(table)}/standby`, body, signal }, standbyReplySchema);
   }
@@ -337,12 +340,15 @@ export class ManagerClient {
     return this.#ask({ method: "POST", path: `${tablePath(table)}/standby/check`, body }, momentCheckSchema);
   }
 
-  /** Requests a named backup that is not held. Repeating the request with the same `id` returns the backup's current state. */
+  /**
+   * Requests a named backup that no PikaBackup holds. Repeating the request with the same `id` returns the backup's current
+   * state.
+   */
   createBackup(body: BackupRequest): Promise<NamedBackup> {
     return this.#ask({ method: "POST", path: "/v1/backups", body }, namedBackupSchema);
   }
 
-  /** Removes the request for a named backup that is not held. The archive is not changed. */
+  /** Removes the request for a named backup that no PikaBackup holds. The archive is not changed. */
   deleteBackup(name: string): Promise<DeleteBackupReply> {
     return this.#ask({ method: "DELETE", path: "/v1/backups", body: { name } }, deleteBackupReplySchema);
   }
@@ -352,12 +358,12 @@ export class ManagerClient {
     return this.#ask({ method: "GET", path: "/v1/backups" }, namedBackupsReplySchema);
   }
 
-  /** Declares all held backups, and releases the others. */
+  /** Declares the complete list of backups that PikaBackups hold. A backup that is missing from the list is no longer held. */
   holdBackups(backups: readonly HeldBackup[]): Promise<NamedBackupsReply> {
     return this.#ask({ method: "PUT", path: "/v1/backups/held", body: { backups } }, namedBackupsReplySchema);
   }
 
-  /** Traffic by node and by table, and which nodes are down. Ask every second or two. */
+  /** Returns the traffic by node and by table, and the nodes that are down. Meant to be polled every one or two seconds. */
   live(): Promise<LiveReply> {
     return this.#getVersioned("/v1/live", liveReplySchema, { what: "live figures" });
   }
@@ -374,7 +380,7 @@ export class ManagerClient {
     });
   }
 
-  /** The hottest and the largest keys. Each call draws new samples, at most one every two seconds. */
+  /** Returns a table's hottest and largest keys. A call samples the keys again if the last sample is at least two seconds old. */
   tableKeys(name: string): Promise<KeysReply> {
     return this.#getVersioned(`${tablePath(name)}/keys`, keysReplySchema, { what: "hot and large keys" });
   }
@@ -462,7 +468,8 @@ export class ManagerClient {
         throw new OperatingError(code, `${message}\n${readOnlyCause}`, { data, cause: error });
       if (code !== "ManagerUnproven") throw error;
       await this.#secret.reread();
-      // Retry only a GET: a change may have been applied even though its reply had no valid proof.
+      // Retry with the reloaded secret only if the call is a GET. Any other call may already have taken effect, even though its
+      // reply could not be authenticated.
       if (this.#secret.secrets[0] === used || call.method !== "GET") throw error;
       return this.#askInTurn(call, schema);
     }
@@ -491,7 +498,8 @@ export class ManagerClient {
         this.#preferred = index;
         return readReply(reply, schema);
       } catch (error) {
-        // During an upgrade, another manager may already accept the read-only token.
+        // This manager may be too old for read-only tokens. Keep its error and try the next manager, which may already be
+        // upgraded.
         if (codeOf(error) === "ReadOnlyUnsupported") tooOld = error;
         else if (error instanceof OperatingError && error.code === "HttpFailed" && !signal?.aborted) failure = error;
         else throw error;

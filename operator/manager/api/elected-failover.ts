@@ -27,11 +27,14 @@ const POLL_MS = 25;
 
 export class ElectedFailover {
   /**
-   * The affected slots at the time of the request: those that the node must stop leading, and those of its slots that cannot
-   * elect a leader.
+   * The slots that the request affects, as they were when it arrived. A slot is affected if the node must stop leading it.
+   * A slot with a replica on the node is also affected if it cannot elect a leader.
    */
   readonly slots: readonly PlacedSlot[];
-  /** Whether a slot has lost its majority and the caller accepts data loss. A reachable node then keeps the slots that it leads. */
+  /**
+   * Whether the request recovers a lost majority: some slot cannot elect a leader, and the caller accepts data loss.
+   * In a recovery, the node keeps the slots that it leads, provided that it is reachable.
+   */
   readonly isRecovery: boolean;
   readonly #stuck: readonly PlacedSlot[];
   readonly #session: LeaderSession;
@@ -61,7 +64,7 @@ export class ElectedFailover {
     return replaceMajorities(asked, { slots: this.#listLeft(asked), to }, withPeerLiveness(state, view));
   }
 
-  /** Waits until each slot has a new leadership, at most until `untilMs` on the monotonic clock. */
+  /** Waits until every affected slot has failed over, and returns the outcome. Gives up at `untilMs` on the monotonic clock. */
   async finish(untilMs: number): Promise<FailoverOutcome> {
     const { requested } = this.#session.leadership;
     try {
@@ -90,7 +93,8 @@ export class ElectedFailover {
         const majorities = this.isRecovery ? this.#countMajorities(state) : undefined;
         return { moved: this.slots.length - left.length, left: left.length, reason, majorities };
       }
-      // Retry naming successors: right after another leader change, followers have not reported their new streams yet.
+      // Try again to name successors. Right after an earlier leader change, no follower qualifies until it has reported that it
+      // is in sync with the new leader.
       if (this.#ask(state) !== state) await session.step((current) => ({ ok: true, state: this.#ask(current) }));
       await delay(session.clock, POLL_MS);
     }

@@ -75,7 +75,7 @@ function describeNode({ session }: Question, { state, conditions, answers }: Sur
   return {
     id,
     name: nameOf(state, id),
-    // Released clients do not know the state "busy". `GET /v1/nodes` shows why a node is busy.
+    // Report a busy node as "up", because older clients do not know the state "busy". `GET /v1/nodes` shows why a node is busy.
     state: condition === "busy" ? "up" : condition,
     traffic: counted === undefined ? null : new TrafficSum().add(counted.total, counted.elapsedMs).traffic,
     memoryBytes: load?.memoryBytes ?? null,

@@ -5,7 +5,7 @@
 
 import { messageOf } from "../../../node/base/errors.ts";
 
-/** At least twice the nesting depth of any valid request. */
+/** The deepest nesting that a JSON body may have. It is at least twice the depth of any valid request. */
 export const MAX_JSON_DEPTH = 16;
 
 /** Invalid UTF-8 is refused instead of being replaced. */

@@ -49,14 +49,15 @@ export async function answerHandOver(
   if (node === undefined) return fault("NotFound", `there is no node ${name}`);
   const refusal = levelFault(state);
   if (refusal !== undefined) return refusal;
-  // Callers poll this route, and each `step` plans over all slots, so run a step only if the request changes the node.
+  // `session.step` runs the planners over all slots, which is too costly for a route that callers poll.
+  // Use it only if the request changes the node's record.
   const apply = (current: ClusterState) => session.restarts.applyRequest(current, node, request);
   if (relieveNode(state, node, request) !== state)
     await session.step((current) => ({ ok: true, state: apply(current) }));
   else if (session.restarts.has(node)) await session.change(apply);
   const now = session.state ?? state;
   const view = session.leadership.viewOf(now);
-  // A newly elected manager has had no heartbeat from the followers yet, so count such nodes as alive.
+  // A newly elected manager has not had a heartbeat from every node yet. Count these `unheard` nodes as alive.
   const { unheard } = session;
   const isAlive = (one: NodeId) => view.isAlive(one) || unheard.includes(one);
   const reply: HandOverReply = {
@@ -95,8 +96,8 @@ export async function answerSlotFailover(
 }
 
 /**
- * A reachable leader hands over without data loss, unless the request is to recover a lost majority.
- * An unreachable leader is replaced.
+ * Runs a manual failover. An unreachable leader is replaced. A reachable leader hands over without data loss, unless the request
+ * is to recover a lost majority.
  */
 async function failOver(
   { session, state }: Question,
@@ -150,7 +151,8 @@ async function replaceLeader(
 ): Promise<FailoverOutcome> {
   const { leadership } = session;
   const slots = slotsToReplace(state, replacement);
-  // These slots keep their leader, which stops waiting for other replicas.
+  // In these slots, the leader is reachable but waits for other replicas before it serves.
+  // The caller accepts data loss, so the leader keeps the slots and resumes serving.
   const resumed = slots.filter(({ slot }) => isReachable && replacement.acceptsLoss && !isLed(slot, view));
   if (isReachable && replacement.to === replacement.node) return { moved: resumed.length, left: 0 };
   if (isReachable)
@@ -196,7 +198,8 @@ async function waitForChange(session: LeaderSession, replacement: Replacement): 
     const slots = slotsToReplace(state, replacement);
     const isAsked = !leadership.requested.has(replacement);
     if (slots.every(({ slot }) => isAsked && slot.acceptsLoss) || clock.monotonicMs() >= untilMs) return state;
-    // Retry naming successors: right after another leader change, followers have not reported their new streams yet.
+    // Try again to name successors. Right after an earlier leader change, no follower qualifies until it has reported that it is
+    // in sync with the new leader.
     const name = (current: ClusterState) =>
       nameSuccessors(
         current,

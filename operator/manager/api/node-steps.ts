@@ -36,7 +36,10 @@ export async function answerRetire(question: Question, idOrName: string, request
   return reply;
 }
 
-/** A damaged node retries its request by itself, so the text for a transient refusal must not ask the user to act. */
+/**
+ * Returns the text that tells the user why a damaged node was not retired.
+ * The node retries by itself, so the text for a transient refusal does not ask the user to act.
+ */
 function explainRefusal({ error }: ErrorReply): string {
   const isTransient = error.code === "NodeAlive" || error.code === "EpochChanged";
   return isTransient ? "the manager decides within a few seconds" : error.message;

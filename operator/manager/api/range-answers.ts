@@ -1,4 +1,4 @@
-/** A table's ranges, and split keys that would divide it evenly (node/meta/api/ranges-api.ts). */
+/** Handles the API calls that list a table's ranges and propose split keys for even ranges (node/meta/api/ranges-api.ts). */
 
 import { nextTurn } from "../../../node/base/clock.ts";
 import { escapeBytes } from "../../../node/base/text/escape-bytes.ts";
@@ -90,8 +90,8 @@ function listLeaders(slots: readonly SlotAssignment[] = []): NodeId[] {
 }
 
 /**
- * Rounds down to one of four steps between consecutive powers of two.
- * Concurrent requests about a growing table then produce the same question, and share the nodes' answers.
+ * Rounds a number down to its three most significant bits. Concurrent requests see slightly different sizes of a growing table.
+ * After rounding, they send the same query to the nodes and can share the answers.
  */
 function coarsen(figure: number): number {
   const step = 2 ** Math.max(0, Math.floor(Math.log2(figure)) - 2);

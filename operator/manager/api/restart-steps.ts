@@ -55,8 +55,8 @@ export async function answerRestartBatch(
 }
 
 /**
- * The view from which a batch is chosen. A restarted node counts as serving only once all peers have a link to it.
- * The operator waits for the same condition.
+ * Returns the view of the nodes that is used to choose a restart batch. A restarted node counts as serving only once all peers
+ * have a link to it. The operator also waits for these links after a restart.
  */
 function viewOf(session: LeaderSession, state: ClusterState): BatchView {
   const view = session.leadership.viewOf(state);

@@ -40,8 +40,8 @@ export async function answerRestoreStep(call: WaitingCall, step: RestoreStep): P
   const refusal = await findRefusal(call, record, step);
   if (refusal !== undefined) return refusal;
   if (step.action === "report" && step.progress) session.backups.noteRestore(record, step.progress);
-  // Wait for fresh heartbeats, so that the table opens with its final key count.
-  // The previous heartbeats have an older count, which includes the restore's journal.
+  // Before ending the restore, wait for fresh heartbeats, so that the table reports its final key count when it opens to clients.
+  // The count in earlier heartbeats still includes the restore's own journal.
   if (step.action === "end" && record.table.isRestoring) await waitForHeartbeats(call);
   const change = changeOf(step, Math.round(call.wallMs));
   const next = change ? await session.change((current) => withRestoreStep(current, step.table, change)) : state;
@@ -54,8 +54,8 @@ export async function answerRestoreStep(call: WaitingCall, step: RestoreStep): P
 }
 
 /**
- * Gives the table the source's hash seed. That changes the table's id, so a retry arrives with the new id and only waits for the
- * nodes.
+ * Handles the restore step `seed`, which gives the table the hash seed of the table that it is restored from. The table also gets
+ * a new id. A retried request finds the seed already set, and only waits for the nodes to apply the change.
  */
 async function answerSeed(call: WaitingCall, record: TableRecord, source: SeedSource | undefined): Promise<ApiReply> {
   const { session, state } = call;
@@ -123,7 +123,7 @@ async function refuseIfFilled(call: WaitingCall, { table }: TableRecord): Promis
   if (record === undefined || record.table.isRestoring) return undefined;
   const keys = session.loads().get(table.id)?.keys ?? 0;
   if (isFresh && keys > 0) {
-    // Restores up to 0.5.0 look for the words "has keys".
+    // Keep the words "has keys": the restore command of versions up to 0.5.0 searches the message for them.
     const message = `table ${table.name} has keys, about ${keys}: restore into a new or empty table`;
     return faultOf({ code: "RestoreRefused", message, reason: TARGET_NOT_EMPTY });
   }

@@ -40,7 +40,10 @@ export interface ApiServerOptions {
   readonly host: string;
   /** 0: any free port. */
   readonly port: number;
-  /** The cluster secret, or two during a rotation. Callers prove one of them, or its read-only token. */
+  /**
+   * The accepted cluster secrets: normally one, and two during a rotation.
+   * A caller authenticates with a secret or with the read-only token derived from it.
+   */
   readonly secrets: readonly string[];
   readonly programVersion: string;
 }
@@ -58,15 +61,15 @@ export interface ApiServerDeps {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly metrics: Metrics;
-  /** The session while this manager leads. */
+  /** Returns the leader session, or undefined while this manager does not lead. */
   readonly session: () => LeaderSession | undefined;
   /** Forwards a request to the leader. Returns undefined if no leader is known. */
   readonly forwardToLeader: (call: ForwardedCall) => Promise<{ status: number; body: Buffer } | undefined>;
   /** Returns a signal that aborts when the leading manager next changes. */
   readonly leaderChange: () => AbortSignal;
-  /** Why this manager is not ready; undefined when it is. */
+  /** Returns the reason why this manager is not ready, or undefined if it is ready. */
   readonly unreadyReason: () => string | undefined;
-  /** Why the metadata store cannot be reached; undefined while it answers. */
+  /** Returns the reason why the metadata store is unreachable, or undefined if it is reachable. */
   readonly storeFault: () => string | undefined;
   /** The server's certificate and the CA for verifying callers, first read at `start`. Undefined means plain HTTP. */
   readonly tls?: TlsSource | undefined;
@@ -153,8 +156,8 @@ export class ApiServer implements Service {
     server.close(() => resolve());
     const timer = this.#deps.clock.after(DRAIN_MS, () => {
       server.closeAllConnections();
-      // Stop waiting: `closeAllConnections` misses connections in a TLS handshake, and a caller whose pod is gone never finishes
-      // its handshake.
+      // Resolve without waiting for the server to close. `closeAllConnections` skips connections that are still in a TLS
+      // handshake. If the caller's pod is gone, such a handshake never finishes.
       resolve();
     });
     await promise;
@@ -184,7 +187,7 @@ export class ApiServer implements Service {
       warn(socket, refusal.text);
     });
     server.on("tlsClientError", (error, socket) => {
-      // A caller that hangs up was only probing the port.
+      // Do not warn about a connection reset: the caller was only probing the port.
       if (codeOf(error) !== "ECONNRESET") warn(socket, explainFailure(error));
     });
     return server;
@@ -298,7 +301,10 @@ export class ApiServer implements Service {
     }
   }
 
-  /** Answers a request. After `NoLeader`, retries at each leader change for up to `LEADER_WAIT_MS`, as the caller otherwise would. */
+  /**
+   * Answers a request. If no manager leads, tries again at each leader change for up to `LEADER_WAIT_MS`, which saves the caller
+   * a retry.
+   */
   async #answerAcrossLeaders(request: ProvenRequest): Promise<ApiReply> {
     const { clock, leaderChange } = this.#deps;
     for (let leftMs = LEADER_WAIT_MS; ; ) {

@@ -41,12 +41,15 @@ interface Archiver {
 export class BackupBook {
   /** The bytes that all archivers have uploaded since this manager was elected. */
   uploadedBytes = 0;
-  /** Why a named backup has no moment yet, by its id. */
+  /** Maps a named backup's id to the reason why its moment, the log positions of its slots, has not been recorded yet. */
   readonly momentWaits = new Map<string, BackupProblem>();
   readonly #clock: Clock;
   /** The known archivers, ordered by their last report, newest first. */
   #archivers: Archiver[] = [];
-  /** Since when this manager has expected archiver reports. `isInherited`: backup was already enabled when it was elected. */
+  /**
+   * `sinceMs` is when this manager began to expect archiver reports.
+   * `isInherited` is true if backup was already enabled before this manager was elected.
+   */
   #expected: { readonly sinceMs: number; readonly isInherited: boolean } | undefined;
   /** The last reported end of each table's restorable windows. A newly started archiver checks the archive against these times. */
   #reported = { url: "", untilMs: new Map<TableId, number>() };
@@ -99,7 +102,8 @@ export class BackupBook {
         const { id, name, tables, isHeld, timeMs, moment } = one;
         return { id, name, tables, isHeld, timeMs, moment, ...(lacksMoment(state, one) && { lacksMoment: true }) };
       });
-    // An archiver may still run after `spec.backup` was removed. It must not prune the backups that were held.
+    // Allow pruning only while backup is enabled and the held backups are known.
+    // An archiver may still run after `spec.backup` was removed, and must not prune the backups that were held until then.
     const mayPrune = this.#expected !== undefined && this.isHeldKnown(state);
     return { epoch: state.epoch, ...(mayPrune ? { wanted } : { wantedSoFar: wanted }), ...this.#noteWindows(report) };
   }
@@ -183,8 +187,8 @@ export class BackupBook {
   }
 
   /**
-   * The archivers that are running. An archiver whose reports ended before the latest archiver's began was replaced, and is left
-   * out.
+   * The archivers that are running. An archiver is left out as replaced if its last report is older than the latest archiver's
+   * first report.
    */
   get #running(): Archiver[] {
     const [latest] = this.#archivers;

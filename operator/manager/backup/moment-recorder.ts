@@ -23,7 +23,10 @@ import {
 } from "./core/backup-moments.ts";
 import { findBlocker, listBackups } from "./core/named-backups.ts";
 
-/** How long an API request waits for its backup's moment to be recorded. This is shorter than the timeout of the manager client. */
+/**
+ * How long an API request waits for its backup's log positions to be recorded.
+ * This is shorter than the timeout of the manager client.
+ */
 const ANSWER_MS = 3000;
 const RECHECK_MS = 20;
 
@@ -61,7 +64,7 @@ export class MomentRecorder {
       });
   }
 
-  /** Resolves when the backup's moment is recorded, when a blocker is known, or after ANSWER_MS. */
+  /** Waits until the backup's log positions are recorded or a blocker is known. Gives up after ANSWER_MS. */
   async settle(id: string): Promise<void> {
     const { clock, book, state: current } = this.#deps;
     const untilMs = clock.monotonicMs() + ANSWER_MS;
@@ -79,8 +82,8 @@ export class MomentRecorder {
     for (const id of book.momentWaits.keys()) if (!open.some((one) => one.id === id)) book.momentWaits.delete(id);
     const status = open.length > 0 ? book.status(state) : undefined;
     return open.filter((backup) => {
-      // Restored metadata may have lost the moment of a held backup. Wait for the operator to declare it again instead of
-      // recording a new moment.
+      // Skip a held backup until the operator has declared the held backups to this manager.
+      // The backup may already have a point in time that restored metadata has lost, and must not get a new one.
       if (findBlocker(state, backup) !== undefined || (backup.isHeld && !book.isHeldKnown(state))) return false;
       const copy = findFirstCopy(listTablesOf(state, backup), status);
       if (copy !== undefined) book.momentWaits.set(backup.id, copy);

@@ -26,7 +26,10 @@ export class LeaderFailures {
     this.#reportsOf = reportsOf;
   }
 
-  /** Called with each committed state. At that point, a restarted node's report is still the report of its previous process. */
+  /**
+   * Records which nodes have restarted. Call this with each committed state. When a restart is committed, the node's last report
+   * is still from its previous process, so it shows when that process was last heard.
+   */
   follow(state: ClusterState): void {
     if (state.nodes === this.#nodes) return;
     for (const [node, { startId }] of this.#nodes) {
@@ -47,7 +50,7 @@ export class LeaderFailures {
       const former = leaderNodeOf(slot);
       if (former === undefined || former === winner) return false;
       if (!state.nodes.has(former) || isRetired(state, former)) return true;
-      // A node that stops cleanly evicts its leaders first.
+      // A node whose leaders were evicted has not failed. A node requests this eviction before it stops cleanly.
       if (state.nodes.get(former)?.isRelieved) return false;
       const report = reports.reportOf(winner);
       const restart = this.#restarts.get(former);

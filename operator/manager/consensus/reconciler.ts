@@ -58,7 +58,10 @@ export class ConsensusReconciler {
     this.#ages = trackAges(this.#ages, state, this.#deps.clock.monotonicMs());
   }
 
-  /** Whether the heartbeat reports a new election or newly established voters. Call this before the heartbeat is recorded. */
+  /**
+   * Whether the heartbeat reports that a replica has won an election or completed a change of voters.
+   * Call this before the heartbeat is recorded.
+   */
   hasElectionUpdate({ positions }: HeartbeatRequest): boolean {
     return positions.some(([replica, term, , , elected]) => {
       if (elected === undefined) return false;
@@ -81,6 +84,7 @@ export class ConsensusReconciler {
   }
 
   /**
+   * Records finished elections, and advances the tables that are changing their consistency mode.
    * @param planned `committed` with the changes of earlier planners.
    * @param isSettled whether all live nodes have reported.
    */
@@ -138,7 +142,10 @@ export class ConsensusReconciler {
     if (elections.length > 0) this.#reportElections(state, table, elections);
   }
 
-  /** @param elections the slots as they were before the election. */
+  /**
+   * Counts and reports a table's elections. An election that replaced a failed leader is reported as a failover.
+   * @param elections the slots as they were before the election.
+   */
   #reportElections(state: ClusterState, table: string, elections: readonly PlacedSlot[]): void {
     const { logger, incidents } = this.#deps;
     this.electionCount += elections.length;

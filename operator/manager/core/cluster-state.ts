@@ -27,21 +27,27 @@ import type { LoadMark } from "../leader-load/core/load-marks.ts";
 
 export interface NodeRecord {
   readonly node: TopologyNode;
-  /** Identifies the run of the node's process that last registered and was assigned new terms. */
+  /**
+   * The id that the node's process chose at its start. It is stored once that process has registered and the terms of its slots
+   * have been raised.
+   */
   readonly startId: string;
   readonly programVersion: string;
   readonly maxFeatureLevel: number;
   /** The machine that the node runs on. Stored from feature level 3 on (machine-book.ts). */
   readonly machine?: string | undefined;
-  /** The owner that requested the node's drain, if any. */
+  /** Who requested the node's drain: the `owner` of the drain request. Absent if there was none. */
   readonly drainedBy?: string | undefined;
-  /** A user cancelled or took over this node's replacement. No new replacement starts until the node has served again. */
+  /**
+   * Set if a user has cancelled this node's automatic replacement, or has drained the node manually instead.
+   * No automatic replacement starts until the node has served again.
+   */
   readonly isReplacementDeclined?: true | undefined;
   /** The node's leaders are evicted: it hands over the slots that it leads, and is handed none until it restarts. */
   readonly isRelieved?: true | undefined;
 }
 
-/** The owner of a spec, and the spec's generation. */
+/** Who declared a spec (`owner`), and which version of the spec it is (`generation`). */
 export interface Intent {
   readonly owner: string;
   readonly generation: number;
@@ -56,7 +62,10 @@ export interface TableRecord extends Intent {
   readonly credentialsEpoch?: number | undefined;
   /** The epoch at which `orderedKeys` was last switched on. Absent if the table was created with it, or never had it. */
   readonly orderedKeysEpoch?: number | undefined;
-  /** Set once `readOnly` is in force: the epoch that all nodes with a replica had stored, and the time of that confirmation. */
+  /**
+   * Set once all nodes with a replica of the table enforce `readOnly`.
+   * `epoch` is the topology that they had all stored, and `atMs` is when the manager confirmed it.
+   */
   readonly readOnlyConfirmed?: { readonly epoch: number; readonly atMs: number } | undefined;
   /** The epoch of the last ACL SETUSER or DELUSER. */
   readonly usersEpoch?: number | undefined;
@@ -83,13 +92,19 @@ export interface Settings {
   readonly featureLevel: number;
   /** The cluster's desired state. Undefined until it is first declared. */
   readonly desired: (Intent & { readonly spec: ClusterSpec }) | undefined;
-  /** The first epoch whose topology has the current node options. `credentialsEpoch` is the same for the admin passwords. */
+  /**
+   * `configEpoch` is the first epoch whose topology has the current node options.
+   * `credentialsEpoch` is the first epoch whose topology has the current admin passwords.
+   */
   readonly configEpoch?: number | undefined;
   readonly credentialsEpoch?: number | undefined;
   /** The rules for node leases. Present from feature level 2 on. */
   readonly leases?: LeaseRules | undefined;
   readonly moves?: MoveSettings | undefined;
-  /** The leaders that were placed by load, the oldest first. From feature level 4 on, and absent instead of empty. */
+  /**
+   * The records of the hand-overs that balanced the nodes' load, oldest first. Stored from feature level 4 on.
+   * An empty list is omitted.
+   */
   readonly loadMarks?: LoadMark[] | undefined;
   /** Set while the metadata is being rebuilt: the store was found empty, and the nodes' topology is not stored yet (rebuild.ts). */
   readonly isRebuilding?: true | undefined;
@@ -103,7 +118,10 @@ interface MoveSettings {
   readonly wish?: "rebalance" | "cancel" | undefined;
   /** The peak number of unfinished moves since the cluster last had none. */
   readonly total?: number | undefined;
-  /** The declarations that may be outdated after a metadata restore (stale-declarations.ts). Absent instead of empty. */
+  /**
+   * The parts of the desired state that may be outdated after a metadata restore (stale-declarations.ts).
+   * An empty list is omitted.
+   */
   readonly stale?: DeclarationId[] | undefined;
 }
 
@@ -139,7 +157,7 @@ export interface Observations {
   unfitnessOf?(node: NodeId): Unfitness;
 }
 
-/** How bad the node would be as a leader. */
+/** Returns how unfit the node is to lead because of a full disk or a wrong clock. Returns FIT if nothing is known against it. */
 export function unfitnessOf(node: NodeId | undefined, observed: Observations): Unfitness {
   return (node && observed.unfitnessOf?.(node)) || FIT;
 }
@@ -181,7 +199,8 @@ export function toTopology(state: ClusterState, managers: readonly string[]): To
     if (isAwaitingSource(record)) waiting.push(id);
     else tables.set(id, record.table);
   }
-  // An id that is neither in the topology nor in a gap would count as deleted.
+  // Standbys that wait for their source are left out of the topology, so list their ids as gaps.
+  // Nodes treat a table id as deleted if it is neither in the topology nor in a gap.
   const gaps = { ...state.gaps, tables: withMissing(state.gaps.tables, waiting) };
   const external = externalAccessOf(state.settings);
   return {

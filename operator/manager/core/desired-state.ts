@@ -1,6 +1,7 @@
 /**
  * Validates and applies changes to the desired state of the cluster and its tables (docs/formats/metadata.md, "HTTP API"). Pure.
- * An owner must not go back to an older generation. A different owner must supply the cluster id to adopt the cluster or a table.
+ * Each spec has an owner, which is the client that declared it, and a generation number. An owner must not go back to an older
+ * generation. A different owner must supply the cluster id to adopt the cluster or a table.
  * An invalid spec is refused with the field and the reason.
  */
 
@@ -93,7 +94,8 @@ export function putCluster(stored: ClusterState, request: PutClusterRequest): De
     return { ok: false, fault: { code: "NotSupported", ...refusal } };
   }
   const before = current?.spec;
-  // Below `EXTERNAL_ACCESS_LEVEL`, external addresses are not in the topology, so changing them creates no epoch to wait for.
+  // Below `EXTERNAL_ACCESS_LEVEL`, treat the external addresses as unchanged.
+  // They are not in the topology then, so a change creates no new epoch, and `configEpoch` must not point to one.
   const isExternalKept = settings.featureLevel < EXTERNAL_ACCESS_LEVEL || isSameData(before?.external, spec.external);
   const isConfigKept = isExternalKept && isSameData(before?.nodeConfig ?? {}, spec.nodeConfig ?? {});
   const isAdminKept = isSameData(before?.adminPasswordHashes ?? [], spec.adminPasswordHashes);
@@ -214,8 +216,8 @@ export function putTable(stored: ClusterState, input: PutTableInput): DesiredRes
 }
 
 /**
- * Returns `restoreSource` only from `RESTORE_SOURCE_LEVEL` on, because older managers would erase it.
- * The restore also works without it, so a lower level does not refuse the request.
+ * Returns the `restoreSource` to store with the table. Below `RESTORE_SOURCE_LEVEL` it is left out, because older managers would
+ * erase it. The request still succeeds, because the restore does not need the field.
  */
 function sourceToStore(
   { settings }: ClusterState,

@@ -7,12 +7,13 @@
 import { type ClusterState, memberIds } from "./cluster-state.ts";
 
 /**
- * The highest level that all processes support and `spec.featureLevel` allows. It is never below the current level.
- * @param managers the highest level of each registered manager, including the leader. A manager that is down is not counted.
- * If it is older, it can no longer lead once the level has risen.
+ * Returns the highest feature level that all processes support and `spec.featureLevel` allows.
+ * It is never below the current level.
+ * @param managers the highest level that each registered manager supports, including the leader.
+ * A manager that is down is not listed. If the level rises above what that manager supports, it can no longer lead.
  */
 export function reachableLevel(state: ClusterState, managers: readonly number[]): number {
-  // Until a node has registered, the nodes' version is unknown.
+  // Keep the current level until a node has registered, because the level that the nodes support is unknown before that.
   return memberIds(state).length === 0 ? state.settings.featureLevel : commonLevel(state, managers);
 }
 

@@ -29,10 +29,13 @@ export interface FieldLevel {
 type FieldRow = FieldLevel & { readonly isUsed: (spec: Partial<RequestedSpec>) => boolean };
 
 const SPEC_PATH = "spec.";
-/** A pseudo-field for the ACL rules of users that name JSON or Bloom filter commands. */
+/** Not a real spec field: this name stands for users' ACL rules that mention JSON or Bloom filter commands. */
 const USER_RULES = "users.rules";
 
-/** If this field is set, the whole promotion waits for its feature level, because a promotion cannot be undone. */
+/**
+ * The feature level that `promote.expiries` needs. Below that level, the whole promotion waits.
+ * It does not run without the field, because a promotion cannot be undone.
+ */
 export const EXPIRIES_FIELD: FieldLevel = { field: "replicaOf.promote.expiries", level: RETIMING_LEVEL };
 
 /** The feature level that introduced `redisVersion` and `clientRouting: Standalone`. */

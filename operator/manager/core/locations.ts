@@ -1,6 +1,7 @@
 /**
  * The failure domains of nodes: machine and zone. Pure.
- * Replicas of a slot avoid sharing a machine first, and a zone second. A node that reports no machine counts as a machine of its own.
+ * Placing a slot's replicas on different machines takes priority over placing them in different zones.
+ * A node that reports no machine is assumed to share its machine with no other node.
  */
 
 import type { NodeReply } from "../../../node/meta/api/manager-api.ts";
@@ -63,8 +64,9 @@ function byRank(ranks: ReadonlyMap<Location, number>): (a: Location, b: Location
 }
 
 /**
- * Groups nodes into failure domains. A domain is either the nodes of one shared machine, or all nodes of a zone that have their
- * own machine. All nodes of a domain have the same `colocationCost` for a slot that they do not hold.
+ * Groups nodes into failure domains. Nodes that share a machine form one domain.
+ * In each zone, the remaining nodes form one more domain.
+ * For a new replica of a slot, all candidate nodes of a domain have the same `colocationCost`.
  */
 export class Domains {
   /** Each node's domain, indexed by node number. */

@@ -71,9 +71,15 @@ export interface PlacementInput {
   /** The nodes' loads over all placed tables. Newly placed replicas are added to it. */
   readonly loads: NodeLoads;
   readonly ids: ReplicaIdSource;
-  /** All slots get the same nodes. A missing replica then goes to the first of `nodes` with the lowest `colocationCost`. */
+  /**
+   * Whether all slots must be on the same nodes, as in a `Together` table.
+   * A missing replica then goes to the node with the lowest `colocationCost`, and the order of `nodes` breaks ties.
+   */
   readonly isTogether?: boolean;
-  /** Neighbouring slots get different leaders. Neighbouring ranges of keys tend to be large or busy together. */
+  /**
+   * Whether neighbouring slots get different leaders. This spreads the load of a Range table, whose large or busy ranges tend to
+   * be adjacent.
+   */
   readonly isInterleaved?: boolean;
 }
 
@@ -196,8 +202,8 @@ export interface RepairInput extends PlacementInput {
   /** Whether the replica's node is alive and the replica has caught up with its leader. A live leader counts as in sync. */
   readonly isInSync: (replica: Replica) => boolean;
   /**
-   * Whether the node is alive. A slot's term is not raised while its leader is silent: the followers would move to the new term
-   * and stop following that leader.
+   * Whether the node is alive. The repair raises a slot's term only while the leader's node is alive.
+   * Otherwise only the followers would learn the new term, and they would stop following the leader.
    */
   readonly isAlive?: (node: NodeId) => boolean;
   /**
@@ -260,7 +266,8 @@ function repairSlot(slot: SlotAssignment, context: RepairContext): SlotAssignmen
   const leader = slot.replicas[slot.leader];
   if (leader === undefined || !input.isMember(leader.node)) {
     const chosen = input.chooseLeader(slot);
-    // Leave the replicas unchanged until a leader can be chosen. The lost replica is replaced in the same change as the leader.
+    // No replica can lead yet, so leave the slot without a leader and keep its replica list.
+    // The lost replica is replaced later, in the change that sets the new leader.
     if (chosen === -1) return slot.leader === -1 ? slot : { ...slot, leader: -1 };
     const replicas = slot.replicas.map((one, i) =>
       i === chosen && one.id === slot.move?.to ? { id: one.id, node: one.node } : one,
@@ -304,9 +311,11 @@ export function keepReplicas({ move, ...slot }: SlotAssignment, isKept: (replica
 }
 
 /**
- * Adds replicas until the slot has `wanted`. An additional replica waits for a node with enough disk space.
- * A replacement for a lost replica (up to the previous count, `had`) is placed even without space: a failover counts the replicas
- * that may have acknowledged a write, and that count must not shrink. The move planner finds it a better node later.
+ * Adds replicas until the slot has `wanted`.
+ * Replicas up to the previous count, `had`, replace lost replicas. They are placed even on a node without enough disk space, and
+ * the move planner relocates them later. The count must not shrink, because a failover relies on how many replicas may have
+ * acknowledged a write.
+ * Replicas beyond `had` are added only once a node has enough space.
  */
 function addMissing(
   slot: SlotAssignment,

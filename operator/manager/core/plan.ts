@@ -34,8 +34,8 @@ export interface PlanContext extends Observations {
   /** Whether any lease of a retired node has certainly expired (leases.ts). */
   readonly isFenced: (node: NodeId) => boolean;
   /**
-   * Whether replicas may be placed. All members must have reported since the election. After a metadata restore, no node may
-   * still have a newer topology to report, because a table that looks new could already exist on the nodes.
+   * Whether replicas may be placed. False until all members have reported to this manager. After a metadata restore, it is also
+   * false while some node has yet to send its newer topology, because a table that looks new could already exist on the nodes.
    */
   readonly mayPlace: boolean;
   /** The nodes' free disk space, used from the feature level that supports moves. If absent, every disk is assumed to have space. */
@@ -73,9 +73,10 @@ export function aimedReplicas(state: ClusterState, record: TableRecord, byDefaul
 }
 
 /**
- * The replica count of a table whose spec sets none: two, or one in a single-node cluster.
- * A draining node still counts while its drain cannot finish, so that second replicas are not dropped needlessly.
- * At a feature level without moves, that is while the node leads slots. With moves, it is while some table needs the node.
+ * Returns the replica count of a table whose spec sets none: two, or one in a single-node cluster.
+ * A draining node counts towards the cluster's size while its drain is blocked, so that second replicas are not dropped
+ * needlessly. Below FAILOVER_LEVEL, a drain is blocked while the node leads slots.
+ * From that level on, it is blocked while some table has too few other nodes.
  */
 export function defaultReplicas(state: ClusterState): number {
   const members = [...state.nodes.values()].map(({ node }) => node).filter((node) => node.state !== "retired");
@@ -225,8 +226,8 @@ function repairTables(state: ClusterState, context: PlanContext): ClusterState {
 type MemberObservations = Observations & { readonly isMember: (node: NodeId) => boolean };
 
 /**
- * Wraps `choose` for a `Together` table, so that one node leads as many slots as it can.
- * If another replica of a slot is ahead, that node fetches the missing entries.
+ * Wraps the leader choice `choose` for a `Together` table, so that one node leads as many slots as it can.
+ * If another replica of a slot has a longer log, the chosen leader fetches the missing entries from that replica.
  */
 function onOneNode(
   slots: readonly SlotAssignment[],

@@ -2,7 +2,7 @@
  * Classifies and records a registering node: known, new, new under a known name, or retired (docs/formats/metadata.md,
  * "Identity"). Pure.
  * `raiseTerms` must be committed before `recordStart`. If the manager dies between the two, the retried registration raises the
- * terms again instead of skipping that.
+ * terms again. In the opposite order, the retry would find the start recorded and never raise the terms.
  */
 
 import { hostPort } from "../../../node/base/network/host-port.ts";
@@ -24,7 +24,7 @@ export type RegistrationVerdict =
       readonly message: string;
     };
 
-/** Whether a node may join or come back. */
+/** Decides whether a registering node may join or rejoin the cluster, and returns the verdict. */
 export function judgeRegistration(
   state: ClusterState,
   request: RegisterRequest,
@@ -71,8 +71,8 @@ function countMembers(state: ClusterState): number {
 }
 
 /**
- * Whether the node registers from a new address. Two processes cannot share an address, so the same address means a restart and
- * not a copy.
+ * Whether the node registers from a new address. If so, the caller could be a second process with a copy of the node's data.
+ * The same address proves a restart, because two processes cannot share an address.
  */
 function hasMoved(node: TopologyNode, request: RegisterRequest): boolean {
   return node.host !== request.host || node.peerPort !== request.peerPort;
@@ -126,8 +126,8 @@ export function replaceUsedTerms(state: ClusterState, node: NodeId, usedTerms: r
 }
 
 /**
- * Whether the node leads the slot by the manager's assignment. Slots of consistent tables do not count, because their terms come
- * from elections.
+ * Whether the manager has assigned the slot to this node as its leader.
+ * False for consistent tables, whose leaders and terms come from elections.
  */
 function leadsSlot(slot: SlotAssignment, node: NodeId): boolean {
   return slot.consensus === undefined && slot.replicas[slot.leader]?.node === node;
@@ -150,8 +150,8 @@ export function recordStart(state: ClusterState, request: RegisterRequest): Clus
   const known = state.nodes.get(request.nodeId);
   const namesake = findNamesake(state, request);
   const replaced = namesake && state.nodes.get(namesake.id);
-  // A node that is being removed stays draining, even if it returns with a new disk.
-  // A drain for a node replacement ends once the new disk registers.
+  // A node that returns with a new disk inherits the drain of its old record, so that its removal continues.
+  // A drain for an automatic replacement is not inherited, because the new disk completes the replacement.
   const drained = known ?? (replaced && !isBeingReplaced(replaced) ? replaced : undefined);
   const node: TopologyNode = {
     id: request.nodeId,

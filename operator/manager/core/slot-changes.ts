@@ -27,7 +27,7 @@ export function findSlots(state: ClusterState, isWanted: (slot: SlotAssignment) 
 
 /**
  * A cache of each table's slot numbers, grouped by the leader's node.
- * When a zone fails, each of its nodes is looked up many times a second.
+ * It avoids scanning all slots during a zone failure, when the slots of each failed node are looked up many times a second.
  */
 const LED_INDEXES = new WeakMap<readonly SlotAssignment[], ReadonlyMap<NodeId | undefined, readonly number[]>>();
 
@@ -45,8 +45,9 @@ export function slotsLedBy(state: ClusterState, ...nodes: readonly (NodeId | und
 }
 
 /**
- * The slots that the node leads by the manager's assignment, under a lease. Slots of consistent tables are excluded.
- * A table that is becoming consistent still counts, because its first election needs this leader.
+ * Returns the slots that the manager has assigned to the node as leader, which it serves under a lease. Slots of consistent
+ * tables are excluded. A table that is still becoming consistent is included, because its first election needs this leader's
+ * vote.
  */
 export function slotsAssignedTo(state: ClusterState, node: NodeId): PlacedSlot[] {
   return slotsLedBy(state, node).filter(({ slot }) => (slot.consensus ?? "joining") === "joining");

@@ -204,8 +204,8 @@ function restartBlocker(
   const counted = others.filter((replica) => replica.id !== uncountedOf(slot) && isReplicaInSync(replica, observed));
   if (minInSync > 0 && counted.length <= minInSync) return "fewer followers than minInSyncReplicas would be left";
   const leader = slot.replicas[slot.leader];
-  // A follower may restart only if the leader is already serving. A new leader that is still fetching entries from this node
-  // would continue without them.
+  // Restarting a follower is safe if the leader is already serving. A leader that does not serve yet may still be fetching log
+  // entries from this node, and would start without them.
   if (leader?.node !== node && isLed(slot, observed)) return undefined;
   return inSync > 0 ? undefined : "no other replica is alive and in sync";
 }

@@ -1,6 +1,6 @@
 /**
- * Why a manager refuses the metadata that it finds. It logs the code before it exits, and the operator reads that line from
- * the container's termination message. Pure.
+ * Defines the error codes with which a manager refuses the metadata in the store.
+ * The manager logs the code before it exits, and the operator reads that line from the container's termination message. Pure.
  */
 
 import { z } from "zod";

@@ -1,4 +1,4 @@
-/** Which nodes a table may be on. Pure. */
+/** Decides which nodes may hold a table's replicas. Pure. */
 
 import type { NodeId } from "../../../node/meta/ids.ts";
 import type { SlotAssignment, TopologyNode } from "../../../node/meta/topology/topology.ts";
@@ -16,8 +16,8 @@ export function isInPlacement({ spec }: TableRecord, node: TopologyNode): boolea
 }
 
 /**
- * Chooses the nodes on which all slots of a `Together` table are gathered: the nodes that already hold most of the table, spread
- * over machines and zones. The choice is stable, because each move to these nodes reinforces it.
+ * Chooses the nodes on which all slots of a `Together` table are gathered. It prefers nodes that already hold most of the table,
+ * spread over machines and zones. Later calls choose the same nodes, because each move gives them even more of the table.
  */
 export function chooseHome(
   slots: readonly SlotAssignment[],

@@ -59,7 +59,7 @@ export function changeGroups(
   return changeSlots(state, [...changes.keys()], (placed) => changes.get(placed)?.(placed.slot));
 }
 
-/** The nodes that hold one of the `fitting` replicas in every one of `slots`. */
+/** Returns the nodes that have, in every one of `slots`, a replica that `fitting` selects. */
 export function commonNodes(
   slots: readonly PlacedSlot[],
   fitting: (placed: PlacedSlot) => readonly Replica[],

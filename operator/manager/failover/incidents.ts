@@ -17,7 +17,10 @@ const REPORTED_FOR_MS = 3600 * 1000;
 const MAX_INCIDENTS = 10;
 const ELECTION = "Election";
 const BACKUP_GAP = "BackupGap";
-/** Each of these kinds has a separate limit, so that it cannot push a failover out of the list. */
+/**
+ * The less important kinds of incident. At most MAX_OF_MINOR_KIND of each are kept, so that they cannot push a failover out of
+ * the list.
+ */
 const MINOR_KINDS: ReadonlySet<string> = new Set([ELECTION, BACKUP_GAP]);
 const MAX_OF_MINOR_KIND = 3;
 /** Incidents within this time of each other count as one failure, and are merged into one event of the time line. */
@@ -78,7 +81,7 @@ export class Incidents {
     this.#onStep({
       kind: "Failover",
       severity: "warning",
-      // For an unknown node, the caller passes "a former node", which is not a valid node name.
+      // Omit the field unless `node` is a valid node name. For an unknown node, the caller passes the text "a former node".
       node: nodeNameSchema.safeParse(node).data,
       ...burstOf(table, slots),
       text: (tally) => `${slotsOf(tally)} elected new leaders in place of ${node}; no write was lost`,
@@ -108,7 +111,10 @@ export class Incidents {
       this.#onStep({ kind: "LostWrites", severity: "error", node: name, atMs, text });
   }
 
-  /** @param endMs when the table became restorable again. Every archiver report repeats the same gap. */
+  /**
+   * Records a span of time to which a table cannot be restored. Every archiver report repeats the gap, but it is recorded once.
+   * @param endMs when the table became restorable again.
+   */
   noteBackupGap(endMs: number, what: string, table?: string): void {
     if (Math.abs(this.#clock.wallMs() - endMs) >= REPORTED_FOR_MS || !this.#add(BACKUP_GAP, endMs, what)) return;
     this.#onStep({

@@ -23,17 +23,23 @@ export class LeadPauses {
    */
   registered(node: NodeId, start: { readonly startId: string; readonly slots: number }): void {
     const ready = this.#ready.get(node);
-    // If the node died again before it became ready, the pause that is already open continues.
+    // If the node restarted again before it became ready, keep measuring the pause that its first restart began.
     if (ready === undefined || ready.startId === start.startId || this.#open.has(node)) return;
     if (start.slots > 0) this.#open.set(node, { slots: start.slots, sinceMs: ready.readyMs });
   }
 
-  /** Whether the node has an open pause. Only then does the caller need to check which slots the node serves. */
+  /**
+   * Whether the node has restarted and does not serve all its slots yet.
+   * Only then does the caller need to check which slots the node serves.
+   */
   isPaused(node: NodeId): boolean {
     return this.#open.has(node);
   }
 
-  /** Called when the node is ready and, if it was paused, serves all its slots again. Returns the pause that this ends, if any. */
+  /**
+   * Records that the node is ready. After a restart, call this only once the node serves all its slots again.
+   * Returns the pause that has now ended, if any.
+   */
   served(
     node: NodeId,
     now: { readonly startId: string; readonly nowMs: number; readonly wallMs: number },

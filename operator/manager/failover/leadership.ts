@@ -46,14 +46,14 @@ export interface LeadershipDeps {
   readonly heartbeats: HeartbeatBook;
   readonly probeLiveness: ProbeLiveness;
   readonly observed: Observations;
-  /** Whether this manager is still the leader, according to its own clock. */
+  /** Whether this manager still leads: its election lease has not expired according to the local clock. */
   readonly isLeading: () => boolean;
   /** Whether a node knows a later topology than the metadata, and is about to send it. */
   readonly isOutdated: (state: ClusterState) => boolean;
   readonly onFailover: (failover: Failover) => void;
 }
 
-/** Followers have taken over slots of a node. */
+/** A finished failover, in which followers took over slots from `node`. */
 export interface Failover {
   readonly node: TopologyNode;
   readonly slots: number;
@@ -150,13 +150,17 @@ export class Leadership {
     return GRANT_MS;
   }
 
-  /** A new process of a node has registered. Unless it has begun to lead without a manager, its followers take over. */
+  /**
+   * Called when a restarted node registers. Tries to fail its slots over to their followers, unless the node has already resumed
+   * leading without a manager.
+   */
   async noteStart({ nodeId, replicas }: RegisterRequest): Promise<void> {
     this.#detector.startGrace(nodeId);
     if (replicas.some(([, , , state]) => state === REPLICA_IN_SYNC)) return;
     this.#restartedMs.set(nodeId, this.#deps.clock.monotonicMs());
     await this.#check();
-    // If its lease has not been revoked by now, the node starts to serve, and needs no failover.
+    // If the check did not revoke the node's lease, no failover has started.
+    // The node will serve its slots itself, so stop tracking its restart.
     if (!isBarred(this.#deps.executor.state?.settings.leases, nodeId)) this.#restartedMs.delete(nodeId);
   }
 
@@ -208,7 +212,7 @@ export class Leadership {
   }
 
   #explainFailed(state: ClusterState, view: LossView): Finding[] {
-    // A node may have come back since the last check.
+    // Skip the nodes that have come back since the last failover check.
     const failed = this.#failed.filter((node) => view.isAbsent(node) || !view.isAlive(node));
     return failed.flatMap((node) => {
       const name = state.nodes.get(node)?.node.name ?? node;

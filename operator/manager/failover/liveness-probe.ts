@@ -20,7 +20,10 @@ export type Stall = Omit<z.infer<typeof pulseSchema>, "node">;
 export type FindStall = (node: TopologyNode) => Promise<Stall | undefined>;
 
 const TIMEOUT_MS = 400;
-/** An event loop that is blocked this long explains missed heartbeats. Beyond BUSY_LIMIT_MS, the node counts as hung. */
+/**
+ * A node counts as busy once its event loop has been blocked for BUSY_FROM_MS, which explains missed heartbeats.
+ * After BUSY_LIMIT_MS, it counts as hung instead.
+ */
 const BUSY_FROM_MS = 300;
 const BUSY_LIMIT_MS = 30_000;
 
@@ -46,7 +49,7 @@ async function probe(http: HttpClient, { id, host, httpPort }: TopologyNode): Pr
     const pulse = decodeJson(pulseSchema, body.toString("utf8"));
     return pulse.ok && pulse.value.node === id ? pulse.value : "gone";
   } catch (error) {
-    // A DNS server that does not answer says nothing about the node.
+    // A DNS timeout (EAI_AGAIN) does not prove that the process is gone, so it counts as `silent`.
     return [undefined, "EAI_AGAIN"].includes(codeOf((error as Error).cause)) ? "silent" : "gone";
   }
 }

@@ -63,8 +63,8 @@ export class Setbacks {
   }
 
   /**
-   * Returns `observed`, but with damaged nodes counted as down. A power cut can damage several nodes, and a damaged copy must not
-   * justify discarding another node's data.
+   * Returns `observed`, but with damaged nodes counted as down. A power cut can damage several nodes at once.
+   * One node's data must not be discarded on the grounds that another damaged node has a copy.
    */
   withoutDamaged(observed: Observations): Observations {
     return {

@@ -30,7 +30,7 @@ export class BackupWatch {
       });
     const isHealthy = status.health === "healthy";
     if (isHealthy && this.#isFailing) this.#timeline.note({ kind: "Backup", text: "the backup works again" });
-    // A backup that is starting again has not recovered yet.
+    // Keep `#isFailing` set until the backup is healthy. A backup that is only starting again has not recovered yet.
     this.#isFailing = isFailing || (this.#isFailing && !isHealthy);
     this.#watchDamage(status);
     const known = this.#copiedMs;

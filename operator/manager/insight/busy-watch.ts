@@ -15,7 +15,10 @@ import type { FindStall, Stall } from "../failover/liveness-probe.ts";
 /** A node is probed after this long without a heartbeat. That is before it counts as down, so the cause is known by then. */
 const OVERDUE_MS = 750;
 const PROBE_PERIOD_MS = 250;
-/** How long a reported stall stays valid. This bridges one unanswered probe, and the time until the node's next heartbeat. */
+/**
+ * How long a node is shown as busy after a probe found its event loop blocked.
+ * This covers one unanswered probe, and the time until the node's next heartbeat.
+ */
 const VALID_MS = 1500;
 
 export interface BusyWatchDeps {
@@ -67,7 +70,8 @@ export class BusyWatch {
     const stall = await findStall?.(node);
     const atMs = clock.monotonicMs();
     probed.nextProbeMs = atMs + PROBE_PERIOD_MS;
-    // Keep the command from the previous probe, because a node omits it once the stall has ended.
+    // If this probe does not name the blocking command, keep the command from the previous probe.
+    // A node omits it once the stall has ended.
     if (stall !== undefined) probed.last = { stall: { running: probed.last?.stall.running, ...stall }, atMs };
   }
 }

@@ -1,6 +1,7 @@
 /**
- * Finds the start of each table's evictions in the counters of the heartbeats. In memory only.
- * A cache evicts all the time, so evictions count as a new start only after an hour without any, or under a stricter quota.
+ * Detects when a table starts to evict keys, from the eviction counters in the heartbeats. In memory only.
+ * A table that is used as a cache evicts all the time. A new start is therefore reported only after an hour without evictions, or
+ * after the quota became stricter.
  */
 
 import type { Clock } from "../../../node/base/clock.ts";
@@ -77,7 +78,8 @@ export class EvictionWatch {
     this.#reports.set(node, now);
     if (before === undefined) return [];
     const counts = new Map(before.map(({ table, evictedKeys }) => [table, evictedKeys]));
-    // A lower count also means new evictions, because the counter was reset to 0.
+    // Any change of the counter to a value above 0 means new evictions.
+    // If the counter fell, it was reset to 0 and has counted up since.
     return now.flatMap(({ table, evictedKeys }) =>
       evictedKeys > 0 && evictedKeys !== counts.get(table) ? [table] : [],
     );

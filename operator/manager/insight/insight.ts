@@ -29,7 +29,10 @@ export class Insight {
   readonly nodes: NodeWatch;
   readonly ranges: RangeWatch;
   readonly evictions: EvictionWatch;
-  /** The findings of the last status, for the hysteresis of the next diagnosis. */
+  /**
+   * The findings of the last status. The next diagnosis takes them into account, so that a finding near its threshold does not
+   * flap.
+   */
   lastFindings: readonly PreviousFinding[] = [];
   readonly #deps: InsightDeps;
   readonly #backup: BackupWatch;

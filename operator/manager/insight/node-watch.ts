@@ -103,7 +103,8 @@ export class NodeWatch {
 
   #noteBusy({ node: { id, name } }: NodeRecord, busy: NodeBusy | undefined): void {
     if (busy === undefined) this.#notedBusy.delete(id);
-    // Skip a node that was reported as down. A paused process reports the pause as a stall when it resumes.
+    // Record no "busy" event for a node that already has a "down" event.
+    // When a frozen process resumes, it reports that same outage as a blocked event loop.
     else if (!this.#notedBusy.has(id) && !this.#down?.has(name)) {
       this.#notedBusy.add(id);
       const text = `${name} is busy: it is blocked${describeBusyCause(busy)}`;

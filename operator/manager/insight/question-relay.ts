@@ -25,8 +25,8 @@ export const WATCH_MS = 10_000;
 /** An answer expires at this age. A question that has been unanswered this long is sent again. */
 const STALE_MS = 4000;
 /**
- * How long a caller waits for a first answer, since a node starts to poll only after its next heartbeat.
- * This is shorter than the timeout of the manager client.
+ * How long a caller waits for a node's first answer. The wait is long because the node starts to poll for questions only after
+ * its next heartbeat. It is still shorter than the timeout of the manager client.
  */
 const FIRST_WAIT_MS = 2500;
 const RECHECK_MS = 50;
@@ -159,7 +159,7 @@ export class QuestionRelay {
     }
   }
 
-  /** Ends all polls, so that the nodes turn to the next leader. */
+  /** Ends all long polls, so that the nodes reconnect to the next leading manager. */
   close(): void {
     this.#isClosed = true;
     for (const poll of this.#polls.values()) poll.abort("closed");

@@ -14,7 +14,7 @@ import type { EventStep } from "./core/event-log.ts";
 import { advanceUnevenness, describeUneven, EVEN, type Unevenness } from "./core/uneven-range.ts";
 import type { Timeline } from "./timeline.ts";
 
-/** Nodes measure their slots this often. */
+/** The interval at which ranges are compared. It matches how often nodes measure their slots. */
 const WATCH_MS = 5000;
 /** If more warnings of one kind change at once, they become a single event, so that 1,000 tables do not flood the time line. */
 const MAX_SINGLE_EVENTS = 3;
@@ -48,7 +48,7 @@ export class RangeWatch {
     this.#loadsOf = loadsOf;
   }
 
-  /** The table's open warnings. */
+  /** Returns the table's active warnings about ranges that are too large or too hot. */
   of({ table }: TableRecord): UnevenRange[] {
     return UNEVEN_KINDS.flatMap((kind) => {
       const known = this.#tables.get(table.id)?.[kind];
@@ -84,8 +84,8 @@ export class RangeWatch {
 }
 
 /**
- * Updates `known`, and returns the warnings that began or ended. Without `loads`, an active warning stays, and the `suspected`
- * stage is reset.
+ * Updates a table's warning states in `known`, and returns the warnings that began or ended.
+ * If `loads` is missing, an active warning stays active, and a warning that is only `suspected` is dropped.
  */
 function advance(
   known: Record<UnevenKind, Unevenness>,
@@ -109,7 +109,10 @@ function advance(
   });
 }
 
-/** @param alike changes that all have the same `kind` and `isRaised`. */
+/**
+ * Builds the time line events for range warnings that began or ended.
+ * @param alike changes that all have the same `kind` and `isRaised`.
+ */
 function describeChanges(alike: readonly Change[]): EventStep[] {
   const steps = alike.map(({ kind, isRaised, table, slot }): EventStep => {
     if (isRaised) return { kind, severity: "warning", tables: [table], slot, text: describeUneven(kind, table, slot) };
@@ -125,11 +128,14 @@ function describeChanges(alike: readonly Change[]): EventStep[] {
   return [{ ...(steps[0] as EventStep), slot: undefined, tables: alike.map(({ table }) => table), text }];
 }
 
-/** Reconstructs a table's warning state from stored events. An event with a truncated list of tables may concern any table. */
+/**
+ * Reconstructs a table's warning about an uneven range from the events that earlier managers stored.
+ * If an event's list of tables was truncated, the event is treated as possibly about this table.
+ */
 function recall(events: readonly ClusterEvent[], { table, createdMs }: TableRecord, kind: UnevenKind): Unevenness {
   let mayHaveEnded = false;
   for (const event of events) {
-    // Older events are about another table of this name.
+    // Stop at the table's creation time. Older events are about a deleted table of the same name.
     if (event.atMs < createdMs) break;
     const isNamed = event.tables.includes(table.name);
     if (!isNamed && event.tableCount === event.tables.length) continue;

@@ -16,7 +16,7 @@ import { type EventStoreDeps, readEvents, writePage } from "./event-store.ts";
 
 /** How long a write is delayed to batch changes. `other` applies to updates of an existing event, and to retries. */
 const SAVE_DELAY_MS = { newEvent: 500, other: 5000 };
-/** How many steps can be buffered until the stored events have been read. */
+/** How many new events can be buffered while the stored events are still being read. */
 const MAX_EARLY_STEPS = 4096;
 
 export interface TimelineDeps extends EventStoreDeps {

@@ -72,7 +72,7 @@ async function askUntilReplaced(options: PrepareMemberOptions, deps: PrepareMemb
   }
 }
 
-/** Writes the termination report and throws, unless the same code was reported last time. */
+/** Writes the termination report and throws, so that the container exits. Does nothing if the last report had the same error code. */
 function report(error: unknown, options: PrepareMemberOptions, volumeId: string): void {
   const answered = error instanceof OperatingError && isAnswer(error.code) ? error.code : undefined;
   const code = answered ?? "VolumeLost";

@@ -1,7 +1,8 @@
 /**
  * Replaces etcd members that have lost their volumes, by running the steps that member/core/replacement.ts plans.
  * Invariants: only one replacement runs at a time. It is recorded in the metadata, under the leader's fencing token, before a
- * member is removed or added. A leader that is deposed after that can only repeat a step that is already done.
+ * member is removed or added. If the manager then loses its leadership, the worst that it can do is to repeat a step that is
+ * already done.
  */
 
 import { OperatingError } from "../../../node/base/errors.ts";
@@ -26,7 +27,7 @@ export interface MemberReplacerDeps {
 }
 
 /**
- * A replacement takes four steps that make changes, and a final check.
+ * The limit on the steps of one etcd member replacement. A replacement normally takes five: four changes and a final check.
  * It needs more only if another manager is replacing the same member.
  */
 const MAX_STEPS = 8;
@@ -39,7 +40,10 @@ export class MemberReplacer {
     this.#deps = deps;
   }
 
-  /** @throws OperatingError `StoreUnavailable`, `NotLeader` */
+  /**
+   * Replaces the etcd member that has lost its volume, and returns the API reply.
+   * @throws OperatingError `StoreUnavailable`, `NotLeader`
+   */
   replace(joiner: JoiningMember): Promise<ApiReply> {
     const { members } = this.#deps;
     if (members === undefined) {

@@ -57,7 +57,8 @@ export class SpaceReclaimer implements Service {
       const isFull = await members.isFull();
       const nowMs = clock.monotonicMs();
       if (!isFull) {
-        // A full etcd raises the alarm again only at the next write, so wait before clearing the fault.
+        // A missing alarm does not prove that etcd has space: a full etcd raises the alarm again only at the next write.
+        // So clear the fault only after MAKE_ROOM_EVERY_MS without an alarm.
         if (nowMs - this.#wasFullMs >= MAKE_ROOM_EVERY_MS) this.#hasFault = false;
         return;
       }

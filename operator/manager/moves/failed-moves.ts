@@ -32,7 +32,11 @@ export class FailedMoves {
   /** The last early retry of each target, and the wait before its next one. */
   readonly #retries = new Map<NodeId, { readonly atMs: number; readonly waitMs: number }>();
 
-  /** @param enoughRoomBytes the target's room at the failure, plus the size of the slot. */
+  /**
+   * Records a failed move.
+   * @param enoughRoomBytes the target's free space at the failure, plus the size of the slot.
+   * With more free space than this, the target is retried early.
+   */
   add(move: FailedMove, enoughRoomBytes: number): void {
     this.count++;
     const moves = [move, ...(this.#byTarget.get(move.to)?.moves ?? [])].slice(0, MAX_FAILURES);
@@ -44,7 +48,10 @@ export class FailedMoves {
     this.#retries.clear();
   }
 
-  /** Forgets a target's failures once they have expired, their table or node is gone, or the target has gained disk space. */
+  /**
+   * Forgets a target's failed moves once all of them are obsolete: expired, or about a deleted table or a retired node.
+   * They are also forgotten when the target is no longer active, or has gained disk space.
+   */
   forgetOld(state: ClusterState, nowMs: number, roomOf: (node: NodeId) => number): void {
     const stateOf = (node: NodeId) => state.nodes.get(node)?.node.state ?? "retired";
     const isOver = ({ atMs, table, from }: FailedMove) =>

@@ -159,6 +159,7 @@ export class Mover {
   }
 
   /**
+   * Advances the running moves, starts new moves, and updates `summary`.
    * @param planned `committed` with the changes of earlier planners.
    * @param isSettled whether all live nodes have reported.
    */
@@ -209,8 +210,8 @@ export class Mover {
     const left = pending + missingShare;
     const { wish, total: before = 0 } = state.settings.moves ?? {};
     const total = running + pending === 0 ? undefined : Math.max(before, running + pending);
-    // The cluster is not balanced while a new node is joining, even though no move to it is planned until its peers have linked
-    // to it.
+    // A new node without replicas means that the cluster is not balanced yet.
+    // The plan does not show this, because no move to the node is planned until its peers have connected to it.
     const isJoining = ({ id }: TopologyNode) =>
       view.isAlive(id) && !view.isUp(id) && holdingsOf(state, id).length === 0;
     const isBalanced = running + plan.moves.length === 0 && !usableNodes(state).some(isJoining);

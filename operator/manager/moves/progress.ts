@@ -51,7 +51,10 @@ export class MoveProgress {
     return positions.filter(([id, , , state]) => state === REPLICA_IN_SYNC && this.#awaited.delete(id)).length > 0;
   }
 
-  /** @param state the committed state. */
+  /**
+   * Resets the idle time if any copy or move has made progress.
+   * @param state the committed state.
+   */
   watch(state: ClusterState, observed: Observations): void {
     let sum = 0;
     for (const replica of findChanging(state).flatMap(({ slot }) => slot.replicas)) {
@@ -112,8 +115,8 @@ export class MoveProgress {
   }
 
   /**
-   * Reports the nodes whose copies keep failing. A copy that is not part of a move is never abandoned, because its slot lacks a
-   * replica.
+   * Returns a blocker for each node that keeps failing to copy slots.
+   * Unlike a move, a copy that adds a missing replica is retried forever, so the user has to fix the cause.
    */
   explainFailures(state: ClusterState): Blocker[] {
     return usableNodes(state).flatMap(({ id, name }) => {

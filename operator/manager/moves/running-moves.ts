@@ -34,19 +34,22 @@ const LINGER_MS = 1200;
 /** A removal is reported as blocked once it has waited this long for replicas to catch up. */
 const OVERDUE_MS = 60_000;
 /**
- * How long moves must be idle before a node with evicted leaders is reported as their blocker.
- * A stopping node also evicts its leaders, but has restarted or is down by then.
+ * How long moves must make no progress before a node whose leaders are evicted is reported as their blocker.
+ * The delay avoids reporting a node that evicted its leaders only because it is stopping.
  */
 const RELIEF_MS = 10_000;
 
 /** The observed progress of one move's hand-over and removal stages. */
 interface Departure {
   readonly term: number;
-  /** Terms in which a hand-over was under way. */
+  /** The slot's terms in which this move had a hand-over in progress. */
   readonly handOverTerms: Set<number>;
   /** The epoch in which the move was first seen in its `removing` stage. */
   epoch?: number;
-  /** The leader's log index after it had stored `epoch`. No reply to a later write has relied on the departing replica. */
+  /**
+   * The leader's log index once the leader had stored the topology of `epoch`.
+   * The departing replica did not count towards acknowledging any later write.
+   */
   index?: number | undefined;
   sinceMs?: number;
 }
@@ -61,7 +64,10 @@ export class RunningMoves {
     this.#deps = deps;
   }
 
-  /** @param state the committed state. */
+  /**
+   * Updates the tracked progress of each running move.
+   * @param state the committed state.
+   */
   watch(state: ClusterState, view: FailoverView): void {
     const known = this.#departures;
     this.#departures = new Map();
@@ -158,8 +164,8 @@ export class RunningMoves {
         .find((text) => text !== undefined);
       if (reason !== undefined) this.#deps.onFailed({ table, slot: index, from, to, reason, atMs: view.nowMs });
       const isUnwanted = stageOf(slot) !== "removing" && !isAllowed(record, state.nodes.get(to)?.node);
-      // Roll back if the target is unreachable and `minInSyncReplicas` needs every follower.
-      // The old replica then counts as a follower again.
+      // After the copy, the target counts towards `minInSyncReplicas` in place of the old replica. If the target becomes
+      // unreachable and writes need every follower, roll the move back so that the old replica counts again.
       const isMissed =
         slot.consensus === undefined &&
         stageOf(slot) !== "copying" &&
@@ -190,11 +196,12 @@ export class RunningMoves {
     const { term, index, sinceMs = view.nowMs } = this.#departures.get(slot.move?.from) ?? {};
     if (index === undefined || term !== slot.term || view.nowMs - sinceMs < LINGER_MS || !isLed(slot, view))
       return false;
-    // The leader is exempt from the index check. If its log has only the opening entry, its reported index drops from 1 to 0 once
-    // it serves.
+    // Only followers must have reached `index`. The leader could fail the check: if its log holds only the initial entry, its
+    // reported index drops from 1 to 0 once it serves.
     const hasIndex = ({ id }: Replica) =>
       id === slot.replicas[slot.leader]?.id || (view.positionOf(id)?.index ?? 0) >= index;
-    // A node that is unreachable, or whose lease is revoked, may have died since its last report.
+    // Do not count a replica whose node is unreachable or has its lease revoked.
+    // The node may have died since it last reported being in sync.
     const hasAll = (replica: Replica) =>
       isInSyncNow(slot, replica, view) &&
       hasIndex(replica) &&
@@ -204,7 +211,8 @@ export class RunningMoves {
       .filter((replica) => replica.id !== slot.move?.from && hasAll(replica))
       .map(({ id }) => id);
     const { replicas = 1, minInSyncReplicas = 0 } = state.tables.get(table)?.table ?? {};
-    // A WAIT reply may have counted the departing replica, so the remaining replicas must catch up before it is removed.
+    // While the departing replica is alive, keep it until the other replicas have caught up.
+    // A reply to the WAIT command may have counted it as holding a write that they still lack.
     const isWorthWaiting = slot.replicas.some(({ id, node }) => id === slot.move?.from && view.isAlive(node));
     const others = slot.replicas.filter(
       ({ id, node, isLearner }) =>

@@ -28,7 +28,10 @@ export interface RebuilderDeps {
   readonly isEarly: () => boolean;
 }
 
-/** The calls that are answered during a rebuild. Any other answer would describe a cluster without tables. */
+/**
+ * The API calls that are served during a metadata rebuild. All others are refused, because their replies would describe a cluster
+ * without tables.
+ */
 const OPEN_CALLS = [
   "POST /v1/nodes/register",
   "POST /v1/nodes/heartbeat",

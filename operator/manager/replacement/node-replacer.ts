@@ -22,7 +22,7 @@ export interface NodeReplacerDeps {
 
 interface Downtime {
   readonly totalMs: number;
-  /** The part of the downtime during which no other machine was missing. */
+  /** The part of the node's downtime in which no node on another machine was missing. */
   readonly aloneMs: number;
 }
 
@@ -43,6 +43,7 @@ export class NodeReplacer {
   }
 
   /**
+   * Updates the nodes' downtimes, and starts or ends their automatic replacements.
    * @param state the committed state.
    * @param isSettled whether all live nodes have reported.
    */
@@ -57,7 +58,7 @@ export class NodeReplacer {
     return planReplacements(state, view);
   }
 
-  /** See `isDiskDispensable`. */
+  /** Whether the disk of a node that is being replaced may be discarded. See `isDiskDispensable`. */
   isDispensable(state: ClusterState, record: NodeRecord): boolean {
     const moves = isBeingReplaced(record) ? this.#deps.moves() : undefined;
     if (moves === undefined) return false;

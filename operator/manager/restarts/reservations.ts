@@ -33,7 +33,10 @@ export class RestartReservations {
     this.#isAlive = isAlive;
   }
 
-  /** Whether a node of a batch still runs. A replica that is placed now could count as in sync on a node that is about to stop. */
+  /**
+   * Whether a node that is reserved for a restart is still running. No replicas are placed meanwhile, because a new replica could
+   * count as in sync on a node that is about to stop.
+   */
   get isStopping(): boolean {
     return this.#reserved.keys().some(this.#isAlive);
   }

@@ -1,5 +1,5 @@
 /**
- * Handles a replicator's reports, and requests to check a promotion moment.
+ * Handles a replicator's reports, and requests to check whether a standby can be promoted at a given backup or time.
  * Most reports write nothing, so they succeed even while the metadata store is down.
  */
 
@@ -18,7 +18,10 @@ import { findReportEvents } from "./core/standby-events.ts";
 import { applyReport } from "./core/standby-steps.ts";
 import type { StandbyBook } from "./standby-book.ts";
 
-/** The last millisecond of the year 9999, so that every reader can print a reported time. */
+/**
+ * The upper limit for times in a replicator's report: the last millisecond of the year 9999.
+ * Not every client could format a later time.
+ */
 const LAST_TIME_MS = 253_402_300_799_999;
 
 export async function answerStandbyReport(question: Question, name: string, report: StandbyReport): Promise<ApiReply> {

@@ -18,11 +18,14 @@ import { formatSeconds } from "../../diagnosis/wording.ts";
 import { type ClusterState, isAwaitingSource, type TableRecord } from "../core/cluster-state.ts";
 
 /**
- * For this long after a replicator's report, reports with a lower claim number are ignored.
- * The limit is needed because a restarted replicator begins with claim 0.
+ * For this long after a replicator's report, reports with a lower claim number are ignored as coming from a replaced replicator.
+ * They cannot be ignored forever, because a restarted replicator begins with claim 0.
  */
 const CLAIM_MS = 5000;
-/** A request to check a promotion moment is forwarded to the replicator for this long after it was last made. */
+/**
+ * A user can ask whether a standby could be promoted at a given backup or time.
+ * The question is forwarded to the replicator for this long after it was last asked.
+ */
 const QUESTION_MS = 5000;
 const SILENT_MS = 30_000;
 /**
@@ -58,7 +61,7 @@ export class StandbyBook {
     this.#clock = clock;
   }
 
-  /** Call it with each committed state. */
+  /** Updates which standbys are tracked. Call this with each committed state. */
   follow({ tables }: ClusterState): void {
     for (const id of this.#entries.keys()) if (!tables.get(id)?.table.standby) this.#entries.delete(id);
     for (const id of this.#questions.keys()) if (!this.#entries.has(id)) this.#questions.delete(id);
@@ -81,8 +84,8 @@ export class StandbyBook {
   }
 
   /**
-   * Asks the replicator to check a promotion moment, and returns its latest answer.
-   * This replaces a pending check of any other moment.
+   * Asks the replicator whether the standby could be promoted at the given backup or time, and returns the latest answer.
+   * This replaces a pending question about a different backup or time.
    */
   ask(id: TableId, moment: PromotionMoment): MomentCheck {
     const open = isSameData(this.questionOf(id), moment) ? this.#questions.get(id) : undefined;
@@ -112,7 +115,7 @@ export class StandbyBook {
     });
   }
 
-  /** Undefined for a table that never was a standby. */
+  /** Returns the table's standby status, or undefined if it never was a standby. */
   statusOf(record: TableRecord): StandbyStatus | undefined {
     const { table, standby } = record;
     const isSourceOrdered = standby?.source?.orderedKeys;

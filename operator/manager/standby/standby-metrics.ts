@@ -1,4 +1,4 @@
-/** The metrics of standbys. A table has no series once it is promoted. */
+/** Defines the metrics of standbys. A table's time series disappear once it is promoted. */
 
 import type { Metrics } from "../../../node/base/metrics.ts";
 import type { StandbyStatus } from "../../../node/meta/api/standby-api.ts";

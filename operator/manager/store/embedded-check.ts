@@ -12,7 +12,10 @@ import type { Logger } from "../../../node/base/log.ts";
 const CHECK_EVERY_MS = 3600 * 1000;
 const PART_BYTES = 256 * 1024;
 
-/** To be called before the store is opened. @throws OperatingError `StoreCorrupt`. */
+/**
+ * Checks the store's files for damage. Call this before the store is opened.
+ * @throws OperatingError `StoreCorrupt`.
+ */
 export async function refuseDamagedMetadata(directory: string): Promise<void> {
   const damaged = (await findDamagedLog(directory)) ?? (await findDamagedTable(directory));
   if (damaged !== undefined) throw damageError(directory, damaged);

@@ -51,7 +51,7 @@ interface Watcher {
 const HEADER_BYTES = 17;
 const LEASED = 1;
 const REVISION_KEY = Buffer.from("r");
-/** Transactions kept for watches that start in the past. */
+/** How many recent transactions are kept, so that a watch can start at an earlier revision. */
 const HISTORY_COUNT = 1000;
 
 export class EmbeddedMetadataStore implements MetadataStore {
@@ -210,8 +210,9 @@ export class EmbeddedMetadataStore implements MetadataStore {
   }
 
   /**
-   * @throws OperatingError `StoreUnavailable`. The next commit undoes the failed write, but it may survive if the process ends
-   * before that.
+   * Writes the updates to the database as one batch.
+   * @throws OperatingError `StoreUnavailable`. The failed batch may still have reached the disk.
+   * The next commit undoes it, unless the process ends first.
    */
   async #write(updates: readonly { key: string; entry: StoredEntry | undefined }[], revision: number): Promise<void> {
     try {

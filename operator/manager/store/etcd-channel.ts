@@ -15,7 +15,7 @@ export type ChannelFactory = (address: string, unused: ChannelCredentials, optio
 
 /** @param usesProxy whether connections to a `host:port` use the proxy from the environment. */
 export function channelFactory(tls: EtcdCredentials["tls"], usesProxy: (address: string) => boolean): ChannelFactory {
-  // Channels to one endpoint share a connection only where their credentials are the same object.
+  // Cache the credentials, because gRPC channels to one endpoint share a connection only if they use the same credentials object.
   const known = new Map<string, ChannelCredentials>();
   const credentialsFor = (ip: string): ChannelCredentials => {
     const made = known.get(ip) ?? (tls === undefined ? credentials.createInsecure() : toCredentials(tls, ip));

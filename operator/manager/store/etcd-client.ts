@@ -60,9 +60,9 @@ function policyOf(execute: Policy["execute"]): Policy {
 }
 
 /**
- * Creates a policy for each member that steers calls away from unreachable members, and never retries.
- * etcd3 picks any member for a call, and picks another if the policy throws before anything is sent.
- * A member that failed recently is used only if all members did, and its failure is the oldest.
+ * Creates an etcd3 call policy for each member, which steers calls away from unreachable members and never retries.
+ * The policy of a member that failed recently throws before anything is sent, which makes etcd3 pick another member.
+ * If all members failed recently, the member with the oldest failure is used.
  */
 function preferReachable(endpoints: readonly string[], clock: Clock): (endpoint: string) => Policy {
   const failedAtMs = new Map<string, number>();

@@ -35,7 +35,10 @@ export interface EtcdCredentialOptions {
 /** How often the files are reread. This is ample, because the old certificate stays valid for days after a renewal. */
 const REREAD_MS = 30_000;
 
-/** @throws OperatingError `InvalidOption` for a combination that makes no sense, `CannotRead` for a file. */
+/**
+ * Reads the credential files that the options name.
+ * @throws OperatingError `InvalidOption` for an invalid combination of options, or `CannotRead` for a file that cannot be read.
+ */
 export function readEtcdCredentials(options: EtcdCredentialOptions): EtcdCredentials {
   const { etcdCaFile, etcdCertFile, etcdKeyFile, etcdUser, etcdPasswordFile } = options;
   needBoth(["--etcd-cert-file", etcdCertFile], ["--etcd-key-file", etcdKeyFile]);
@@ -113,7 +116,10 @@ function read(file: string): Buffer {
   return readRequiredFile(file, "a credential for etcd");
 }
 
-/** A UTF-8 byte-order mark stays part of the password, because the etcd user may have been created from the same file. */
+/**
+ * Reads the etcd password from a file. A UTF-8 byte-order mark stays part of the password, because the etcd user may have been
+ * created from the same file.
+ */
 function readPassword(file: string): string {
   const bytes = read(file);
   return (hasUtf8Mark(bytes) ? "\uFEFF" : "") + decodeText(bytes).replace(/\n$/, "");

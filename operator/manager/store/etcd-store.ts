@@ -40,7 +40,10 @@ export interface EtcdStoreOptions extends Partial<EtcdTarget> {
   readonly endpoints: readonly string[];
 }
 
-/** Long enough for an etcd leader election (about a second), and short enough that two calls fit in a manager's lease. */
+/**
+ * The default deadline of an etcd call. It outlasts an etcd leader election, which takes about a second.
+ * Two calls still fit in the TTL of a manager's lease.
+ */
 const DEFAULT_TIMEOUT_MS = 2000;
 /** The most keys in one page of a listing, to stay under gRPC's message limit (4 MiB by default). */
 const LIST_PAGE_COUNT = 500;
@@ -231,7 +234,8 @@ function toEntry(kv: IKeyValue): MetadataEntry {
 }
 
 function toChange(event: { readonly type: unknown; readonly kv: IKeyValue }): MetadataChange {
-  // etcd leaves out the type of a put; its bindings name it "Put".
+  // Test for a delete, and treat anything else as a put. etcd omits the type of a put event, and the client library may fill it
+  // in as "Put".
   const isDelete = event.type === "Delete" || event.type === "DELETE" || event.type === 1;
   if (!isDelete) return { kind: "put", entry: toEntry(event.kv) };
   return { kind: "delete", key: event.kv.key.toString(), modifiedRevision: Number(event.kv.mod_revision) };

@@ -1,6 +1,4 @@
-/**
- * Every key of the metadata, made here and nowhere else (docs/formats/metadata.md, "Keys").
- */
+/** Builds the names of all keys in the metadata store. No other file builds them (docs/formats/metadata.md, "Keys"). */
 
 import type { NodeId, TableId } from "../../../node/meta/ids.ts";
 
@@ -53,7 +51,7 @@ export class MetadataKeys {
   assignment(id: TableId): string {
     return `${this.assignments}${padId(id)}`;
   }
-  /** A change that is appended to an assignment; `index` counts from 0. */
+  /** The key of a change that is appended to a table's slot assignment. `index` counts from 0. */
   assignmentChange(id: TableId, index: number): string {
     return `${this.assignment(id)}/${index}`;
   }

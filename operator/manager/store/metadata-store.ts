@@ -59,7 +59,10 @@ export type MetadataChange =
 export interface MetadataWatchListener {
   /** Receives the changes in order. All changes of one transaction arrive in the same call. */
   onChanges(changes: readonly MetadataChange[]): void;
-  /** Changes may have been missed (history is gone): list again and watch from there. The watch is closed. */
+  /**
+   * Called when the watch has ended and may have missed changes, because the store no longer has that history.
+   * The listener must list the keys again, and start a new watch from that revision.
+   */
   onLost(): void;
 }
 

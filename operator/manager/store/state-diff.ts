@@ -72,7 +72,7 @@ function* changesOf(current: StoredState, next: ClusterState, keys: MetadataKeys
   }
   const openGaps = next.gaps === current.gaps ? next.gaps : gapsMeanwhile(current, next);
   if (openGaps !== current.gaps) {
-    // The epoch may jump over a gap. This transaction then gets the first epoch after the gap.
+    // Store the ranges of skipped epochs and table ids. If epochs were skipped, this transaction gets the first epoch after them.
     yield {
       writes: [put(keys.gaps, encodeRecord("gaps", openGaps))],
       isVisible: true,
@@ -111,8 +111,10 @@ function* changesOf(current: StoredState, next: ClusterState, keys: MetadataKeys
 }
 
 /**
- * The gaps to store while a topology recovered from a node is being written in several transactions. No gap is closed before the
- * last one. Otherwise the node could receive a partial copy as the newest topology, and drop its data for the rest.
+ * Returns the gaps, which are the epochs and table ids that this metadata never issued, to store while a node's recovered
+ * topology is written in several transactions.
+ * No gap is removed before the last transaction. Otherwise the node could accept a partly written topology as the newest, and
+ * delete its data of the tables that are not written yet.
  */
 function gapsMeanwhile({ gaps, epoch, counters }: ClusterState, next: ClusterState): Gaps {
   const epochs = addGap(gaps.epochs, epoch + 1, next.epoch - 1);

@@ -21,7 +21,10 @@ import type { MetadataEntry, MetadataWrite } from "./metadata-store.ts";
 const APPENDS_FROM_LEVEL = 2;
 /** The most changes appended to one assignment. A single transaction must be able to delete them all. */
 const MAX_CHANGES = 100;
-/** The assignment of a table with fewer slots takes about a kilobyte, and is always written in full. */
+/**
+ * Changes are appended only for tables with at least this many slots.
+ * A smaller table's assignment takes about a kilobyte, so it is always written in full.
+ */
 const LEAST_SLOTS = 256;
 
 /** The number of changes appended to an assignment, and the total number of slots in those changes. */
@@ -35,7 +38,10 @@ export interface StoredState extends ClusterState {
   readonly appended?: ReadonlyMap<TableId, Appended> | undefined;
 }
 
-/** Undefined for a table that is not placed. @throws OperatingError `BadAssignment` that names the key. */
+/**
+ * Reads a table's slot assignment with its appended changes. Returns undefined if the table is not placed.
+ * @throws OperatingError `BadAssignment` that names the key.
+ */
 export function readAssignment(
   entries: ReadonlyMap<string, MetadataEntry>,
   id: TableId,

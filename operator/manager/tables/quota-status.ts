@@ -8,7 +8,7 @@ import type { LeaderSession } from "../leader-session.ts";
 
 const UNREPORTED: QuotaStatus = { isFull: false, isThrottled: false, opsPerSecond: 0, evictedKeys: 0 };
 
-/** One entry for each table that has a quota. */
+/** Returns the quota usage of each table that has a quota, summed over the live nodes. */
 export function sumQuotas(
   { heartbeats, observed }: Pick<LeaderSession, "heartbeats" | "observed">,
   state: ClusterState,

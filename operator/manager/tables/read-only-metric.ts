@@ -1,4 +1,4 @@
-/** The metric of read-only tables. A table that takes writes has no series. */
+/** Defines the metric of read-only tables. A writable table has no time series. */
 
 import type { Metrics } from "../../../node/base/metrics.ts";
 import type { ClusterState } from "../core/cluster-state.ts";

@@ -6,8 +6,8 @@ import { type ClusterState, memberIds } from "../core/cluster-state.ts";
 import type { LeaderSession } from "../leader-session.ts";
 
 /**
- * Returns a lookup by table. If some node reports no shares, a table without a known share gets undefined instead of 0%, because
- * it may be busy on that node.
+ * Returns a function that gives a table's share of the command thread's time. A table that no node reports normally gets 0%.
+ * It gets undefined if some node reports no shares at all, because the table may be busy on that node.
  */
 export function indexThreadShares(
   { heartbeats, observed }: Pick<LeaderSession, "heartbeats" | "observed">,

@@ -6,8 +6,8 @@
 import type { TableId } from "../../../node/meta/ids.ts";
 
 /**
- * Each change costs `CHANGE_MS` of a table's time budget, plus 1 ms per `BYTES_PER_MS` of users.
- * That allows 20 changes or 200 kB a second.
+ * Each change of users costs `CHANGE_MS` of the table's time budget.
+ * It costs 1 ms more for every `BYTES_PER_MS` bytes of user definitions. That allows 20 changes or 200 kB a second.
  */
 const CHANGE_MS = 50;
 const BYTES_PER_MS = 200;

@@ -72,7 +72,7 @@ export class VerifyRelay {
     relayed.answered.abort("answered");
   }
 
-  /** Ends all polls, so that the nodes turn to the next leader. */
+  /** Ends all long polls, so that the nodes reconnect to the next leading manager. */
   close(): void {
     for (const { poll } of this.#mailboxes.values()) poll?.abort("closed");
   }

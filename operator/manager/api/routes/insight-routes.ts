@@ -70,7 +70,7 @@ export const INSIGHT_ROUTES: readonly Route[] = [
     path: "/v1/tables/{name}/keys",
     summary: "A table's hottest and largest keys, found by sampling.",
     reply: keysReplySchema,
-    // Key names are users' data. Some are secrets, such as session ids.
+    // The read-only token is refused because the reply contains key names, which can be secrets such as session ids.
     readOnly: "refused",
     run: (call) => answerKeys(call, call.params.name ?? ""),
   }),
@@ -104,7 +104,7 @@ export const INSIGHT_ROUTES: readonly Route[] = [
     summary: "Split keys that would divide a table evenly, found by sampling. It changes nothing.",
     query: proposalQuerySchema,
     reply: proposalReplySchema,
-    // The proposal consists of key names.
+    // The read-only token is refused because the proposed split keys reveal key names.
     readOnly: "refused",
     run: (call, query) => answerProposal(call, call.params.name ?? "", query),
   }),

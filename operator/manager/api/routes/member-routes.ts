@@ -63,7 +63,7 @@ export const MEMBER_ROUTES: readonly Route[] = [
     summary: "Long-polls for topology changes since an epoch.",
     query: topologyQuery,
     reply: topologyReplySchema,
-    // The topology holds every password hash.
+    // The read-only token is refused because the topology contains every password hash.
     readOnly: "refused",
     run: (call, query) => answerTopology(call, query),
   }),

@@ -15,8 +15,8 @@ export interface Call extends Question {
 }
 
 /**
- * Whether the read-only token may call a route. A function allows the call and redacts the reply: it must remove passwords, their
- * hashes, credentials, and the keys and values of tables.
+ * Whether the read-only token may call a route. If the value is a function, the call is allowed and the function redacts the
+ * reply. It must remove passwords, their hashes, credentials, and the keys and values of tables.
  */
 type ReadOnlyAccess<R> = "refused" | "allowed" | ((reply: R) => R);
 

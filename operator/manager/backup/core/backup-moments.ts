@@ -23,7 +23,7 @@ import { type ClusterState, withEntry } from "../../core/cluster-state.ts";
  * A slot takes 3 to 10 bytes.
  */
 const MAX_MOMENT_BYTES = 768 * 1024;
-/** The size limit for the moments of all pending backups together. */
+/** The size limit for the stored log positions of all pending backups together. */
 const MAX_MOMENTS_BYTES = 2 * 1024 * 1024;
 /** The estimated size of a table's id, hash seed and name as JSON. */
 const TABLE_BYTES = 160;
@@ -31,7 +31,10 @@ const TABLE_BYTES = 160;
 /** Where each slot's log ends, by table and slot number. */
 export type LogEnds = ReadonlyMap<TableId, ReadonlyMap<number, SlotPosition & { readonly nowMs: number }>>;
 
-/** Whether the manager has yet to record the backup's moment. The archiver must then wait instead of choosing a time itself. */
+/**
+ * Whether the manager has yet to record the log positions that make up the backup's `moment`.
+ * The archiver must then wait instead of choosing a time itself.
+ */
 export function lacksMoment({ settings }: ClusterState, { moment, timeMs }: StoredBackup): boolean {
   return settings.featureLevel >= BACKUP_POSITIONS_LEVEL && moment === undefined && timeMs === undefined;
 }
@@ -103,7 +106,10 @@ export function findLackOfRoom({ backups }: ClusterState, moment: BackupMoment):
   return { reason: "TooManyPending", message };
 }
 
-/** @param nowMs the manager's wall-clock time. */
+/**
+ * Returns the state with `moment`, the slots' log positions, stored in the backup's record.
+ * @param nowMs the manager's wall-clock time.
+ */
 export function recordMoment(
   state: ClusterState,
   { backup, moment, nowMs }: { readonly backup: StoredBackup; readonly moment: BackupMoment; readonly nowMs: number },

@@ -28,19 +28,18 @@ export const FIRST_REPORT_MS = 5 * 60 * 1000;
 /** A table is behind when its newest restorable moment is this old. */
 export const BEHIND_MS = IDLE_SEAL_MS + 90_000;
 /**
- * The grace period after a pause. The archiver gets this long to report to a new manager, and as long again to reach the nodes
- * and catch up.
- * It is needed because the pods of a suspended cluster resume in any order.
+ * The grace period after a suspended cluster resumes, which is needed because its pods start in any order.
+ * The archiver gets this long to report to a new manager. It then gets the same time again to reach the nodes and catch up.
  */
 export const RESUME_MS = 120_000;
-/** The problem reasons that are normal right after a pause. Archivers before 0.4.0 report FallingBehind after every pause. */
-const RESUME_REASONS: ReadonlySet<string> = new Set(["ArchiveBehind", "FallingBehind", "LeaderUnreachable"]);
 /**
- * If a table's restorable window begins within this time of the table's opening for writes, the table counts as archived from the
- * start.
+ * The backup problems that are normal right after a suspended cluster resumes.
+ * Archivers before 0.4.0 always report FallingBehind at that point.
  */
+const RESUME_REASONS: ReadonlySet<string> = new Set(["ArchiveBehind", "FallingBehind", "LeaderUnreachable"]);
+/** A table counts as archived for its whole life if it became restorable within this time after it began to accept writes. */
 const YOUNG_MS = 10 * 60 * 1000;
-/** Archivers up to 0.5.0 report no feature level. */
+/** The feature level assumed for an archiver that reports none, as versions up to 0.5.0 do. */
 const UNREPORTED_LEVEL = 5;
 const MAX_NOTES = 20;
 const MAX_LISTED_NAMES = 5;
@@ -48,7 +47,7 @@ const MAX_LISTED_NAMES = 5;
 export interface BackupView {
   /** The last report of each archiver that runs now. */
   readonly live: readonly BackupReport[];
-  /** The reports of archivers that have stopped. They supply the windows while a successor starts. */
+  /** The last reports of archivers that have stopped. The status shows their restorable windows while a new archiver starts. */
   readonly former: readonly BackupReport[];
   /** The time since the last archiver report or, if there was none, since this manager began to expect reports. */
   readonly silentMs: number;
@@ -65,7 +64,7 @@ interface Finding extends BackupProblem {
   readonly health: BackupStatus["health"];
 }
 
-/** Undefined if the desired state has no backup. */
+/** Returns the backup status, or undefined if the cluster's spec does not enable backup. */
 export function describeBackup(state: ClusterState, view: BackupView): BackupStatus | undefined {
   if (state.settings.desired?.spec.backup === undefined) return undefined;
   const reports = [...view.live, ...view.former];
@@ -99,7 +98,7 @@ export function levelOfArchivers(reports: readonly BackupReport[]): number {
   return Math.min(MAX_FEATURE_LEVEL, ...reports.map(({ maxFeatureLevel }) => maxFeatureLevel ?? UNREPORTED_LEVEL));
 }
 
-/** The spans between a table's windows, oldest first. */
+/** Returns the gaps between a table's restorable windows, oldest first. The table cannot be restored to a time in a gap. */
 export function listLostSpans({ windows }: TableBackup): RestorableWindow[] {
   return windows.slice(1).map((next, i) => ({ fromMs: windows[i]?.untilMs ?? 0, untilMs: next.fromMs }));
 }
@@ -247,7 +246,10 @@ function listRemarks(state: ClusterState, tables: readonly TableBackup[], { live
   return remarks;
 }
 
-/** The overlap of the tables' newest windows. A table that was created within it does not shorten it. */
+/**
+ * Returns the time span to which all tables can be restored: the overlap of their newest windows.
+ * A table that was created during the span does not shorten the span.
+ */
 function findCommonWindow(
   state: ClusterState,
   tables: readonly TableBackup[],

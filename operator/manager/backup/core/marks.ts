@@ -10,7 +10,10 @@ import type { TableSpec } from "../../../../node/meta/api/manager-api.ts";
 import type { TopologyTable } from "../../../../node/meta/topology/topology.ts";
 import { type ClusterState, type TableRecord, withEntry } from "../../core/cluster-state.ts";
 
-/** Whether the desired state was declared, and not only rebuilt from nodes or restored from an older copy. */
+/**
+ * Whether the cluster's desired state is up to date. It may be outdated if it was rebuilt from the nodes or restored from older
+ * metadata, and has not been declared since.
+ */
 export function isDesiredCurrent({ settings: { desired, moves } }: ClusterState): boolean {
   return desired !== undefined && desired.owner !== "" && !moves?.stale?.includes("cluster");
 }
@@ -26,7 +29,8 @@ export function markTables(state: ClusterState): ClusterState {
     const { table } = record;
     const isRestoring = table.isRestoring === true || awaitsRestore(record);
     const isWanted = backup !== undefined && (names?.has(table.name) ?? true);
-    // Keep archiving while the desired state may be outdated, because followers drop their log once archiving stops.
+    // While the desired state may be outdated, keep archiving a table even if the spec has no backup.
+    // Stopping by mistake would make followers drop the log that they keep for the archive.
     const isArchived = !isRestoring && !table.standby && (isWanted || (!isCurrent && table.isArchived === true));
     const marked = withMarks(record, { isArchived, isRestoring });
     if (marked === record) continue;
@@ -46,16 +50,18 @@ export function awaitsRestore({ spec, restore }: TableRecord): boolean {
  * A flag that is absent there has been cleared.
  */
 export function withFoundMarks(record: TableRecord, found: TopologyTable): TableRecord {
-  // A node may report its topology after the metadata has recorded the end of the restore. That must not close the table again.
+  // Ignore `isRestoring` in the node's topology if the metadata already records the end of the restore.
+  // Otherwise a late report would close the table to clients again.
   const isRestoring = found.isRestoring === true && restoreStateOf(record) !== "restored";
   const marked = withMarks(record, { isArchived: found.isArchived === true, isRestoring });
   return !isRestoring && awaitsRestore(record) ? { ...marked, restore: { isFinished: true } } : marked;
 }
 
 /**
- * Returns the record to keep when an existing table gets `spec`, or undefined if the spec adds `restore` after the table was
- * placed.
- * The exception is a table that was recovered from the nodes without a spec: its restore finished before the metadata was lost.
+ * Checks whether an existing table may get the `restore` field of `spec`.
+ * Returns the table's record if so, and otherwise undefined.
+ * `restore` cannot be added after a table was placed. The exception is a table that was recovered from the nodes without a spec.
+ * Its restore ended before the metadata was lost, so the returned record marks the restore as finished.
  */
 export function acceptRestoreSpec(state: ClusterState, record: TableRecord, spec: TableSpec): TableRecord | undefined {
   const isAdded = spec.restore === true && record.spec.restore === undefined;
@@ -69,15 +75,18 @@ export function restoreStateOf(record: TableRecord): RestoreStepReply["state"] {
 }
 
 /**
- * Closes the table to clients for a restore. The caller has checked that it has no keys.
- * A read-only table is left unchanged, because a restore could write to it.
+ * Closes the table to clients for a restore. The caller must have checked that the table has no keys.
+ * A read-only table is returned unchanged, because setting `isRestoring` would let the restore write to it.
  */
 export function beginRestore(record: TableRecord): TableRecord {
   if (record.table.isRestoring || record.table.readOnly) return record;
   return { ...withMarks(record, { isArchived: false, isRestoring: true }), restore: withoutReport(record) };
 }
 
-/** Stores a failure, so that the next manager knows it, and drops it when the restore continues. Progress is not stored. */
+/**
+ * Stores a restore's report if it describes a failure, so that the next leading manager knows about the failure.
+ * A later report without a failure removes the stored report. Ordinary progress is not stored.
+ */
 export function noteRestoreReport(record: TableRecord, progress: RestoreProgress, nowMs: number): TableRecord {
   const stored = record.restore?.progress?.problem;
   if (!record.table.isRestoring || stored?.message === progress.problem?.message) return record;

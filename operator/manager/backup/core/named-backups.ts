@@ -1,6 +1,7 @@
 /**
- * Requests for named backups, as the metadata stores them. Pure.
- * Invariants: there are at most MAX_NAMED_BACKUPS. A backup keeps its moment, and a held one is removed only by its holder.
+ * Manages the requests for named backups that the metadata stores. Pure.
+ * Invariants: there are at most MAX_NAMED_BACKUPS requests. A backup's point in time never changes.
+ * A backup that a PikaBackup holds is removed only through that PikaBackup.
  */
 
 import { isSameData } from "../../../../node/base/plain-data.ts";
@@ -16,7 +17,10 @@ import {
 import type { ClusterState } from "../../core/cluster-state.ts";
 import { isDesiredCurrent } from "./marks.ts";
 
-/** How long a finished request that is not held stays in the metadata, so that a waiting client can read the result. */
+/**
+ * How long a finished backup request stays in the metadata, so that a waiting client can read the result.
+ * Held backups have no such limit.
+ */
 export const KEEP_FINISHED_MS = 3600 * 1000;
 /** A backup request that is not held fails once it has been pending this long. */
 export const MAX_PENDING_MS = 24 * 3600 * 1000;
@@ -43,7 +47,7 @@ export function findLevelProblem({ settings: { featureLevel } }: ClusterState): 
   return { reason: "FeatureLevelTooLow", message };
 }
 
-/** Why the desired state does not allow the requested backup now, or undefined if it does. */
+/** Returns the reason why the desired state does not allow the requested backup now, or undefined if it does. */
 export function findBlocker(state: ClusterState, { tables }: BackupRequest): BackupProblem | undefined {
   if (state.settings.desired?.spec.backup === undefined) return NOT_CONFIGURED;
   const tooLow = findLevelProblem(state);
@@ -65,7 +69,10 @@ export function findBlocker(state: ClusterState, { tables }: BackupRequest): Bac
   return { reason: "TableNotArchived", message };
 }
 
-/** Why a request for a backup that is not held must be refused. Repeating a stored request with the same id is not an error. */
+/**
+ * Validates a request for a backup that no PikaBackup holds. Returns the refusal, or undefined if the request is valid.
+ * Repeating a stored request with the same id is valid.
+ */
 export function findRefusal(state: ClusterState, request: BackupRequest): BackupRefusal | undefined {
   const { id, name } = request;
   const known = state.backups?.get(id);
@@ -137,8 +144,8 @@ export function settleBackups(
     const { problem: _problem, moment: _moment, ...request } = one;
     if (reported?.state === "ready" && one.state !== "ready") {
       const { timeMs, sizeBytes } = reported;
-      // The reported time differs from the recorded time if the archive already had the backup, or if a 0.3.0 archiver chose the
-      // time. The recorded details then do not apply.
+      // Drop `recordedMs` and `omittedTables` if the archiver reports a different time than the manager stored, because they
+      // describe the stored time. The times differ if the archive already had the backup, or if a 0.3.0 archiver chose the time.
       const { recordedMs: _recordedMs, omittedTables: _omittedTables, ...unrecorded } = request;
       return {
         ...(timeMs === one.timeMs ? request : unrecorded),

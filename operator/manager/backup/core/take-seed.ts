@@ -11,13 +11,14 @@ import { type ClusterState, type TableRecord, withEntry, withoutTable } from "..
 import { awaitsRestore } from "./marks.ts";
 
 /**
- * Why the table cannot be filled with copies of the source's slots, even with the source's hash seed.
- * The result continues a sentence that begins with "the table".
+ * Returns the reason why a restore cannot copy the source table's slots into this table, or undefined if it can.
+ * It assumes that the table takes the source's hash seed. The reason continues a sentence that begins with "the table".
  */
 export function findSeedBlocker(state: ClusterState, record: TableRecord, source: SeedSource): string | undefined {
   if (state.settings.featureLevel < RESTORE_COPY_LEVEL) return `needs feature level ${RESTORE_COPY_LEVEL} for copies`;
   if (!awaitsRestore(record)) return "does not wait for a restore of spec.restore";
-  // Restored metadata could assign the source's id a second time, and both tables would then share a folder of the archive.
+  // Refuse a source whose id this metadata has not issued yet, as happens after a metadata restore.
+  // The table could get that same id, and both tables would then share a folder of the archive.
   if (source.clusterId === state.clusterId && source.id >= state.counters.nextTableId)
     return "is older than its source";
   return findCopyBlocker({ ...record.table, hashSeed: source.hashSeed }, source);
@@ -41,7 +42,10 @@ export function takeSeed(state: ClusterState, id: TableId, source: SeedSource): 
   };
 }
 
-/** Whether `takeSeed` has made the second record from the first. A table that is created again has another `createdMs`. */
+/**
+ * Whether `after` is the result of applying `takeSeed` to `before`.
+ * A table that was deleted and recreated does not match, because its `createdMs` differs.
+ */
 export function hasTakenSeed(before: TableRecord, after: TableRecord): boolean {
   return awaitsRestore(before) && before.table.name === after.table.name && before.createdMs === after.createdMs;
 }

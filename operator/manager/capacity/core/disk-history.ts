@@ -9,16 +9,16 @@ import { MAX_STEP_MS, type Slope, Trend } from "./trend.ts";
 
 const DAY_MS = DAY_SECONDS * 1000;
 /**
- * A forecast reaches at most this many times as far ahead as the period it is based on, so that a short burst of writes is
- * ignored.
+ * The limit on how far a forecast looks ahead, as a multiple of the observed period.
+ * It keeps a short burst of writes from producing a forecast.
  */
 const REACH = 30;
 /** Once the longest observed period is this long, its forecast may reach up to `MAX_REACH_MS` ahead. */
 const SETTLED_MS = 6 * 3_600_000;
 const MAX_REACH_MS = 365 * DAY_MS;
 /**
- * In a period shorter than this, disk growth may come from a single compaction.
- * It then counts only as far as table growth explains it.
+ * Over a period shorter than this, a single compaction can look like disk growth.
+ * The forecast therefore counts only the disk growth that the growth of the tables can explain.
  */
 const COMPACTION_MS = 3_600_000;
 /**
@@ -82,8 +82,9 @@ export class DiskHistory {
 }
 
 /**
- * The bytes per ms by which the disk fills. A disk fills in steps, as memtables are flushed and log segments are removed.
- * The tables' sizes follow the writes at once, so they show whether the growth of a short period goes on.
+ * Returns the rate at which the disk fills, in bytes per ms. Disk usage changes in jumps, as memtables are flushed and log
+ * segments are removed. Table sizes reflect writes immediately. For a short period, they are therefore used to check that the
+ * growth continues.
  */
 function findRate({ periodMs, steadyPerMs, netPerMs }: Slope, tables: Slope | undefined): number {
   if (periodMs > COMPACTION_MS) return steadyPerMs;

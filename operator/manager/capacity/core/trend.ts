@@ -23,8 +23,8 @@ export interface Slope {
   /** `meanPerMs`, reduced if the quantity has dropped since the last finished interval. */
   readonly netPerMs: number;
   /**
-   * A slowdown factor, normally 1. If the last minute's rate is below half of a rate that was sustained for a whole interval, it
-   * is the last minute's rate as a fraction of `meanPerMs`.
+   * A factor that shows how much the growth has slowed: the last minute's rate divided by `meanPerMs`.
+   * It is 1 unless the growth has slowed sharply, to less than half of a rate that was sustained for a whole interval.
    */
   readonly pace: number;
 }
@@ -50,7 +50,10 @@ export class Trend {
   #elapsedMs = 0;
   #value = 0;
 
-  /** Records a change and the time that it took. A caller hides a span of time by not recording it. */
+  /**
+   * Records that the quantity changed by `change` over `durationMs`.
+   * To leave a span of time out of the trend, do not call this for that span.
+   */
   add(change: number, durationMs: number): void {
     assert(durationMs > 0 && durationMs <= MAX_STEP_MS, "a step is shorter than the shortest interval");
     const beforeMs = this.#elapsedMs;
@@ -70,7 +73,7 @@ export class Trend {
     }
   }
 
-  /** The mean rise in the shortest period. */
+  /** The mean growth per ms over the shortest period, which is the last minute. */
   get #recentPerMs(): number {
     const { lows, intervalMs } = present(this.#periods[0], "a period");
     return Math.max(0, (lows.at(-1) ?? 0) - (lows[0] ?? 0)) / ((INTERVAL_COUNT - 1) * intervalMs);

@@ -1,4 +1,7 @@
-/** The findings of a consistent table, or of one that changes its mode: what it waits for, and what to do. Pure. */
+/**
+ * Builds the findings for tables that are consistent or are changing their consistency mode.
+ * Each says what the table waits for, and what the user can do. Pure.
+ */
 
 import type { Finding } from "../../../../node/meta/api/findings-api.ts";
 import type { NodeId } from "../../../../node/meta/ids.ts";
@@ -55,7 +58,10 @@ export function findConsensusFaults(state: ClusterState, record: TableRecord, ob
   return findings;
 }
 
-/** Why some of the slots cannot elect a leader; undefined if all can. Slots without any data left have a finding of their own. */
+/**
+ * Returns the reason why some of the slots cannot elect a leader, or undefined if all can.
+ * Slots that have lost all their data are reported by a separate finding.
+ */
 export function explainStuck(state: ClusterState, slots: Slots, observed: Observations): Stuck | undefined {
   const lacking = slots.filter((slot) => lacksMajority(slot, observed) && !isLost(state, slot, observed));
   if (lacking.length > 0) return explainLacking(state, lacking, observed);

@@ -16,8 +16,8 @@ import { hasElected } from "./elected.ts";
 import { canVote, isIntact, lacksMajority, TERM_LEAP } from "./majorities.ts";
 
 /**
- * Whether the slot's first election is blocked because its former leader, whose vote it needs, is down or was restored from an
- * old volume.
+ * Whether the slot's first election is waiting for the replica that led it while the table was asynchronous.
+ * The election needs that replica's vote. The replica cannot vote if it is down or was restored from an old volume.
  */
 export function awaitsFormerLeader(slot: SlotAssignment, observed: Observations): boolean {
   const leader = slot.replicas[slot.leader];
@@ -61,13 +61,14 @@ export function leapTerm(slots: readonly PlacedSlot[], observed: Observations): 
 }
 
 /**
- * The nodes of the intact voters, longest log first. If there are none, the node of the learner or restored replica with the
- * longest log.
+ * Returns the nodes of the slot's intact voters, longest log first. Without an intact voter, it falls back to the learners and
+ * the replicas restored from an old volume, and returns the node with the longest log.
  */
 function listSurvivors(group: Group, observed: Observations): NodeId[] {
   const isHeard = ({ id, node }: Replica) =>
     observed.isAlive(node) && (observed.positionOf(id)?.state ?? REPLICA_COPYING) !== REPLICA_COPYING;
-  // Rank by log index only. A replica reports the highest term that it has promised, which says nothing about its log.
+  // Rank by log index, and ignore the term. A replica reports the highest term that it has promised in an election, which is not
+  // the term of its last log entry.
   const indexOf = (node: NodeId) =>
     group
       .flatMap(({ slot }) => replicaOn(slot, node) ?? [])

@@ -9,7 +9,7 @@ import type { ClusterState, Observations } from "../../core/cluster-state.ts";
 /** Added to a term that the manager assigns, so that the result exceeds any term that nodes have reached but not reported. */
 export const TERM_LEAP = 2 * MIN_TERM_LEAP;
 
-/** The table's consensus phase. Undefined while the table is asynchronous, or not placed. */
+/** Returns the table's consensus phase: `joining`, `on` or `leaving`. Undefined while the table is asynchronous or not placed. */
 export function consensusOf({ assignments }: ClusterState, table: TableId): Consensus | undefined {
   return assignments.get(table)?.[0]?.consensus;
 }
@@ -28,7 +28,7 @@ export function canVote(slot: SlotAssignment, voter: Replica, observed: Observat
   return slot.acceptsLoss ? observed.isAlive(voter.node) : isIntact(voter, observed);
 }
 
-/** Whether the replica is intact, and is the leader or an in-sync follower in the recorded term. */
+/** Whether the replica is the leader or an in-sync follower in `slot.term`. It must also be alive and not suspect. */
 export function isCurrent(slot: SlotAssignment, replica: Replica, observed: Observations): boolean {
   const position = observed.positionOf(replica.id);
   return isIntact(replica, observed) && position?.state === REPLICA_IN_SYNC && position.term === slot.term;
@@ -56,7 +56,7 @@ export function lacksMajority(slot: SlotAssignment, observed: Observations): boo
   return !isMajority(slot, (voter) => canVote(slot, voter, observed));
 }
 
-/** Whether the node has no vote in the slot, or a majority of voters is in sync without it. */
+/** Whether the slot can do without the node. It can if the node is not a voter, or if the other in-sync voters form a majority. */
 export function canSpare(slot: SlotAssignment, node: NodeId, observed: Observations): boolean {
   if (!votersOf(slot).some((voter) => voter.node === node)) return true;
   const isInSync = (voter: Replica) =>

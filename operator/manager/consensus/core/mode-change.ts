@@ -29,8 +29,8 @@ import { consensusOf, hasElectedLeader, isCurrent, TERM_LEAP } from "./majoritie
 import type { Ages, VoterGate } from "./voter-gate.ts";
 
 /**
- * The timeout of the `leaving` phase, after which the table returns to `on`.
- * It is needed because voters do not vote in that phase.
+ * How long a table may stay in the `leaving` phase on its way from consistent to asynchronous. After that it returns to `on`.
+ * The limit is needed because no leader can be elected during `leaving`.
  */
 export const LEAVING_LIMIT_MS = 10_000;
 
@@ -73,8 +73,9 @@ function step(state: ClusterState, record: TableRecord, context: ModeContext): S
   const isBlocked = findModeBlocker(state, record, observed) !== undefined;
   if (consensus === undefined) return isBlocked ? undefined : join(slots, view);
   const { markEpoch = Number.POSITIVE_INFINITY, markMs = view.nowMs } = ages.get(table) ?? {};
-  // Every voter must have the current phase on disk. Checking this before `leaving` too prevents endless attempts when a node
-  // cannot write its topology.
+  // The table advances only once every voter has stored the current consensus phase on disk. This also applies to entering
+  // `leaving`. Otherwise, a node that cannot write its topology would make the table enter `leaving` and time out again and
+  // again.
   const isMarkKept = slots.every((slot) => votersOf(slot).every((voter) => gate.hasKept(voter, markEpoch)));
   if (consensus === "on") {
     const isSettled = slots.every((slot, index) => gate.isSettled({ table, index, slot }));
@@ -99,7 +100,10 @@ function join(slots: Slots, observed: Observations): Slots {
   return slots.map((slot) => ({ ...slot, term, consensus: "joining" }));
 }
 
-/** Whether the leader serves, and every voter is alive and has promised no later term. */
+/**
+ * Whether no election threatens the slot's leader: the leader serves, and every voter is alive, not suspect, and still in the
+ * slot's term.
+ */
 function isUnchallenged(slot: SlotAssignment, observed: Observations): boolean {
   const isInSameTerm = (voter: Replica) =>
     observed.isAlive(voter.node) && !observed.isSuspect?.(voter) && observed.positionOf(voter.id)?.term === slot.term;

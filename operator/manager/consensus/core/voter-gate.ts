@@ -22,7 +22,10 @@ import type { FailoverView } from "../../failover/core/failover.ts";
 import { isUnknownEpoch } from "../../recovery/core/adopt-topology.ts";
 import { isCurrent, isMajority, listMarkedTables, TERM_LEAP } from "./majorities.ts";
 
-/** When a table's consensus phase (its mark) and its voters last changed. A newly elected manager assumes the current epoch. */
+/**
+ * When a table's consensus phase and its voters last changed. Field names call the phase `mark`.
+ * A newly elected manager assumes that both changed in the current epoch.
+ */
 export interface TableAges {
   readonly slots: readonly SlotAssignment[];
   readonly consensus: Consensus | undefined;
@@ -65,7 +68,7 @@ export class VoterGate {
   readonly #ages: Ages;
   readonly #view: FailoverView;
 
-  /** @param ages as of `committed`. */
+  /** @param ages the result of `trackAges` for the `committed` state. */
   constructor(committed: ClusterState, ages: Ages, view: FailoverView) {
     this.#committed = committed;
     this.#ages = ages;
@@ -88,7 +91,7 @@ export class VoterGate {
     return slot.successor === undefined && this.isSettled({ table, index, slot }) && isMajority(slot, counts);
   }
 
-  /** Whether the slot's leader has established the committed voters. */
+  /** Whether the slot's last change of voters is complete: its leader has stored that topology and reports REPLICA_SETTLED. */
   isSettled({ table, index, slot }: PlacedSlot): boolean {
     const leader = slot.replicas[slot.leader];
     if (leader === undefined || leader.isLearner || !isCurrent(slot, leader, this.#view)) return false;
@@ -97,8 +100,8 @@ export class VoterGate {
   }
 
   /**
-   * Whether the replica's node has `epoch` or a later topology on disk.
-   * An epoch from a history that the metadata has lost does not count.
+   * Whether the replica's node has the topology of `epoch`, or a later one, on disk.
+   * False if the node's epoch is unknown to the metadata, as can happen after a metadata restore.
    */
   hasKept({ node }: Replica, epoch: number): boolean {
     const keptEpoch = this.#view.reportOf(node)?.keptEpoch ?? 0;

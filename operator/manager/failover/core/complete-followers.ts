@@ -1,6 +1,7 @@
 /**
- * Which followers can replace a leader that is down without losing an acknowledged write, however long ago they last followed
- * it. The evidence is a stop record, or enough replicas of a table with `minInSyncReplicas`
+ * Finds the followers that have every acknowledged write of a leader that is down.
+ * Such a follower is called complete, and may take over however long ago it last heard from the leader.
+ * The proof is the leader's stop record. With `minInSyncReplicas`, reports from enough replicas are also proof
  * (docs/decisions/0049-stop-records.md). Pure.
  */
 
@@ -20,9 +21,9 @@ export interface CompletenessView extends NodeReports {
 }
 
 /**
- * Whether the replicas in `heard` are certain to hold every acknowledged write.
- * Each such write is on the leader and `minInSync` followers, so at most `minInSync` replicas may be missing.
- * Learners and suspect replicas count as missing.
+ * Whether every acknowledged write is certain to be on at least one of the replicas in `heard`.
+ * Each such write is on the leader and `minInSync` followers, so `heard` may lack at most `minInSync` of the slot's replicas.
+ * Learners and suspect replicas do not count as heard.
  */
 export function hearsEnough(
   slot: SlotAssignment,
@@ -36,7 +37,7 @@ export function hearsEnough(
 
 interface Witnesses {
   readonly view: CompletenessView;
-  /** Whether the node is available, so that its replicas count. */
+  /** Whether the node is available. Replicas on unavailable nodes are ignored. */
   readonly isPresent: (node: NodeId) => boolean;
 }
 
@@ -65,8 +66,9 @@ export function findCompleteFollowers(
 
 /**
  * Returns a function that says whether a slot's leader can be retired without data loss.
- * A retired leader's successor is chosen by log position alone. In a `Together` table, all followers must therefore be complete,
- * so that none holds a partial transaction.
+ * That needs one follower with every acknowledged write.
+ * In a `Together` table, all followers must have every such write. The successor of a retired leader is chosen by log position
+ * alone, so it could otherwise be a follower with a partial transaction.
  */
 export function judgeCover(state: ClusterState, witnesses: Witnesses): (placed: PlacedSlot) => boolean {
   return (placed) => {

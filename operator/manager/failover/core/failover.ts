@@ -70,7 +70,8 @@ function replace(state: ClusterState, replacement: Replacement, view: LossView):
   if (slots.length === 0 || !canBeFenced(state, fencing, view)) return undefined;
   if (!isRetired(state, node) && !isBarred(state.settings.leases, node)) return withBar(state, node, false);
   if (!isFenced(state, fencing, view)) return state;
-  // Voters may have reached terms that the manager has not heard of.
+  // Give the slots that are becoming consistent a much higher term. Their voters may have reached terms in elections that the
+  // manager has not heard of.
   const joining = slots.filter(({ slot }) => slot.consensus !== undefined);
   const terms = new Map(
     [...Map.groupBy(joining, ({ table }) => table)].map(([table, its]) => [table, leapTerm(its, view)]),
@@ -88,8 +89,8 @@ function slotsToFailOver(state: ClusterState, replacement: Replacement, view: Fa
 }
 
 /**
- * The slots whose first election is waiting for the node. A restarted node joins that election without a failover, unless it was
- * restored from an old volume.
+ * Returns the slots that are becoming consistent, and whose first election is waiting for this node's vote.
+ * A restarted node can vote, so its slots are listed only if it was restored from an old volume.
  * If the user accepts data loss, the list is empty, because lost-majority.ts replaces the majority instead.
  */
 function listUnelected(state: ClusterState, replacement: Replacement, view: FailoverView): PlacedSlot[] {
@@ -102,7 +103,10 @@ function listUnelected(state: ClusterState, replacement: Replacement, view: Fail
   return slotsLedBy(state, node).filter((placed) => isWaiting(placed.slot) && isMeant(state, replacement, placed));
 }
 
-/** Whether a failover of the node would let the first election of some slot go on. */
+/**
+ * Whether failing over the node would unblock a slot that is becoming consistent, and whose first election waits for the node's
+ * vote.
+ */
 export function canReplaceFormerLeader(state: ClusterState, replacement: Replacement, view: LossView): boolean {
   const slots = listUnelected(state, replacement, view);
   if (slots.length === 0 || !canBeFenced(state, { node: replacement.node, isVouched: false }, view)) return false;
@@ -111,8 +115,9 @@ export function canReplaceFormerLeader(state: ClusterState, replacement: Replace
 }
 
 /**
- * The asynchronous slots that the failover covers. Consistent tables elect new leaders themselves.
- * A retired node's slots have no leader, and are recognized by the node's replica, which they still list.
+ * Returns the slots of asynchronous tables that the failover covers. Consistent tables elect new leaders themselves.
+ * If the node is retired, its slots have no leader any more. They are then found by the node's replica, which their assignments
+ * still list.
  */
 export function slotsToReplace(state: ClusterState, replacement: Replacement): PlacedSlot[] {
   const isIts = (slot: SlotAssignment) =>
@@ -147,11 +152,11 @@ export function formerLeaderOf(state: ClusterState, slot: SlotAssignment): NodeI
 }
 
 export interface FailoverBlocker extends Explanation {
-  /** Every failover passes through this state for a moment. */
+  /** Set if every failover is briefly blocked for this reason. Such a blocker is reported only if it persists. */
   readonly isUsualStep?: true;
 }
 
-/** Why some slots of the node get no successor; undefined if nothing blocks the failover. */
+/** Returns the reason why some of the node's slots cannot get a successor, or undefined if nothing blocks the failover. */
 export function explainBlocker(
   state: ClusterState,
   replacement: Replacement,
@@ -201,13 +206,13 @@ function explainBar(state: ClusterState, node: NodeId, view: FailoverView): Fail
 }
 
 /**
- * Whether the node is cut off from the manager and does not lead a slot that is assigned to it.
- * Either the node never learned of the assignment, or it has stepped down.
+ * Whether the node is cut off from the manager and leaves some slot unserved, although it is that slot's assigned leader.
+ * Either the node never learned of the assignment, or it has stepped down for a hand-over.
  */
 export function isStranding(state: ClusterState, node: NodeId, view: FailoverView): boolean {
   if (view.isAlive(node)) return false;
-  // Check only asynchronous slots. In a `joining` slot, the followers have left the leader, which may not know that yet and still
-  // serve.
+  // The test below infers from out-of-sync followers that the leader does not serve, which holds only for asynchronous slots.
+  // In a slot that is becoming consistent, the followers leave the leader, which may not know of the change and still serve.
   const slots = slotsAssignedTo(state, node).filter(({ slot }) => slot.consensus === undefined);
   return slots.some(({ slot }) =>
     slot.replicas.every((replica) => {
@@ -266,15 +271,15 @@ class SuccessorChoice {
     const heard = slot.replicas.filter(isHeard);
     const wanted = heard.filter(({ node }) => to === undefined || node === to);
     if (acceptsLoss) return wanted;
-    // A table with one replica never fails over automatically, and so loses no writes.
-    // The temporary second replica of a move must not change that.
+    // Do not fail over to the temporary second replica that a move adds to a single-replica table.
+    // Such a table otherwise never fails over automatically, so it never loses writes to a failover.
     if (slot.move !== undefined && this.#state.tables.get(table)?.table.replicas === 1) return [];
     const minInSync = this.#state.tables.get(table)?.table.minInSyncReplicas ?? 0;
     if (!hearsEnough(slot, { heard, minInSync }, this.#view)) return [];
     const isPresent = (node: NodeId) => this.#present.has(node);
     const complete = findCompleteFollowers(this.#state, { table, slot }, { view: this.#view, isPresent });
-    // While a standby is filling, followers lag by a whole snapshot. They may still take over: nobody reads the table yet, and
-    // the archive has the missing data.
+    // While a standby loads its initial data (`filling`), followers can lag by a whole snapshot.
+    // They may still take over: nobody reads the table yet, and the archive has the missing data.
     const isFilling = this.#state.tables.get(table)?.table.standby === "filling";
     return wanted.filter(
       (replica) =>

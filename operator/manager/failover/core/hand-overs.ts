@@ -36,7 +36,7 @@ const JUDGED_MS = 2000;
 export class Takers {
   /** The nodes that are ready and may lead, including nodes that some peer currently gets no answer from. */
   readonly willing: readonly NodeId[];
-  /** The willing nodes that all peers reach. */
+  /** The nodes in `willing` that all peers can reach. */
   readonly nodes: ReadonlySet<NodeId>;
   readonly #view: NodeReports;
 
@@ -135,7 +135,8 @@ export function relieveUnfit(
   const unfit = memberIds(state).filter((node) => unfitnessOf(node, view) !== FIT);
   const slots = unfit.flatMap((node) => slotsLedBy(state, node)).filter(({ slot }) => canElect(slot, view));
   const isJudged = (node: NodeId) => view.nowMs - (view.reportOf(node)?.readySinceMs ?? view.nowMs) >= JUDGED_MS;
-  // A replica that is being removed would hand the slot back at once, and its removal would never end.
+  // Do not choose a replica that is being removed as the successor. It would have to hand the slot back at once, so its removal
+  // would never finish.
   const leaving = new Set(slots.map(({ slot }) => joiningOf(slot) === undefined && slot.move?.from));
   const accepts = ({ id, node }: Replica) =>
     unfitnessOf(node, view) === FIT && isJudged(node) && !hasFailed(id) && !leaving.has(id);
@@ -143,8 +144,8 @@ export function relieveUnfit(
 }
 
 /**
- * Whether a majority of voters can write a vote to their logs. If not, the leader must stay, or the slot would stop serving reads
- * too.
+ * Whether the slot could elect a new leader: a majority of its voters must be able to write a vote to disk.
+ * If not, the leader must not step down, because it can at least still serve reads.
  */
 function canElect(slot: SlotAssignment, observed: Observations): boolean {
   const canVote = (voter: Replica) =>

@@ -37,9 +37,9 @@ export interface NodeReport {
   readonly keptEpoch: number;
   /** For each peer that is retired or whose lease is revoked: when this node's last lease vote for that peer expires. */
   readonly promises: ReadonlyMap<NodeId, number>;
-  /** See HeartbeatRequest. */
+  /** The node's replicas whose logs may have lost acknowledged writes in a power cut. See HeartbeatRequest. */
   readonly suspectReplicas?: ReadonlySet<ReplicaId> | undefined;
-  /** See HeartbeatRequest. */
+  /** The node's followers that have no link to their leader, but have every write that they confirmed for `minInSyncReplicas`. */
   readonly intactReplicas?: ReadonlySet<ReplicaId> | undefined;
   /** The stop records that the node holds, keyed by the peer that has stopped. See HeartbeatRequest. */
   readonly stopRecords?:
@@ -63,7 +63,8 @@ export function planLeases(state: ClusterState, reports: NodeReports): ClusterSt
 function planGranters(state: ClusterState, reports: NodeReports): Omit<LeaseRules, "bars" | "detectionMs"> {
   const { granters = [], sinceEpoch = 0, formerGranters } = state.settings.leases ?? {};
   const members = memberIds(state).toSorted();
-  // Until its replicas are replaced, a retired node may still be running and rely on the former lease voters.
+  // Whether some slot still waits for a new leader because its leader was retired.
+  // The retired node may still be serving with votes from `formerGranters`, so that list must be kept until then.
   const hasUnled = () =>
     findSlots(
       state,
@@ -86,8 +87,8 @@ function planGranters(state: ClusterState, reports: NodeReports): Omit<LeaseRule
 }
 
 /**
- * Whether the slot's leader depends on a lease. This includes `joining` slots, whose former leader may not know of the mode
- * change yet.
+ * Whether the slot's leader needs a lease to serve. This is true for asynchronous slots.
+ * It is also true for a slot that is becoming consistent (`joining`), because its leader may not know of the change yet.
  */
 function needsLease({ consensus }: SlotAssignment): boolean {
   return consensus === undefined || consensus === "joining";
@@ -98,8 +99,9 @@ function withLeases(state: ClusterState, leases: LeaseRules): ClusterState {
 }
 
 /**
- * Revokes a node's lease, or lifts the revocation. Never lift it in the same change that replaces the node as leader: settings
- * are stored before assignments, and may get an earlier epoch.
+ * Revokes a node's lease, or lifts the revocation.
+ * Never lift it in the same change that gives the node's slots new leaders. A change can be split over several epochs, with the
+ * settings first. The node could then regain its lease while it is still listed as the leader.
  */
 export function withBar(state: ClusterState, node: NodeId, isLifted: boolean): ClusterState {
   const leases = present(state.settings.leases, "the rules of leases");
@@ -140,7 +142,8 @@ export function promiseOf(
   reports: NodeReports,
 ): number {
   const report = reports.reportOf(about.by);
-  // A report that predates this lease revocation may refer to an earlier revocation.
+  // Trust the report only if its sender has stored the epoch of this lease revocation.
+  // An older report may refer to an earlier revocation.
   const isCurrent = (report?.keptEpoch ?? 0) >= (state.settings.leases?.bars[about.node]?.epoch ?? 0);
   return (isCurrent ? report?.promises.get(about.node) : undefined) ?? Number.POSITIVE_INFINITY;
 }
@@ -151,7 +154,8 @@ function hasQuorum(
   reports: NodeReports,
 ): boolean {
   const { leases } = state.settings;
-  // A node that needs no lease votes cannot be fenced, so it must be known to have stopped.
+  // Without leases, or without other lease voters, the node cannot be fenced.
+  // A failover is then allowed only if the node is retired, or the user confirms that it has stopped.
   const isGone = isVouched || isRetired(state, node);
   if (leases === undefined) return isGone;
   const knowsGranters = (reports.reportOf(node)?.keptEpoch ?? 0) >= leases.sinceEpoch;

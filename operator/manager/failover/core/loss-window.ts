@@ -13,9 +13,15 @@ import { heardByMs } from "./witnesses.ts";
 
 /** A successor may lack the writes of at most this long before its leader went down. */
 export const LOSS_WINDOW_MS = 1000;
-/** Added to the detection time for a leader that still runs: it serves its own clients until its lease is revoked. */
+/**
+ * If the leader is cut off but still running, the loss window is the detection time plus this margin.
+ * Such a leader accepts writes from its own clients until its lease is revoked.
+ */
 const CUT_OFF_SLACK_MS = 3000;
-/** Added to the detection time where nobody can say when the leader stopped. It covers the election of a manager. */
+/**
+ * If it is unknown when the leader stopped, the loss window is the detection time plus this margin.
+ * The margin allows for the election of a new manager.
+ */
 const UNKNOWN_SLACK_MS = 5000;
 /**
  * The allowance for clock drift, as a fraction of the time since the leader was last heard.
@@ -48,11 +54,14 @@ export interface LossView extends CompletenessView {
 export class LossWindow {
   readonly #node: NodeId;
   readonly #view: LossView;
-  /** The leader's last heartbeat to this manager. */
+  /** When this manager received the leader's last heartbeat. */
   readonly #reportedMs: number;
   /** A successor must have every entry that the leader wrote before this time. */
   readonly #sinceMs: number;
-  /** The more lenient form of `#sinceMs`, for tables in which `minInSyncReplicas` limits the loss. */
+  /**
+   * An earlier, more lenient cutoff than `#sinceMs`. It applies to tables in which `minInSyncReplicas` already limits the loss of
+   * writes.
+   */
   readonly #widestSinceMs: number;
   readonly #driftMs: number;
   readonly #isDown: boolean;
@@ -62,7 +71,8 @@ export class LossWindow {
     const { leases } = state.settings;
     const detectionMs = leases?.detectionMs ?? 0;
     const reportedMs = view.reportOf(node)?.lastHeardMs ?? Number.NEGATIVE_INFINITY;
-    // Peers measure silence in rounds, so they may report a dead node as missing slightly before the detection time has passed.
+    // The leader counts as running only if its last heartbeat is clearly more recent than the detection time.
+    // The margin of 2 * RENEW_MS is needed because peers check periodically, and may report a dead node slightly early.
     const isRunning =
       view.isAlive(node) &&
       view.nowMs - reportedMs < detectionMs - 2 * RENEW_MS &&
@@ -70,7 +80,8 @@ export class LossWindow {
     const servedMs = isRunning && isBarred(leases, node) ? Math.min(reportedMs, view.grantedUntilMs(node)) : reportedMs;
     const peers = memberIds(state).filter((other) => other !== node && view.isAlive(other));
     const hearings = [servedMs, ...peers.map((peer) => heardByMs(node, peer, view))].filter(Number.isFinite);
-    // A single witness does not prove when the leader stopped. The witness may have been cut off while the leader kept serving.
+    // The time at which the leader stopped counts as known only if at least two observers had heard from it.
+    // A single observer may have been cut off while the leader kept serving.
     const isEndKnown = hearings.length > 1;
     const endMs = isEndKnown ? Math.max(...hearings) : view.nowMs;
     this.#node = node;
@@ -95,8 +106,8 @@ export class LossWindow {
   }
 
   /**
-   * Whether the follower has every entry that the leader reported. Their indexes are comparable only if the follower was in sync
-   * in the leader's last term.
+   * Whether the follower has every log entry that the leader last reported.
+   * False unless the follower was in sync in the leader's last term, because their log indexes are not comparable otherwise.
    */
   #hasAllReported(slot: SlotAssignment, follower: Replica): boolean {
     const view = this.#view;
@@ -111,7 +122,8 @@ export class LossWindow {
     const view = this.#view;
     const leader = slot.replicas[slot.leader];
     if (leader === undefined) return false;
-    // If the node never started to lead and its peers still reach it, the successor can fetch the missing entries from it.
+    // Missing entries do not matter if the old leader never started this term and its peers still reach it.
+    // The successor can then fetch the entries from the old leader.
     if (!view.isAbsent(this.#node) && (view.positionOf(leader.id)?.term ?? 0) < slot.term) return false;
     return (view.positionOf(follower.id)?.index ?? 0) < (view.historyOf(leader)?.indexAt(this.#sinceMs) ?? 0);
   }

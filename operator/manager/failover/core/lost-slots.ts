@@ -24,8 +24,8 @@ import { wantsTogether } from "../../core/together.ts";
 import { epochFault, refuse, type StepResult } from "../../moves/core/node-steps.ts";
 
 /**
- * Whether only retired nodes had the slot's data: the slot has no other replicas, or only empty replicas that may not lead.
- * A slot does not count as lost while a member with one of its replicas is down, because that replica may have the data.
+ * Whether the slot's data existed only on nodes that are now retired. Any remaining replicas must be empty and unable to lead.
+ * Returns false while a member with a replica of the slot is down, because that replica may have the data.
  */
 export function isLost(state: ClusterState, slot: SlotAssignment, observed: Observations): boolean {
   const isMember = (node: NodeId) => !isRetired(state, node);
@@ -38,8 +38,9 @@ export function isLost(state: ClusterState, slot: SlotAssignment, observed: Obse
 }
 
 /**
- * Gives each lost slot of a table an empty leader in a new term. The next plan replaces its retired replicas.
- * In a consistent table it also replaces the majorities that no node can bring back.
+ * Gives each lost slot of a table an empty leader in a new term. The next planning pass replaces the slot's replicas on retired
+ * nodes.
+ * In a consistent table, it also gives new voters to the slots that have permanently lost their majority.
  */
 export function acceptLoss(
   state: ClusterState,

@@ -19,7 +19,7 @@ export function isSuspect({ id, node }: Replica, reports: NodeReports): boolean 
   return reports.reportOf(node)?.suspectReplicas?.has(id) === true;
 }
 
-/** One finding for each leader that waits. */
+/** Returns a finding for each leader that does not serve because it waits for a replica that is down. */
 export function explainWaitingLeaders(state: ClusterState, reports: NodeReports): Finding[] {
   if (memberIds(state).every(reports.isAlive)) return [];
   const waiting = [...state.assignments].flatMap(([table, slots]) => {

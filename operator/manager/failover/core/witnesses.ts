@@ -1,6 +1,6 @@
 /**
  * Finds the nodes that their peers have lost contact with. Pure.
- * Missing heartbeats at the manager do not count, because a node that its peers reach still serves their clients.
+ * Missing heartbeats at the manager are ignored. As long as peers reach a node, it still serves the commands that they forward.
  */
 
 import type { PeerReport } from "../../../../node/meta/api/manager-api.ts";
@@ -25,11 +25,12 @@ export function isUnresponsive({ isReachable, isMissed = false, heardAgoMs = 0 }
 }
 
 export function findAbsences(members: readonly NodeId[], reports: NodeReports): Map<NodeId, Absence> {
-  // A node that has not dialled any peer yet cannot be a witness.
+  // The witnesses are the live nodes whose reports on their peers count.
+  // A node that has not dialled any peer yet has nothing to report.
   const witnesses = members.filter((node) => reports.isAlive(node) && (reports.reportOf(node)?.peers.length ?? 0) > 0);
   const absences = judge(witnesses, witnesses, reports);
-  // Ignore witnesses that are cut off themselves, because they report every peer as missing.
-  // If all nodes are cut off from each other, a failover would not help.
+  // Ignore the reports of nodes that are cut off themselves, because they report every peer as missing.
+  // If all nodes are cut off from each other, no report counts, and a failover would not help anyway.
   const trusted = witnesses.filter((node) => (absences.get(node) ?? "quiet") === "quiet");
   return new Map([...judge(trusted, witnesses, reports)].filter(([node]) => members.includes(node)));
 }

@@ -14,7 +14,7 @@ import { findKeyBetween } from "./key-between.ts";
 /** A cut may shift by up to this fraction of a range to get a shorter split key. */
 const SHORTER_WITHIN = 0.02;
 const SEPARATORS = /[:/|#]/g;
-/** The work of one step, which takes about a millisecond. */
+/** How many keys or cuts are processed between two yields to the event loop. Either takes about a millisecond. */
 const STEP = { keys: 512, cuts: 32 };
 
 /** A computation that yields after each step, so that it does not block the event loop. */
@@ -35,9 +35,9 @@ export interface Part extends Weights {
   readonly firstKey: string;
 }
 
-/** A part that no split key can cut. */
+/** A run of adjacent keys that no valid split key can separate, so they must stay in one range. */
 interface Atom extends Part {
-  /** The atom's first sampled key. */
+  /** The lowest sampled key of this run of keys. */
   readonly key: string;
 }
 
@@ -85,8 +85,8 @@ function* findAtoms(sorted: readonly WeightedKey[]): Steps<Atom[]> {
 }
 
 /**
- * The prefix sums of the atoms' weights, ending with the total. Each weight is capped at one range's share, so a huge key gets
- * its own range, and the other keys share the remaining ranges evenly.
+ * Returns the prefix sums of `weights`, ending with the total. Each weight is first capped at one range's fair share.
+ * A huge key thus gets its own range, and the other keys share the remaining ranges evenly.
  */
 function sumUp(weights: readonly number[], count: number): Float64Array {
   const ascending = Float64Array.from(weights).sort();
@@ -102,7 +102,7 @@ function sumUp(weights: readonly number[], count: number): Float64Array {
   return sums;
 }
 
-/** The index of each range's first atom. There are more atoms than ranges. */
+/** Returns the index in `atoms` at which each range starts. `atoms` must have more than `count` entries. */
 function* chooseStarts(atoms: readonly Atom[], sums: Float64Array, count: number): Steps<number[]> {
   const before = (at: number): number => sums[at] as number;
   const lengthAt = (at: number): number => (atoms[at] as Atom).firstKey.length;
@@ -112,7 +112,7 @@ function* chooseStarts(atoms: readonly Atom[], sums: Float64Array, count: number
     const start = starts.at(-1) as number;
     const fair = (before(atoms.length) - before(start)) / rangesLeft;
     const distanceOf = (at: number): number => Math.abs(before(at) - before(start) - fair);
-    // Leave at least one atom for each remaining range.
+    // A cut must leave at least one entry of `atoms` for each remaining range.
     const isAllowed = (at: number): boolean => at > start && at <= atoms.length - rangesLeft + 1;
     const nearest = (places: readonly number[]): number | undefined =>
       places.filter(isAllowed).sort((a, b) => distanceOf(a) - distanceOf(b))[0];
@@ -128,7 +128,10 @@ function* chooseStarts(atoms: readonly Atom[], sums: Float64Array, count: number
   return starts;
 }
 
-/** The key groups (keys with a common prefix) that a cut before atom `at` would split, as ranges of atom indexes, widest first. */
+/**
+ * Lists the groups of keys with a common prefix that a cut before `atoms[at]` would split, widest first.
+ * Each group is a range of indexes into `atoms`.
+ */
 function listGroupsCut(atoms: readonly Atom[], at: number): [first: number, end: number][] {
   const { firstKey } = atoms[at] as Atom;
   return [...firstKey.matchAll(SEPARATORS)].map(({ index }) => {

@@ -1,7 +1,7 @@
 /**
- * The time line's latest events, divided into pages by id so that a change writes only one small value. Pure.
- * Related steps are merged into one event, so a rebalance of 16,384 slots or a failover in 1,000 tables does not push out other
- * events.
+ * Holds the time line's latest events. They are divided into pages by id, so that a change writes only one small value. Pure.
+ * A step is one reported occurrence, such as a finished move. Related steps are merged into one event, so a rebalance of 16,384
+ * slots or a failover in 1,000 tables does not push out other events.
  */
 
 import { assert } from "../../../../node/base/assert.ts";
@@ -17,11 +17,11 @@ const PAGE_EVENTS = 32;
 const PAGES = MAX_EVENTS / PAGE_EVENTS;
 const MAX_TEXT_LENGTH = 500;
 
-/** The totals of all steps that were merged into an event. */
+/** The totals of all occurrences (`EventStep`) that were merged into one event. */
 export interface Tally {
   /** The affected tables as text, such as `table orders` or `3 tables`. */
   readonly tables: string;
-  /** The sum of `counts[name]` over all merged steps. */
+  /** Returns the sum of `counts[name]` over all occurrences that were merged into the event. */
   count(name: string): number;
 }
 
@@ -32,19 +32,25 @@ export interface EventStep {
   readonly node?: string | undefined;
   readonly slot?: number | undefined;
   readonly tables?: readonly string[];
-  /** When the step happened. Defaults to now. A step with an explicit time is recorded once, even if it is reported repeatedly. */
+  /** When this occurred. Defaults to now. An occurrence with an explicit time is recorded once, even if it is reported repeatedly. */
   readonly atMs?: number;
   readonly text: string | ((tally: Tally) => string);
   readonly counts?: Readonly<Record<string, number>>;
-  /** Merges the step into the last event with the same kind, node and `name`, if that event's last step is at most `withinMs` old. */
+  /**
+   * Merges this occurrence into the last event with the same kind, node and `name`, if that event was last updated at most
+   * `withinMs` ago.
+   */
   readonly joins?: { readonly name: string; readonly withinMs: number };
-  /** Exempts the first `count` steps of a series from merging by `joins`. Each becomes a separate event with this text. */
+  /**
+   * The first `count` occurrences of a series each get a separate event with this text.
+   * Only later occurrences are merged by `joins`.
+   */
   readonly separate?: { readonly count: number; readonly text: string };
 }
 
-/** An event into which further steps may be merged. */
+/** A recent event into which further occurrences may still be merged. */
 interface OpenEvent {
-  /** The event's id. Undefined while the steps are still recorded as separate events. */
+  /** The id of the merged event. Undefined while each occurrence still gets a separate event. */
   readonly id: number | undefined;
   readonly stepCount: number;
   readonly counts: Map<string, number>;
@@ -106,8 +112,8 @@ export class EventLog {
   }
 
   /**
-   * Allocates the next event id. Starting a page evicts its old events, except protected ones.
-   * One id is skipped for each event that stays.
+   * Allocates the next event id. Pages are reused in a ring: when the ids enter a page, its old events are deleted unless
+   * `findProtected` keeps them. One id is skipped for each kept event, so that the page does not overflow.
    */
   #takeId(): number {
     while (this.#nextId % PAGE_EVENTS === 0) {

@@ -9,7 +9,10 @@ const CLUSTER_SHARE = MAX_EVENTS / 2;
 /** The number of protected events of all tables together. Its sum with CLUSTER_SHARE must leave room for new events. */
 const TABLES_SHARE = (3 * MAX_EVENTS) / 8;
 
-/** Event kinds that count towards the cluster's share. They name tables, but describe what happened to nodes. */
+/**
+ * Events of these kinds use the room reserved for the cluster, not the room reserved for a table.
+ * They mention tables, but describe what happened to nodes.
+ */
 const CLUSTER_KINDS: ReadonlySet<string> = new Set<EventKind>([
   "Failover",
   "Election",
@@ -19,7 +22,10 @@ const CLUSTER_KINDS: ReadonlySet<string> = new Set<EventKind>([
   "Move",
 ]);
 
-/** @param events sorted newest first. */
+/**
+ * Returns the events that newer events must not push out: the latest events of the cluster and of each table.
+ * @param events sorted newest first.
+ */
 export function findProtected(events: readonly ClusterEvent[]): Set<ClusterEvent> {
   const byTable = Map.groupBy(events, ({ kind, tables }) => (CLUSTER_KINDS.has(kind) ? undefined : tables[0]));
   const tableShare = Math.floor(TABLES_SHARE / (byTable.size - Number(byTable.has(undefined))));

@@ -1,7 +1,7 @@
 /**
- * A short split key that separates two keys. Pure.
- * Keys may be any bytes, but a split key is UTF-8 text of limited length, so some pairs have none.
- * All strings here have one character a byte, so `<` compares them as keys are compared.
+ * Finds a short split key that separates two keys. Pure.
+ * Keys may be any bytes, but a split key is UTF-8 text of limited length, so some pairs of keys cannot be separated.
+ * All strings here hold one byte per character, so `<` compares them in key order.
  */
 
 import { findFirst } from "../../../../node/base/find-first.ts";
@@ -25,7 +25,7 @@ export function findKeyBetween(lower: string, upper: string): string | undefined
       const head = lower.slice(0, at);
       const fits = (last: string | undefined): last is string =>
         last !== undefined && at + last.length <= MAX_SPLIT_KEY_BYTES && head + last > lower && head + last <= upper;
-      // A prefix of a real key is the easiest to read.
+      // Try a prefix of `upper` first, because a prefix of a real key is the most readable split key.
       const own = characterAt(upper, at);
       if (fits(own)) return head + own;
       const next = findCharacterAbove(lower.slice(at, at + 4));

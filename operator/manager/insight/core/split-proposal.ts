@@ -64,8 +64,8 @@ function weighSlot({ keys, bytes, drawn, large }: SlotSample): WeightedKey[] {
 }
 
 /**
- * Represents each range that has no sample by one entry with its weight and bounds.
- * A Hash table needs no such entries, because its other slots are representative.
+ * Returns one entry for each range that was not sampled, with the range's estimated weight and its bounds.
+ * A Hash table needs no such entries, because its sampled slots are representative of all slots.
  */
 function weighUnseenRanges({ slots, unanswered, ranges }: TableSample, seen: readonly WeightedKey[]): WeightedKey[] {
   const keysPerByte = sum(seen, "keys") / sum(seen, "bytes");

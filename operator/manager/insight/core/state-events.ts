@@ -109,7 +109,8 @@ function describeRestoreFailure(table: string, problem: string): EventStep {
 
 function* accessSteps(before: TopologyTable, after: TopologyTable): Iterable<EventStep> {
   const declaredOf = ({ passwordHashes, users }: TopologyTable) => ({ passwordHashes, users: listDeclared(users) });
-  // A declared user that replaces a dynamic one is reported once, as added.
+  // A user in `spec.users` replaces an ACL SETUSER user of the same name.
+  // Report that only as an added user, and not also as a removed user.
   const declared = new Set(listDeclared(after.users).map(({ name }) => name));
   const dynamicOf = ({ users }: TopologyTable) => ({
     users: listDynamic(users).filter(({ name }) => !declared.has(name)),

@@ -18,7 +18,7 @@ export interface Logins {
 
 const MAX_NAMES = 5;
 
-/** For example `maxBytes changed from 1.0 GB to 2.0 GB`. Undefined if the limits are the same. */
+/** Describes a quota change, such as `maxBytes changed from 1.0 GB to 2.0 GB`. Returns undefined if the limits are the same. */
 export function describeQuotaChange(before: TableQuota = {}, after: TableQuota = {}): string | undefined {
   const formatsEqually = formatBytes(before.maxBytes ?? 0) === formatBytes(after.maxBytes ?? 0);
   const formatSize = formatsEqually ? (bytes: number): string => `${bytes} bytes` : formatBytes;
@@ -31,7 +31,7 @@ export function describeQuotaChange(before: TableQuota = {}, after: TableQuota =
   ]);
 }
 
-/** For example `priority changed from Normal to High`. Undefined if it is the same. */
+/** Describes a priority change, such as `priority changed from Normal to High`. Returns undefined if the priority is the same. */
 export function describePriorityChange(
   before: TablePriority = "Normal",
   after: TablePriority = "Normal",
@@ -49,7 +49,10 @@ function describeLimit<T>(
   return `${field} changed from ${show(before)} to ${show(after)}`;
 }
 
-/** For example `added user reader; changed the rules of user writer`. Undefined if nothing changed. */
+/**
+ * Describes changes of passwords and users, such as `added user reader; changed the rules of user writer`.
+ * Returns undefined if nothing changed.
+ */
 export function describeLoginChange(before: Logins, after: Logins): string | undefined {
   const [old, current] = [mapByName(before), mapByName(after)];
   const listChanged = (field: "rules" | "passwordHashes"): string[] =>

@@ -18,13 +18,13 @@ const SKIPPED_READINGS = 2;
 interface Entry {
   leader: NodeId | undefined;
   skipCount: number;
-  /** The last load reading that was not skipped. */
+  /** The last accepted load reading, in percent of a thread. Readings right after a leader change are not accepted. */
   percent: number;
   /** The sum of the readings since the last sample. */
   sum: number;
   /** The load samples, oldest first. */
   readonly samples: number[];
-  /** The number of readings since the unit first had load. */
+  /** The number of load readings since this slot or `Together` table first had load. */
   readingCount: number;
 }
 
@@ -33,7 +33,8 @@ export class LoadHistory {
   #readingCount = 0;
 
   /**
-   * Adds one reading, and returns true if that completes a sample.
+   * Adds one load reading for all units. A unit is a slot or a whole `Together` table.
+   * Every READINGS_PER_SAMPLE readings form one sample, and the result is true if this reading completes a sample.
    * @param percents the load of each unit, by its key. A missing unit had no load.
    * @param leaderOf returns undefined while the unit has no reporting leader. The unit then keeps its last load.
    */
@@ -69,14 +70,14 @@ export class LoadHistory {
     return [...this.#entries.keys()];
   }
 
-  /** The unit's load samples. They are 0 for the time before the unit had load, or before this history began. */
+  /** Returns the load samples of a slot or `Together` table. Samples from before it had load, or before this history began, are 0. */
   samplesOf(key: string): readonly number[] {
     return this.#entries.get(key)?.samples ?? [];
   }
 
   /**
-   * The unit's mean load in the window, ignoring the time before it first had load.
-   * Unlike the samples, this is usable from the first reading.
+   * Returns the mean load of a slot or `Together` table over the last five minutes, ignoring the time before it first had load.
+   * Unlike `samplesOf`, this is usable from the first reading.
    */
   recentPercentOf(key: string): number {
     const entry = this.#entries.get(key);

@@ -13,7 +13,7 @@ import { countSchema, nodeIdSchema, tableIdSchema } from "../../../../node/meta/
  * loads.
  */
 export const LOAD_SPREAD_LEVEL = 4;
-/** Beyond this the oldest marks are dropped. */
+/** The most load-based hand-overs that the metadata remembers. Beyond this, the oldest records are dropped. */
 export const MAX_MARKS = 256;
 
 const MINUTE_MS = 60_000;
@@ -22,12 +22,15 @@ const FIRST_HOLD_MS = 30 * MINUTE_MS;
 const MAX_HOLD_MS = 16 * 60 * MINUTE_MS;
 /** The cooldown if the hand-over failed, or if the leader has changed again since. */
 const RETRY_MS = 10 * MINUTE_MS;
-/** A load mark expires at this age, unless its target node still leads the slot or table and that still has load. */
+/**
+ * The record of a load-based hand-over expires at this age. It is kept longer if the slot or table still has load and is still
+ * led by the node that it was handed to.
+ */
 const REMEMBERED_MS = 24 * 60 * MINUTE_MS;
 
 export const loadMarkSchema = z.object({
   table: tableIdSchema,
-  /** Absent for a whole `Together` table. */
+  /** The slot that was handed over. Absent if a whole `Together` table was handed over. */
   slot: countSchema.optional(),
   from: nodeIdSchema,
   to: nodeIdSchema,
@@ -35,7 +38,7 @@ export const loadMarkSchema = z.object({
   atMs: countSchema,
   /** How many load-based hand-overs the slot or table has had, including this hand-over. */
   count: z.int().min(1),
-  /** The loads of the unit, of `from` and of `to` before the hand-over, in percent of a thread. */
+  /** Three loads before the hand-over, in percent of a thread: of the slot or table, of node `from`, and of node `to`. */
   percents: z.tuple([countSchema, countSchema, countSchema]),
 });
 export type LoadMark = z.infer<typeof loadMarkSchema>;
@@ -64,7 +67,10 @@ export function isOld(mark: LoadMark, wallMs: number): boolean {
   return ageOf(mark, wallMs) >= REMEMBERED_MS;
 }
 
-/** A mark from a manager whose clock was far ahead counts as old. */
+/**
+ * Returns the mark's age as an absolute value. A mark that is dated far in the future, by a manager with a wrong clock, therefore
+ * counts as old.
+ */
 function ageOf({ atMs }: LoadMark, wallMs: number): number {
   return Math.abs(wallMs - atMs);
 }

@@ -2,7 +2,8 @@
  * Balances leaders by load. It keeps the history of the nodes' reports, decides when a balancing step is due, and starts the
  * step's hand-overs (docs/decisions/0065-leaders-by-load.md). Pure.
  * State that must outlive this manager is in `settings.loadMarks`.
- * Invariant: a step is based on a full window in which the same nodes were fit to lead and reported their loads.
+ * Invariant: a step is taken only after the same nodes have been fit to lead, and have reported their loads, for all of
+ * WINDOW_MS.
  */
 
 import { present } from "../../../../node/base/assert.ts";
@@ -31,7 +32,7 @@ import { BUSY_PERCENT, chooseLoadStep, type LoadedUnit } from "./load-step.ts";
 const STEP_PAUSE_MS = 60_000;
 /** A slot or table with less load than this counts as idle, and balancing by slot count may hand it to any node. */
 const IDLE_PERCENT = 0.2;
-/** Balancing by slot count may always raise a node's load up to this level. */
+/** A hand-over that evens out slot counts may always raise the receiving node's load up to this percentage. */
 const CALM_PERCENT = BUSY_PERCENT / 2;
 
 export interface LoadView extends FailoverView {
@@ -43,8 +44,8 @@ export interface LoadView extends FailoverView {
 }
 
 /**
- * The source of a load: a slot or `Together` table, or (`node`) all of a node's slots that are too idle to be reported
- * individually.
+ * The source of a load. A `UnitId` names a slot or a `Together` table.
+ * `{ node }` stands for all of that node's slots that are too idle to be reported individually.
  */
 type Subject = UnitId | { readonly node: NodeId };
 
@@ -73,8 +74,8 @@ export class LoadSpread {
     if (sinceReadMs < READING_MS) return state;
     this.#readMs = view.nowMs;
     const takers = new Takers(state, view);
-    // Use `willing`, which ignores slow peer links. Such links are common, and keep a node from taking a slot now, but must not
-    // restart the window.
+    // Any change to this list of nodes restarts the observation period. So build it from `takers.willing`, which keeps a node
+    // even while a peer link to it is slow. Slow links are too common to start over for each.
     const nodes = listSteadyNodes(state, takers.willing, view).filter((node) => view.threadOf(node)?.led !== undefined);
     const key = nodes.toSorted().join();
     if (key !== this.#members.key || sinceReadMs > WINDOW_MS) this.#members = { key, sinceMs: view.nowMs };
@@ -88,8 +89,8 @@ export class LoadSpread {
   }
 
   /**
-   * Creates the guard for one pass of balancing by slot count. It refuses hand-overs that would undo a load-based hand-over, or
-   * make a new one necessary.
+   * Returns a guard that vetoes some of the hand-overs that even out slot counts.
+   * It vetoes a hand-over that would undo an earlier load-based hand-over. It also vetoes one that would unbalance the load.
    */
   guardOf(state: ClusterState): LoadGuard | undefined {
     if (!isSpreadByLoad(state)) return undefined;
@@ -246,7 +247,7 @@ function leaderOf(state: ClusterState, subject: Subject): NodeId | undefined {
   return slot && leaderNodeOf(slot);
 }
 
-/** As `leaderOf`, but a unit that is being handed over counts for its successor. */
+/** Like `leaderOf`, but returns the successor if the slot or table is being handed over. */
 function comingLeaderOf(state: ClusterState, subject: Subject): NodeId | undefined {
   const slot = "table" in subject ? state.assignments.get(subject.table)?.[subject.slot ?? 0] : undefined;
   return (slot && nodeOf(slot, slot.successor)) ?? leaderOf(state, subject);

@@ -11,8 +11,8 @@ import type { NodeId } from "../../../../node/meta/ids.ts";
 /** A node whose thread is less busy than this keeps its leaders. */
 export const BUSY_PERCENT = 40;
 /**
- * A step must lower the peak load by at least GAIN_POINTS percentage points, and by GAIN_SHARE of the node's load.
- * Every single sample must show half that gain.
+ * A balancing step must lower the peak load by at least GAIN_POINTS percentage points. It must also lower it by at least
+ * GAIN_SHARE of the busy node's load. Both apply to the mean, and each individual load sample must improve by half as much.
  */
 const GAIN_POINTS = 10;
 const GAIN_SHARE = 0.15;
@@ -22,7 +22,7 @@ const MAX_STEP_UNITS = 8;
 
 export interface LoadedUnit {
   readonly node: NodeId;
-  /** The unit's load in each sample of the window. */
+  /** The load samples of this slot or `Together` table over the last five minutes. */
   readonly samples: readonly number[];
 }
 
@@ -30,7 +30,7 @@ export interface LoadInput<Unit extends LoadedUnit> {
   readonly units: readonly Unit[];
   /** The total thread utilization of each node that takes part in balancing, including replay and forwarding. */
   readonly threadPercents: ReadonlyMap<NodeId, number>;
-  /** The nodes that the unit may be handed to now. */
+  /** Returns the nodes to which this slot or `Together` table may be handed now. */
   takersOf(unit: Unit): readonly NodeId[];
 }
 
@@ -38,15 +38,15 @@ export interface LoadHandOver<Unit> {
   readonly unit: Unit;
   readonly to: NodeId;
   /**
-   * The unit's mean load. `fromPercent` and `toPercent` are the mean loads of all leaders on the source and the target before the
-   * step.
+   * The mean load of the slot or table that is handed over. `fromPercent` and `toPercent` are the mean loads of the two nodes
+   * before the balancing step, counting only the slots that they lead.
    */
   readonly percent: number;
   readonly fromPercent: number;
   readonly toPercent: number;
 }
 
-/** For each node, the summed load samples of the units that it leads. */
+/** For each node, the summed load samples of the slots and `Together` tables that it leads. */
 type NodeSamples = ReadonlyMap<NodeId, readonly number[]>;
 
 /** The hand-overs for the busiest node whose load can be lowered. Empty if there is no such node. */

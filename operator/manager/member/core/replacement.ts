@@ -83,7 +83,10 @@ function removeWhereSafe(joiner: JoiningMember, members: Members, own: Member): 
   return lackOfQuorum(joiner, members) ?? { kind: "remove", id: own.id };
 }
 
-/** Adding a member can raise the quorum, so all other members must be healthy first. */
+/**
+ * Returns the step that adds the etcd member, or a wait if any other member is unhealthy.
+ * Adding a member can raise the quorum, which the remaining healthy members might then not reach.
+ */
 function addWhereSafe(joiner: JoiningMember, members: Members): MemberStep {
   const missing = members.find(({ isHealthy }) => !isHealthy);
   if (!missing) return { kind: "add", peerUrl: joiner.peerUrl };

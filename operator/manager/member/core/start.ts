@@ -33,7 +33,10 @@ export function joining(
 const CLIENTS = "client-transport-security";
 const PEERS = "peer-transport-security";
 
-/** The flags that etcd's configuration file nests in a section, with their key there. The keys in `LISTS` take a list of values. */
+/**
+ * Maps each flag that is nested in etcd's configuration file to its section and its key in that section.
+ * The flags in `LISTS` take a list of values.
+ */
 const SECTIONS: Readonly<Record<string, readonly [section: string, key: string]>> = {
   "cert-file": [CLIENTS, "cert-file"],
   "key-file": [CLIENTS, "key-file"],

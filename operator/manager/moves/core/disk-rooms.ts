@@ -12,8 +12,9 @@ interface DiskReports {
 }
 
 /**
- * Reserves disk space for each learner: first for the targets of moves, then for added replicas, smallest remaining copy first.
- * An added replica that does not fit is reported as an overflow, and reserves nothing.
+ * Reserves disk space for each learner's copy. The targets of moves come first. The other learners follow, starting with the one
+ * that has the least left to copy. If one of these other learners does not fit, it reserves nothing and is listed by
+ * `overflowsOf`.
  */
 export function bookRooms(state: ClusterState, reports: DiskReports): Pick<MoveView, "roomOf" | "overflowsOf"> {
   const copies = findSlots(state, ({ replicas }) => replicas.some(({ isLearner }) => isLearner)).flatMap((placed) =>

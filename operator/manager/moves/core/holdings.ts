@@ -25,8 +25,8 @@ export function holdingsOf(state: ClusterState, node: NodeId): TableHolding[] {
 }
 
 /**
- * The node's asynchronous slots that have no complete copy on another live member.
- * A copy is complete if it is in sync, or has reached the node's last reported position.
+ * Returns the node's slots of asynchronous tables that have no complete copy on another live member. A copy is complete if it is
+ * in sync, or has reached the last log position that the node reported.
  * The second test is needed because no follower is in sync while its leader is down.
  */
 export function findUnsafeSlots(state: ClusterState, node: NodeId, observed: Observations): PlacedSlot[] {
@@ -43,7 +43,7 @@ export function findUnsafeSlots(state: ClusterState, node: NodeId, observed: Obs
   return findSlots(state, (slot) => slot.consensus === undefined && holds(slot, node) && !isSafe(slot));
 }
 
-/** Slots of consistent tables, by table, that would have no majority in sync without the node. */
+/** Counts, for each consistent table, the slots that need this node to have a majority of voters in sync. */
 export function slotsNeedingVote(state: ClusterState, node: NodeId, observed: Observations): SlotsOfTable[] {
   return countSlots(state, (slot) => slot.consensus !== undefined && !canSpare(slot, node, observed));
 }

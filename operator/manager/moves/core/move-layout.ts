@@ -41,18 +41,21 @@ export interface MoveView {
 
 export const NO_NODE = -1;
 /**
- * UNIT_BYTES of data, or UNIT_OPS commands per second, weigh as much as one empty slot.
- * Balancing smaller differences would disturb clients for no gain.
+ * The scale of a slot's weight in balancing. An empty slot weighs 1, and so do UNIT_BYTES of data or UNIT_OPS commands per
+ * second. Balancing smaller differences would disturb clients for no gain.
  */
 const UNIT_BYTES = 256 * 1024 * 1024;
 const UNIT_OPS = 1000;
 /** A slot gets extra weight once its size or load exceeds this multiple of its table's mean. */
 const HEAVY_FROM = 1.5;
-/** The tolerance on a slot's extra weight, as a fraction. It keeps fluctuations from moving replicas back and forth. */
+/**
+ * The tolerance in balancing, as a fraction of the extra weight of an unusually large or busy slot.
+ * It keeps fluctuations from moving replicas back and forth.
+ */
 const HEAVY_SLACK = 0.25;
 /**
- * The tolerance for a range that is heavy because of its size. It is lower than HEAVY_SLACK, because all of the range's bytes
- * count as extra weight, and size changes more slowly than load.
+ * Replaces HEAVY_SLACK for a range whose weight comes from its size and not from its commands.
+ * This tolerance is lower for two reasons: it applies to all of the range's bytes, and size fluctuates less than load.
  */
 const RANGE_BYTES_SLACK = 0.05;
 
@@ -94,17 +97,20 @@ export class TableLayout {
   readonly slots: readonly SlotAssignment[];
   readonly unitCount: number;
   readonly slotsPerUnit: number;
-  /** Cell `unit * width + i` has the node of the unit's replica i, or NO_NODE. */
+  /**
+   * One cell for each replica, holding its node's number or NO_NODE. Replica i of a unit is at `unit * width + i`.
+   * A unit is a slot, or a whole `Together` table.
+   */
   readonly cells: Int32Array;
   readonly width: number;
-  /** 1 for the cells that move in this plan, or are moving already. */
+  /** For each entry of `cells`: 1 if that replica moves in this plan, or is already moving. */
   readonly moved: Uint8Array;
   readonly #fleet: Fleet;
   readonly #loads: SlotLoads | undefined;
   readonly #meanBytes: number;
   readonly #meanOps: number;
 
-  /** Adds the table to the fleet's totals. */
+  /** Builds the table's layout, and adds its replicas to the per-node totals in `fleet`. */
   constructor(fleet: Fleet, record: TableRecord, slots: readonly SlotAssignment[]) {
     this.record = record;
     this.slots = slots;
@@ -148,14 +154,17 @@ export class TableLayout {
   }
 
   /**
-   * Whether the table's units are key ranges. Unlike hashed slots, ranges vary widely, so they are not compared with the table's
-   * mean.
+   * Whether this is a Range table whose ranges move individually. Ranges vary widely in size and load, so their weights are not
+   * relative to the table's mean, unlike the weights of hashed slots.
    */
   get hasRanges(): boolean {
     return this.record.table.firstKeys !== undefined && this.unitCount > 1;
   }
 
-  /** The unit's weight for balancing within its table. Most hashed slots, and small ranges, weigh 1. */
+  /**
+   * Returns the weight of a slot, or of a whole `Together` table, for balancing within the table.
+   * Most hashed slots and small ranges weigh 1.
+   */
   weightOf(unit: number): number {
     const { hasRanges } = this;
     const byBytes = this.bytesOf(unit) / Math.max(hasRanges ? 0 : this.#meanBytes, UNIT_BYTES);
@@ -169,7 +178,7 @@ export class TableLayout {
     return (isByBytes ? RANGE_BYTES_SLACK : HEAVY_SLACK) * (this.weightOf(unit) - 1);
   }
 
-  /** The unit's weight for balancing across all tables. */
+  /** Returns the weight of a slot, or of a whole `Together` table, for balancing across all tables. */
   sizeOf(unit: number): number {
     return this.slotsPerUnit + Math.floor(this.bytesOf(unit) / UNIT_BYTES + this.#opsOf(unit) / UNIT_OPS);
   }
@@ -183,7 +192,7 @@ export class TableLayout {
     return false;
   }
 
-  /** The `colocationCost` that the cell's replica would have in the domain. */
+  /** Returns the `colocationCost` that the replica at `cells[cell]` would have in the given failure domain. */
   costIn(cell: number, domain: number): number {
     const first = cell - (cell % this.width);
     let cost = 0;

@@ -1,6 +1,6 @@
 /**
  * Applies the stages of a move to a slot's assignment (docs/decisions/0032-moves.md). Pure.
- * Invariant: a replica is dropped at once only if no reply to a client has relied on it.
+ * Invariant: a replica is dropped at once only if it never counted towards acknowledging a write.
  * Any other replica goes through the `removing` stage.
  */
 

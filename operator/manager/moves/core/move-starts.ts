@@ -1,4 +1,4 @@
-/** Which planned moves begin now. Pure. */
+/** Chooses which of the planned moves start now, and explains what the others wait for. Pure. */
 
 import { present } from "../../../../node/base/assert.ts";
 import type { Blocker } from "../../../../node/meta/api/moves-api.ts";
@@ -57,8 +57,8 @@ export function chooseStarts(
   const seen = new Set<string>();
   for (const [place, move] of moves.entries()) {
     if (starts.length === MAX_STARTS || (room <= 0 && !move.isNeeded)) break;
-    // A move that balances totals must not overtake a waiting move. The next plan could reverse it, again and again while the
-    // other move waits.
+    // A move that balances the nodes' totals over all tables assumes that all earlier moves of the plan happen. So stop if an
+    // earlier move was skipped. Otherwise later plans could move this replica back and forth while the skipped move waits.
     if (move.isForTotals && starts.length < place) break;
     const share = move.to === undefined ? 0 : shareOf(move.bytes, move.slotCount);
     const key = `${move.table}/${move.slot}`;
@@ -77,14 +77,14 @@ export function mayBegin(slot: SlotAssignment, { from, to }: PlannedMove, view: 
     return false;
   if (slot.consensus !== undefined && slot.consensus !== "on") return false;
   if (to !== undefined) return slot.replicas.length < MAX_REPLICAS && !replicaOn(slot, to);
-  // A removal needs only one other replica in sync. Replicas that are down or lagging are removed first, and must not block each
-  // other.
+  // Removing a replica needs only one other replica in sync. Replicas that are down or lagging are removed first.
+  // If all others had to be in sync, two such replicas would block each other's removal.
   return slot.replicas.some((replica) => replica.node !== from && isInSyncNow(slot, replica, view));
 }
 
 /**
- * The messages for moves that wait for a node. A node that lost its disk passes through all three states without needing a `pika`
- * command.
+ * The messages for moves that wait for a node, by the node's state.
+ * A node that lost its disk is first `down`, then `retired`, then `unreached`, and recovers without any `pika` command.
  */
 const WAITS = {
   down: (names: string) =>
@@ -99,15 +99,18 @@ function isLinking(node: NodeId, view: FailoverView): boolean {
   return view.isAlive(node) && view.nowMs - (view.reportOf(node)?.readySinceMs ?? 0) < LINKING_MS;
 }
 
-/** Whether the node is being replaced, or has been. A removal waits a limited time for it, and nobody has to act. */
+/**
+ * Whether the node is being replaced automatically, or is retired. Removing a replica waits only a limited time for such a node,
+ * so the user need not act.
+ */
 function isGivenUp(state: ClusterState, node: NodeId): boolean {
   const record = state.nodes.get(node);
   return record !== undefined && (isBeingReplaced(record) || isRetired(state, node));
 }
 
 /**
- * Reports the moves and added replicas that wait for an unavailable node.
- * That node may be the slot's leader, hold a replica that stays, or still have lost writes to save.
+ * Returns blockers for the moves and new replicas that wait for an unavailable node. They can wait for the slot's leader, or for
+ * a replica that stays. They can also wait for a node that has yet to save its lost writes.
  */
 export function explainWaits(
   state: ClusterState,

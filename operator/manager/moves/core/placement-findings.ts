@@ -9,7 +9,10 @@ import { type ClusterState, isAwaitingSource, type TableRecord, usableNodes } fr
 import { placementBlocker } from "../../core/plan.ts";
 import { nameBeforeLoss } from "../../recovery/core/adopt-topology.ts";
 
-/** @param nowMs milliseconds since 1970. */
+/**
+ * Returns the findings about the table's placement, such as why it is not placed yet.
+ * @param nowMs milliseconds since 1970.
+ */
 export function findPlacementFaults(state: ClusterState, record: TableRecord, nowMs: number): Finding[] {
   const { id, name, replicas } = record.table;
   const findings: Finding[] = [];

@@ -24,7 +24,8 @@ export function planMoves(state: ClusterState, view: MoveView): MovePlan {
   const layouts = [...state.assignments].map(
     ([id, slots]) => new TableLayout(fleet, present(state.tables.get(id), "a table"), slots),
   );
-  // Plan the tables that move as a whole first, so that single slots of other tables can fill the gaps.
+  // Plan the `Together` tables first, because they move as a whole. Single slots of other tables can then even out the remaining
+  // imbalance.
   layouts.sort((a, b) => b.slotsPerUnit - a.slotsPerUnit || a.record.table.id - b.record.table.id);
   const moves: PlannedMove[] = [];
   const obstacles = layouts.flatMap((layout) => {

@@ -27,7 +27,8 @@ export function describeSpread(state: ClusterState): ReplicaSpread | undefined {
     all.map(({ machine }) => machine),
     nodeCount,
   );
-  // Report a majority zone only if at least two zones are known. Otherwise, all nodes may be in the same zone.
+  // Look for a zone with a majority of the nodes only if at least two zones are known.
+  // With fewer, the cluster may simply run in a single zone.
   const majorityZone =
     countZones(all) > 1
       ? findMajority(

@@ -59,11 +59,14 @@ interface Transfer {
   readonly to: number;
 }
 
-/** A circular linked list of each node's cells (replicas). A search resumes where the previous search stopped. */
+/**
+ * For each node, a circular linked list of its replicas, as indexes into `TableLayout.cells`.
+ * A search resumes where the previous search stopped.
+ */
 interface Rings {
-  /** For each node, the cell that was visited last, or −1. */
+  /** For each node, the cell index of the replica that was visited last, or −1. */
   readonly last: Int32Array;
-  /** For each cell, the next cell of the same node. */
+  /** For each replica's cell index, the cell index of the next replica on the same node. */
   readonly next: Int32Array;
 }
 
@@ -78,8 +81,8 @@ export class TableBalance {
   /** The nodes that may take replicas. */
   readonly #takers: readonly number[];
   /**
-   * For each cell that must move, the index of its move in the plan.
-   * Balancing can change that move's target without adding a move.
+   * Maps the cell index of each replica that must move to the index of its move in the plan.
+   * Balancing can then change that move's target instead of adding a second move.
    */
   readonly #needed = new Map<number, number>();
   readonly #holdings: Holdings;
@@ -98,7 +101,10 @@ export class TableBalance {
     for (let cell = 0; cell < layout.cells.length; cell++) this.#weigh(cell, 1);
   }
 
-  /** Removes surplus replicas, and moves those that are on a wrong node, share a machine or zone, or do not fit their disk. */
+  /**
+   * Plans the changes that the desired state requires. It removes surplus replicas. It moves a replica in three cases: its node
+   * may not hold the table, it shares a machine or zone with another replica, or it does not fit on its disk.
+   */
   comply(): void {
     const { cells, width, unitCount, record } = this.#layout;
     const { ofNode } = this.#fleet.domains;
@@ -117,15 +123,18 @@ export class TableBalance {
       if (count < record.table.replicas) short.push(unit);
     }
     const lacking = new Set(this.#moveOverflows());
-    // placement.ts adds a missing replica wherever there is room. So all slots that still lack a replica have the same blocker,
-    // and checking the first is enough.
+    // Checking the first slot that lacks a replica is enough. placement.ts has already added every replica that fits on some
+    // node, so the remaining slots all have the same blocker.
     const [first] = short;
     if (first !== undefined && !this.#takers.some((node) => this.#takes(node, first)))
       for (const unit of short) lacking.add(unit);
     this.shortfall.lackingCount = lacking.size * this.#layout.slotsPerUnit;
   }
 
-  /** Moves added replicas that do not fit on their node's disk. Returns the units for which no other node has room either. */
+  /**
+   * Moves newly added replicas that do not fit on their node's disk.
+   * Returns the unit numbers of the slots that fit on no other node either.
+   */
   #moveOverflows(): number[] {
     const { cells, width, moved, record, slotsPerUnit } = this.#layout;
     const left = new Set<number>();
@@ -197,7 +206,7 @@ export class TableBalance {
     return best;
   }
 
-  /** Builds each node's circular list of cells. Cells that must move anyway come first. */
+  /** Builds each node's circular list of replicas. Replicas that must move anyway come first. */
   #makeRings(): Rings {
     const { cells, moved } = this.#layout;
     const last = new Int32Array(this.#loads.length).fill(-1);
@@ -224,7 +233,7 @@ export class TableBalance {
     }
   }
 
-  /** The cells of the unit's replicas, with the best candidate for a move or removal first. */
+  /** Returns the cell indexes of the replicas of a slot or `Together` table. The best candidate for a move or removal comes first. */
   #worstFirst(unit: number): number[] {
     const { cells, width, slots } = this.#layout;
     const { replicas = [], leader } = slots[unit] ?? {};
@@ -276,8 +285,8 @@ export class TableBalance {
   }
 
   /**
-   * The largest weight and size of a unit whose move from `from` to `to` would improve the balance.
-   * Undefined if no unit can be that light.
+   * Returns the largest `weightOf` and `sizeOf` that a replica may have so that moving it from `from` to `to` improves the
+   * balance. Undefined if even the lightest possible replica would not improve it.
    */
   #limitsOf(from: number, to: number, within: Scope): Limits | undefined {
     const { totals } = this.#fleet;

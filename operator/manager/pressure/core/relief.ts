@@ -12,8 +12,8 @@ import { isAllowed } from "../../core/table-nodes.ts";
 import type { SlotLoads } from "../../moves/core/move-layout.ts";
 
 /**
- * Adding nodes does not help a node if more than this fraction of its load cannot move.
- * It is above 1/2, so that moving one of two equal slots counts as help.
+ * Adding nodes does not help a node if more than this fraction of its load must stay.
+ * The fraction is above 1/2 so that a node with two equal slots, one of which can move, counts as helped.
  */
 const MAX_STAYING_SHARE = 2 / 3;
 /** The replica count of a table whose spec sets none, once the cluster has a second node. */
@@ -45,7 +45,7 @@ interface Holding {
 interface LoadUnit extends ReliefBlocker {
   readonly kind: ReliefBlockerKind;
   readonly weight: number;
-  /** Whether this load cannot leave the node. Among the units that can move, only the largest counts as staying. */
+  /** Whether this load cannot move to another node. Of the loads that can move, the largest is still assumed to stay on the node. */
   readonly isTied: boolean;
 }
 
@@ -92,7 +92,10 @@ function emptyTally(): Tally {
   return { sum: 0, largest: 0, largestSlot: 0 };
 }
 
-/** Adds a slot's metric to the tally. The extra 1 gives equal weight to slots without a measurement. */
+/**
+ * Adds a slot's size or command rate to the tally. Each slot weighs 1 more than its figure, so that slots without a measurement
+ * still count equally.
+ */
 function count(tally: Tally, slot: number, figure = 0): void {
   const weight = figure + 1;
   tally.sum += weight;
@@ -102,8 +105,8 @@ function count(tally: Tally, slot: number, figure = 0): void {
 }
 
 /**
- * Why adding nodes would not free this node's disk. A `Together` table can move as a whole, which helps if the disk holds several
- * tables.
+ * Returns the reason why adding nodes would not free this node's disk, or undefined if it would.
+ * A `Together` table can move only as a whole, so moving it helps only if the disk holds other tables too.
  */
 function findDiskBlocker(held: readonly Holding[]): ReliefBlocker | undefined {
   const units = held.map((one) => unitOf(one, one.bytes, one.bytes.sum));

@@ -56,7 +56,7 @@ export interface AdoptionInput {
   readonly isHeard: (node: NodeId) => boolean;
   /** Whether the table's spec was declared since this manager's election. Pass undefined to ask about the cluster's spec. */
   readonly wasDeclared: (table: string | undefined) => boolean;
-  /** The last position that a replica's node sent. */
+  /** Returns the last log position that was reported for a replica. */
   readonly positionOf: Observations["positionOf"];
   /** Returns the epoch of the topology on a node's disk. If it is absent, no such epoch is known. */
   readonly keptEpochOf?: (node: NodeId) => number;
@@ -67,7 +67,10 @@ const NO_START = "0".repeat(32);
 /** A recovered record has no owner. The first caller that declares it becomes the owner. */
 const NOBODY = { owner: "", generation: 0 };
 
-/** Whether the epoch `known` is missing from the metadata's history, so that its topology has changes which the metadata lacks. */
+/**
+ * Whether this metadata never issued the epoch `known`, which a node has reported.
+ * The node's topology then has changes that the metadata lacks.
+ */
 export function isUnknownEpoch({ epoch, gaps }: Pick<ClusterState, "epoch" | "gaps">, known: number): boolean {
   return known > epoch || isInGap(gaps.epochs, known);
 }
@@ -120,8 +123,8 @@ function adoptNodes(state: ClusterState, found: Topology, { isHeard }: AdoptionI
 }
 
 /**
- * Resets the `startId` of nodes that led in a term which the restored metadata lacks.
- * They may have restarted since the backup, so their stop records must not count.
+ * Resets the `startId` of nodes that led in a term which the restored metadata lacks. Such a node may have restarted and accepted
+ * more writes since the metadata backup. The reset keeps a failover from trusting the stop record of its earlier process.
  */
 function forgetStarts(state: ClusterState, found: Topology, { isHeard }: AdoptionInput): ClusterState {
   const nodes = new Map(state.nodes);
@@ -142,7 +145,8 @@ function recordOf(node: TopologyNode): NodeRecord {
 /** Drops the tables that were deleted after the metadata backup was taken. */
 function dropDeleted(state: ClusterState, found: Topology): ClusterState {
   const { history } = found;
-  // Topologies from 0.1.0 managers have no history. Their ids may have been reused, so a missing id does not prove a deletion.
+  // Drop nothing if the topology is from a 0.1.0 manager, which recorded no `history`.
+  // That version could reuse table ids, so a missing id does not prove a deletion.
   if (history === undefined) return state;
   const isDeleted = (id: TableId) => !found.tables.has(id) && id < history.nextTable && !isInGap(history.tables, id);
   const deleted = [...state.tables.keys()].filter(isDeleted);
@@ -172,7 +176,7 @@ function freeIds(state: ClusterState, found: Topology): ClusterState {
     freed.push([id, id]);
   }
   if (freed.length === 0) return state;
-  // Record the freed ids as never assigned, so that `adoptTable` treats the found tables as new instead of deleted.
+  // Record the freed ids as never issued. `adoptTable` then treats the node's tables with these ids as new instead of deleted.
   const gaps = { ...state.gaps, tables: [...state.gaps.tables, ...freed] };
   return { ...state, tables, gaps, counters: { ...state.counters, nextTableId } };
 }
@@ -185,10 +189,11 @@ interface Finding {
 function adoptTable(state: ClusterState, table: TopologyTable, finding: Finding): ClusterState {
   const own = state.tables.get(table.id);
   if (own?.table.hashSeed === table.hashSeed) return mergeTable(state, own, { table, finding });
-  // A different table has the same id, which happens if 0.1.0 managers created both.
-  // The nodes keep the found table's data, and report it as displaced.
+  // Do not adopt the node's table if a different table in the metadata has its id. That can happen if 0.1.0 managers created
+  // both. The nodes keep the skipped table's data, and report it in `displacedTables`.
   if (own !== undefined) return state;
-  // If the id is not in a gap, this metadata once assigned it, so the table has been deleted and must not come back.
+  // Add the table only if its id is in a gap, which means that this metadata never issued it.
+  // If the metadata did issue the id, the table has since been deleted and must not come back.
   return isInGap(state.gaps.tables, table.id) ? addTable(state, table, finding) : state;
 }
 
@@ -283,9 +288,10 @@ function mergeTable(
   { table, finding }: { readonly table: TopologyTable; readonly finding: Finding },
 ): ClusterState {
   const { found, input } = finding;
-  // A read-only table must be confirmed again, because it may have taken writes or changed replicas after the metadata backup.
-  // Copying the table object makes ReadOnlyWatch start over. The epoch that it was waiting for proves nothing about the lost
-  // history.
+  // A read-only table must be confirmed as read-only again, because it may have taken writes or changed replicas after the
+  // metadata backup.
+  // The table object is copied so that ReadOnlyWatch sees a change and restarts a pending confirmation.
+  // The epoch that it was waiting for was chosen without knowing the lost changes.
   const own = stored.table.readOnly ? { ...stored, table: { ...stored.table }, readOnlyConfirmed: undefined } : stored;
   const changedEpoch = Math.max(stored.credentialsEpoch ?? 0, stored.readOnlyConfirmed?.epoch ?? 0);
   const isDeclared = input.wasDeclared(own.table.name) || changedEpoch > found.epoch;
@@ -297,8 +303,8 @@ function mergeTable(
   const ours = state.assignments.get(table.id);
   if ((ours?.[0]?.consensus ?? theirs[0]?.consensus) !== undefined) {
     const slots = chooseVoters(state, { ours: ours ?? [], theirs }, finding);
-    // Take `leaders` from the same side as the voters, even if the spec has changed since, because it decides which slots share
-    // elections.
+    // The voters came either from the metadata or from the node's topology. Take `leaders` from the same source, even if the spec
+    // has changed since, because `leaders` decides which slots share elections.
     const leaders = slots[0] === ours?.[0] ? own.table.leaders : table.leaders;
     const kept = { ...record, spec: { ...record.spec, leaders }, table: { ...record.table, leaders } };
     return {
@@ -384,9 +390,11 @@ function isKept(ours: SlotAssignment, theirs: SlotAssignment, { positionOf, isMe
     return positions.reduce((a, b) => (b.index > 0 && isAhead(b, a) ? b : a), NOTHING);
   };
   const [ourMost, theirMost] = [mostOf(ours), mostOf(theirs)];
-  // Our replicas have reported no data, so nothing is lost by choosing the found replicas, whose nodes may report soon.
+  // The replicas in the metadata have reported no data. Choosing the replicas in the node's topology then loses nothing, and
+  // their nodes may report soon.
   if (ourMost.index === 0 && theirs.replicas.some(({ node }) => isMember(node))) return false;
-  // The slot has moved since the metadata backup, to a node that has not reported its log position yet.
+  // Prefer the node's topology if it has a newer replica that has not reported its log position yet.
+  // The slot was moved to that replica after the metadata backup.
   if (theirs.replicas.some(({ id, node }) => id > newestReplica(ours) && isMember(node) && !positionOf(id)))
     return false;
   const isSame = !isAhead(ourMost, theirMost) && !isAhead(theirMost, ourMost);

@@ -28,7 +28,10 @@ export interface KnownNumbers {
 
 const NOTHING_KNOWN: KnownNumbers = { epoch: 0, table: 0, replica: 0 };
 
-/** The state that the first change after an election starts from. */
+/**
+ * Returns the state with the epoch and the id counters raised to values derived from the clock.
+ * A newly elected manager commits this before its first change.
+ */
 export function beginNumbers(state: ClusterState, nowMs: number): ClusterState {
   return riseAbove(state, NOTHING_KNOWN, nowMs);
 }

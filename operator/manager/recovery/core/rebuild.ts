@@ -18,7 +18,8 @@ import { riseAboveKnown } from "./numbers.ts";
 const MAX_NAMES = 8;
 
 /**
- * What the rebuild waits for, with the remedy. Undefined if `newest` can be adopted.
+ * Returns a message that says what the rebuild waits for, with the remedy.
+ * Returns undefined if the topology `newest` can be adopted.
  * @param knownEpochOf returns the epoch of a node's topology: 0 if it has none, or undefined if the node has not reported.
  */
 export function findRebuildBlocker(
@@ -55,11 +56,13 @@ function nameAll(nodes: readonly TopologyNode[]): string {
 export function rebuildFrom(before: ClusterState, newest: Topology, input: AdoptionInput): ClusterState {
   const table = (newest.history?.nextTable ?? 1) - 1;
   const risen = riseAboveKnown(before, { epoch: newest.epoch, table, replica: 0 }, input.nowMs);
-  // No node has seen an epoch or id from the new store, so every number that a node knows comes from the lost metadata.
+  // Mark all epochs and table ids so far as gaps, which this store never issued.
+  // No node has had a topology from the new store yet, so every number that a node knows comes from the lost metadata.
   const gaps = { epochs: addGap([], 1, risen.epoch), tables: addGap([], 1, risen.counters.nextTableId - 1) };
   const state = adoptTopology({ ...risen, gaps }, newest, input);
   const { desired, featureLevel } = state.settings;
-  // Pin the feature level. The lost spec may have pinned it, and raising it cannot be undone.
+  // Set `spec.featureLevel` to the current level, so that the level does not rise.
+  // The lost spec may have had such a limit, and a rise cannot be undone.
   const held = desired && { ...desired, spec: { ...desired.spec, featureLevel } };
   return { ...state, settings: { ...state.settings, desired: held } };
 }

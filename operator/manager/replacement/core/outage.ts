@@ -10,7 +10,10 @@ export interface Outage {
   readonly missing: readonly NodeRecord[];
   /** The missing members that are known to be down. */
   readonly down: ReadonlySet<NodeId>;
-  /** The missing members that the cluster still relies on. A drained node is left out, or it would block all later replacements. */
+  /**
+   * The members in `missing` that the cluster still relies on. A fully drained node is left out, because its absence would
+   * otherwise block all later replacements.
+   */
   readonly needed: readonly NodeRecord[];
   /**
    * Whether the `needed` members are on more than one machine. That suggests a zone or network outage, or a start of the whole

@@ -24,7 +24,7 @@ import { isBeingReplaced, replaceAfterSecondsOf } from "./replacement-marks.ts";
 
 export interface ReplacementView extends FailoverView {
   readonly outage: Outage;
-  /** For how long the node has been down while no other machine was missing. */
+  /** How long the node has been down, counting only the time in which no node on another machine was missing. */
   aloneMsOf(node: NodeId): number;
 }
 
@@ -57,7 +57,7 @@ function endReplacement(state: ClusterState, record: NodeRecord): ClusterState {
   return { ...cancelMoves(state, id), nodes: withEntry(state.nodes, id, active) };
 }
 
-/** Why the replacement of a node that is down may not start now. */
+/** Returns the reason why the replacement of a node that is down may not start now, or undefined if it may. */
 export function findBlocker(state: ClusterState, record: NodeRecord, view: ReplacementView): Explanation | undefined {
   const { id, name } = record.node;
   if (record.isReplacementDeclined) {
@@ -84,7 +84,7 @@ export function findBlocker(state: ClusterState, record: NodeRecord, view: Repla
   return { text, remedy: "`pika rebalance` allows moves again" };
 }
 
-/** The node's slots that no serving node leads. */
+/** Returns the slots that have a replica on the node and have no serving leader. */
 function findUnled(state: ClusterState, node: NodeId, view: FailoverView): PlacedSlot[] {
   return findSlots(state, (slot) => {
     if (replicaOn(slot, node) === undefined) return false;

@@ -3,7 +3,7 @@
 import { REPLACEMENT_OWNER } from "../../../../node/meta/api/replacement-api.ts";
 import type { ClusterState, NodeRecord } from "../../core/cluster-state.ts";
 
-/** Undefined if nodes are never replaced. */
+/** Returns how long a node may be down before it is replaced automatically. Undefined if automatic replacement is off. */
 export function replaceAfterSecondsOf({ settings }: ClusterState): number | undefined {
   return settings.desired?.spec.failover?.replaceAfterSeconds;
 }

@@ -82,9 +82,11 @@ function countNeededToStay(voterCount: number): number {
 }
 
 /**
- * Orders the candidates. Nodes whose leaders are evicted come first, so that a repeated request gets the same batch.
- * Nodes on the machine or in the zone of `first` come next, because placement keeps them from sharing slots.
- * A single node from another zone could share slots with all of them, and so exclude them.
+ * Orders the candidates for a restart batch.
+ * Nodes whose leaders are already evicted come first, so that a repeated request gets the same batch.
+ * Nodes on the same machine or in the same zone as `first` come next. They can usually restart together, because placement keeps
+ * them from sharing slots. A node from another zone could share slots with all of them, so choosing it earlier would keep them
+ * all out of the batch.
  */
 function orderCandidates(state: ClusterState, { first, candidates }: BatchRequest): NodeId[] {
   const placeOf = (id: NodeId) => {

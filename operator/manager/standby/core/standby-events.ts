@@ -35,7 +35,7 @@ export function* findStandbyEvents(before: TableRecord, after: TableRecord): Ite
   }
 }
 
-/** The events for a report that turned the status `before` into `after`. */
+/** Yields the time line events for a replicator report that changed a standby's status from `before` to `after`. */
 export function* findReportEvents(
   name: string,
   before: StandbyStatus | undefined,

@@ -40,7 +40,8 @@ export function withFoundStandby(record: TableRecord, found: TopologyTable): Tab
   const { table, spec } = record;
   if (table.isPromoted) return record;
   if (found.isPromoted) {
-    // A standby's spec restricts `consistency` and `quota` until its promotion, so the nodes' values are newer.
+    // The table was promoted after the metadata backup, so take `consistency` and `quota` from the nodes' topology.
+    // A standby restricts both fields, and they may have changed since the promotion.
     const later = table.standby && { consistency: found.consistency, quota: found.quota };
     return asPromoted({ ...record, spec: { ...spec, ...later }, table: { ...table, ...later } });
   }
@@ -56,7 +57,8 @@ export function matchFoundStandby(declared: TableRecord, found: TopologyTable): 
   const { standby, hashSeed, slots, firstKeys } = declared.table;
   const isMeant = standby
     ? (found.standby || found.isPromoted) && (isAwaitingSource(declared) || hashSeed === found.hashSeed)
-    : // The manifest of a promoted table may still omit its shape.
+    : // A standby's manifest may omit the slot count and split keys, and may still omit them after the promotion.
+      // So a declared table with the default layout matches a promoted table of any layout.
       found.isPromoted && slots === DEFAULT_SLOTS && firstKeys === undefined;
   return isMeant ? withLayout(declared, { ...found, orderedKeys: undefined }) : undefined;
 }

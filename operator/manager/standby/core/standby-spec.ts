@@ -36,7 +36,10 @@ export function withStandbyShape(requested: RequestedSpec, stored: TableSpec | u
   };
 }
 
-/** The field of `replicaOf.shape` that contradicts `actual`. `has` continues a sentence that begins with "the table has". */
+/**
+ * Returns the field of `replicaOf.shape` that contradicts `actual`, if any.
+ * The result's `has` is a text that continues the sentence "the table has …".
+ */
 export function findShapeMismatch(
   stated: StandbySpec["shape"],
   actual: Layout,
@@ -58,7 +61,10 @@ export function findShapeMismatch(
   return { field: "splitKeys", has: `${JSON.stringify(actual.splitKeys[index])} at splitKeys[${index}]` };
 }
 
-/** Why `spec` must be refused under the rules for standbys. `current` is undefined for a new table. */
+/**
+ * Returns the reason why `spec` breaks the rules for standbys, or undefined if it does not.
+ * `current` is undefined for a new table.
+ */
 export function findStandbyFault(spec: TableSpec, current: TableRecord | undefined): StandbyFault | undefined {
   const change = current && findChangeFault(spec.replicaOf, current);
   if (change) return { code: "Immutable", ...change };
@@ -123,8 +129,8 @@ function findChangeFault(
       "replicaOf.promote",
       "has replicaOf.promote, which cannot be removed, because a promotion cannot be undone",
     );
-  // Allow the change unless the promotion's outcome is recorded. Restored metadata may hold an older request than the one that
-  // was executed.
+  // Allow a change of `replicaOf.promote` until the metadata records the promotion's outcome.
+  // Restored metadata may hold an outdated `promote`, which must be replaceable by the value that was actually used.
   if (current.standby?.promoted === undefined) return undefined;
   return refuse(
     "replicaOf.promote",

@@ -20,7 +20,7 @@ export interface OrderedKeysView {
   isFull(node: NodeId): boolean;
 }
 
-/** Undefined for a table without ordered keys. */
+/** Returns the build progress of the table's ordered index, or undefined if the table has no ordered keys. */
 export function describeOrderedKeys(
   state: ClusterState,
   { table, orderedKeysEpoch = 0 }: TableRecord,

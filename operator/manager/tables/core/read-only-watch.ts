@@ -28,8 +28,8 @@ const MAX_NAMED_NODES = 10;
 
 export interface ReadOnlyView extends Observations {
   /**
-   * The epoch that the node uses (`knownEpoch`) and the epoch on its disk (`keptEpoch`), from the same heartbeat as its
-   * positions.
+   * Returns the epoch that the node uses (`knownEpoch`) and the epoch on its disk (`keptEpoch`).
+   * Both come from the same heartbeat as the log positions of its replicas.
    */
   epochsOf(node: NodeId): { readonly knownEpoch: number; readonly keptEpoch: number } | undefined;
 }
@@ -74,7 +74,10 @@ export class ReadOnlyWatch {
     return waitsFor === undefined ? undefined : { state: "Lifting", waitsFor };
   }
 
-  /** Any change to the table restarts its tracking, because `readOnly` may have been off in between. */
+  /**
+   * Returns the tracking state of the table's `readOnly` setting. Any change to the table resets that state, because `readOnly`
+   * may have been switched off and on again.
+   */
   #watch({ epoch }: ClusterState, { table }: TableRecord): Watched | undefined {
     const known = this.#watched.get(table.id);
     if (known?.table === table || (known === undefined && !table.readOnly)) return known;
@@ -114,7 +117,8 @@ export class ReadOnlyWatch {
   }
 
   #listBehind(slot: SlotAssignment, firstEnd: number): NodeId[] {
-    // A failover can shorten the log.
+    // Replicas must reach the log index at which writes stopped. If a failover has shortened the log since, its current end is
+    // enough.
     const end = Math.min(firstEnd, this.#endOf(slot));
     const hasAll = (replica: Replica): boolean => isReplicaInSync(replica, this.#view) && this.#indexOf(replica) >= end;
     return slot.replicas.filter((replica) => !replica.isLearner && !hasAll(replica)).map(({ node }) => node);

@@ -1,11 +1,11 @@
 /**
- * The users of tables in the metadata: what a spec may declare, and the changes that nodes relay. Pure.
+ * Manages the users of tables in the metadata: users that a spec declares, and dynamic users, which ACL SETUSER creates. Pure.
  *
  * Invariants
- * 1. A put of the spec keeps the dynamic users, except those whose name it declares.
- * 2. No login is the name of a table.
- * 3. Users have limits in each table and in the cluster, so that a record fits a transaction and a topology fits a request.
- * 4. A relayed change is applied once, also if it arrives again at another manager.
+ * 1. Updating the spec keeps the dynamic users, unless the spec declares a user of the same name.
+ * 2. No login (`<table>_<user>`) equals the name of a table.
+ * 3. Users are limited per table and per cluster, so that a record fits a transaction and a topology fits a request.
+ * 4. An ACL change that a node relays is applied once, even if its retry reaches another manager.
  */
 
 import { isSameData } from "../../../../node/base/plain-data.ts";
@@ -46,7 +46,7 @@ export interface UsersFault {
   readonly path: string;
 }
 
-/** Why a table cannot declare these users; undefined if it can. */
+/** Returns the reason why a table cannot declare these users, or undefined if it can. */
 export function findDeclaredFault(
   state: ClusterState,
   table: string,
@@ -85,7 +85,7 @@ export function findLoginClash(state: ClusterState, name: string): UsersFault | 
   return { code: "NameInUse", message, path: "name" };
 }
 
-/** Replaces the declared users in `before` with `wanted`, and keeps the dynamic users with other names. */
+/** Replaces the declared users in `before` with `wanted`. Users from ACL SETUSER are kept unless `wanted` has the same name. */
 export function declareUsers(
   state: ClusterState,
   before: readonly TableUser[] | undefined,
@@ -100,7 +100,7 @@ export function declareUsers(
   return isSameData(users, before) ? before : users;
 }
 
-/** Merges both lists. A declared user replaces a dynamic user with the same name. */
+/** Merges the declared users with the dynamic users, which ACL SETUSER created. If both have a name, the declared user wins. */
 export function joinUsers(
   declared: readonly TableUser[],
   dynamic: readonly TableUser[],
@@ -120,7 +120,7 @@ export type RelayResult =
   | { readonly ok: true; readonly state: ClusterState; readonly record: TableRecord; readonly deletedCount: number }
   | { readonly ok: false; readonly code: "NotFound" | "NotSupported" | "UserRefused"; readonly message: string };
 
-/** Applies ACL SETUSER or DELUSER. Its messages are shown to the client. */
+/** Applies an ACL SETUSER or DELUSER that a node has relayed. The message of a refusal is shown to the Redis client. */
 export function relayChange(state: ClusterState, { id, table: tableId, change }: ChangeUsersRequest): RelayResult {
   if (state.settings.featureLevel < USERS_LEVEL) {
     const { message } = describeLevelRefusal({ field: "changing users", level: USERS_LEVEL });
