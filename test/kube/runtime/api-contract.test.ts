@@ -23,12 +23,12 @@ describe.runIf(hasControlPlane())("the API server", () => {
     cluster?.release();
   });
 
-  testKubeApi("as writers meet it", async () => ({
+  testKubeApi("write contract", async () => ({
     client: api.client,
     namespace: await ground.namespace(api.client),
   }));
 
-  testObjectSource("as reflectors meet it", async () => {
+  testObjectSource("list and watch contract", async () => {
     const namespace = await ground.namespace(api.client);
     // The controllers put a ConfigMap of their own into each namespace.
     const labelSelector = "pika.io/test=yes";

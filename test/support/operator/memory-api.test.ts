@@ -5,9 +5,9 @@ import { MemoryApi } from "./memory-api.ts";
 import { MemoryObjects } from "./memory-objects.ts";
 
 const api = new MemoryApi();
-testKubeApi("the pretend API server", async () => ({ client: new KubeClient(api), namespace: "ns" }));
+testKubeApi("the in-memory API server", async () => ({ client: new KubeClient(api), namespace: "ns" }));
 
-testObjectSource("pretend objects", async () => {
+testObjectSource("the in-memory object source", async () => {
   const source = new MemoryObjects();
   return { source, canStream: true, put: (name) => void source.put(name), remove: (name) => source.remove(name) };
 });

@@ -15,42 +15,52 @@ const status = (...conditions: Condition[]) => ({ clusterID: "c1", conditions })
 const told = (news: readonly { type: string; reason: string; message: string }[]) =>
   news.map(({ type, reason, message }) => `${type} ${reason}: ${message}`);
 
-describe("the events for a table whose reconciliation", () => {
+describe("a table's status change", () => {
   test.each<[string, Condition[] | undefined, Condition[], string[]]>([
-    ["begins: no news", undefined, starts("Creating"), []],
+    ["emits no event when creation starts", undefined, starts("Creating"), []],
     [
-      "is refused from the start",
+      "emits a warning if the first status is Stalled",
       undefined,
       waits("NotSupported", "Stalled"),
       ["Warning NotSupported: NotSupported, in words"],
     ],
-    ["is the same: no news", starts("Creating"), starts("Creating"), []],
+    ["emits no event if the reason is unchanged", starts("Creating"), starts("Creating"), []],
     [
-      "waits for something else",
+      "emits an event when the reason for waiting changes",
       starts("Creating"),
       starts("WaitingForNodes"),
       ["Normal WaitingForNodes: WaitingForNodes, in words"],
     ],
-    ["is ready", starts("WaitingForNodes"), [ready()], ["Normal Ready: Ready, in words"]],
     [
-      "is ready no more",
+      "emits Ready when the table becomes ready",
+      starts("WaitingForNodes"),
+      [ready()],
+      ["Normal Ready: Ready, in words"],
+    ],
+    [
+      "emits the reason when the table stops being ready",
       [ready()],
       waits("SlotsWithoutLeader"),
       ["Normal SlotsWithoutLeader: SlotsWithoutLeader, in words"],
     ],
     [
-      "is stalled by something else",
+      "emits a warning when a waiting table stalls for another reason",
       waits("DrainBlocked"),
       waits("InvalidSpec", "Stalled"),
       ["Warning InvalidSpec: InvalidSpec, in words"],
     ],
     [
-      "heals",
+      "emits Healed when a stalled table becomes ready",
       waits("ImagePullFailed", "Stalled"),
       [ready()],
       ["Normal Healed: ImagePullFailed is over: Ready, in words"],
     ],
-    ["is suspended", [ready()], [ready("Suspended")], ["Normal Suspended: Suspended, in words"]],
+    [
+      "emits Suspended when reconciliation is suspended",
+      [ready()],
+      [ready("Suspended")],
+      ["Normal Suspended: Suspended, in words"],
+    ],
   ])("%s", (_, before, after, expected) => {
     expect(told(eventsOfTable(before && { conditions: before }, { conditions: after }))).toEqual(expected);
   });

@@ -108,35 +108,50 @@ describe("the CA", () => {
   const bundled = (since: number) => all({ bundle: [aged, A2], bundleSinceMs: NOW_MS - since });
   test.each<[string, Partial<CertificateObservation>, boolean, string | undefined]>([
     [
-      "two thirds over: the next is made",
+      "gets a successor after two thirds of its lifetime",
       { ca: known({ current: aged }), roles: all({ bundle: [aged] }) },
       true,
       "stage",
     ],
-    ["just before", { ca: known({ current: caOf("a1", 2433) }) }, true, undefined],
-    ["the next is not in every bundle", { ca: known({ current: aged, next: A2 }) }, true, undefined],
-    ["not for a day", { ca: known({ current: aged, next: A2 }), roles: bundled(DAY_MS - 1) }, true, undefined],
-    ["for a day", { ca: known({ current: aged, next: A2 }), roles: bundled(DAY_MS) }, true, "switch"],
     [
-      "for a day, etcd not started with it",
+      "gets no successor before two thirds of its lifetime",
+      { ca: known({ current: caOf("a1", 2433) }) },
+      true,
+      undefined,
+    ],
+    ["is not replaced while a bundle lacks its successor", { ca: known({ current: aged, next: A2 }) }, true, undefined],
+    [
+      "is not replaced until every bundle has had its successor for a day",
+      { ca: known({ current: aged, next: A2 }), roles: bundled(DAY_MS - 1) },
+      true,
+      undefined,
+    ],
+    [
+      "is replaced once every bundle has had its successor for a day",
+      { ca: known({ current: aged, next: A2 }), roles: bundled(DAY_MS) },
+      true,
+      "switch",
+    ],
+    [
+      "is not replaced until etcd has restarted with the new bundle",
       { ca: known({ current: aged, next: A2 }), roles: bundled(DAY_MS) },
       false,
       undefined,
     ],
     [
-      "the previous may be in use",
+      "keeps its predecessor during the overlap period",
       { ca: known({ current: A2, previous: aged, previousUntilMs: NOW_MS + 1 }), roles: bundled(DAY_MS) },
       true,
       undefined,
     ],
     [
-      "not any more, by time alone",
+      "keeps its predecessor after the overlap period if certificates still depend on it",
       { ca: known({ current: A2, previous: aged, previousUntilMs: NOW_MS }), roles: bundled(DAY_MS) },
       true,
       undefined,
     ],
     [
-      "not any more",
+      "drops its predecessor after the overlap period once all certificates are reissued",
       {
         ca: known({ current: A2, previous: aged, previousUntilMs: NOW_MS }),
         roles: all({ bundle: [aged, A2], certificate: certificateOf(1, "a2") }),
@@ -144,7 +159,12 @@ describe("the CA", () => {
       true,
       "drop",
     ],
-    ["ended with a next one that few know", { ca: known({ current: caOf("a1", 3651), next: A2 }) }, false, "switch"],
+    [
+      "is replaced when it has expired, even if bundles lack its successor",
+      { ca: known({ current: caOf("a1", 3651), next: A2 }) },
+      false,
+      "switch",
+    ],
   ])("%s", (_, observation, isBundleLoaded, kind) => {
     expect(plan(observation, isBundleLoaded).ca?.kind).toBe(kind);
   });
