@@ -5,7 +5,6 @@ import { RESTORE_TOKEN_VARIABLE } from "../../../node/base/auth/restore-token.ts
 import { parseSize } from "../../../node/base/text/sizes.ts";
 import { INTERNAL_DATABASE } from "../../../node/meta/tables/databases.ts";
 import { EXPIRY_MODES, type ExpiryMode } from "../../../node/meta/tables/expiry-modes.ts";
-import { collect } from "../cluster-flags.ts";
 import type { Variables } from "../local/supervisor.ts";
 import { parseSeconds, parseTimeOption } from "../time-option.ts";
 import { addVerb } from "../verb-groups.ts";
@@ -188,7 +187,7 @@ function addMomentOptions(command: Command): Command {
 
 function addKeyOptions(command: Command): void {
   command
-    .option("--match <pattern>", "restore only the keys that match, as in KEYS; can be repeated", collect)
+    .option("--match <pattern>", "restore only the keys that match, as in KEYS; can be repeated", addPattern)
     .option("--database <number>", "restore only the keys of this database", parseDatabase)
     .option("--replace", "with --match or --database: overwrite the keys that the target has")
     .addOption(
@@ -197,6 +196,11 @@ function addKeyOptions(command: Command): void {
         "open a target whose restore has ended with refused keys, without those keys",
       ).conflicts(["match", "database", "replace", "dryRun", "once"]),
     );
+}
+
+/** Keeps the pattern whole, because keys may contain commas and spaces. */
+function addPattern(pattern: string, previous: readonly string[] = []): readonly string[] {
+  return [...previous, pattern];
 }
 
 /** Validates `--time` but returns it unparsed, because a resumed restore compares a relative time such as "10m ago" in that form. */

@@ -112,3 +112,8 @@ test.each([
   expect(said).not.toContain("sesame");
   expect(request).toBeUndefined();
 });
+
+test("restore takes each --match as one pattern, with its commas and white space", async () => {
+  const { request } = await run("restore --table t --dry-run --url file:///a --match a,* --match \t* --match ,");
+  expect(request).toMatchObject({ match: ["a,*", "\t*", ","] });
+});
