@@ -8,10 +8,12 @@ export interface CommandTarget {
 
 /** The verbs that both programs have, and that take the flags which select a cluster. */
 const CLUSTER_VERBS: readonly string[] = [
-  ...["status", "console", "cli", "logs", "report", "ranges", "verify"],
+  ...["status", "console", "report", "ranges", "verify"],
   ...["failover", "handover", "rebalance", "move", "cancel", "drain", "retire", "accept-loss"],
-  ...["backup create", "backup list", "backup verify"],
+  "backup create",
 ];
+/** The verbs that both programs have, but that cannot select a cluster with `--manager`. */
+const LOCAL_VERBS: readonly string[] = ["cli", "logs", "backup list", "backup verify"];
 /** The verbs that take cluster-selecting flags only in `kubectl pika`. */
 const PLUGIN_VERBS: readonly string[] = ["restart", "lost-writes", "import", "export", "compare"];
 
@@ -20,7 +22,8 @@ const PLUGIN_VERBS: readonly string[] = ["restart", "lost-writes", "import", "ex
  * Other commands, such as `pika up` or `pika backup run`, stay as they are.
  */
 export function renderCommands(text: string, target: CommandTarget): string {
-  const verbs = target.program === "pika" ? CLUSTER_VERBS : [...CLUSTER_VERBS, ...PLUGIN_VERBS];
+  const verbs = [...CLUSTER_VERBS, ...(target.program === "pika" ? [] : PLUGIN_VERBS)];
+  if (!target.flags.includes("--manager")) verbs.push(...LOCAL_VERBS);
   return text.replaceAll(/`pika ([^`\n]+)`/g, (whole, line: string) =>
     verbs.some((verb) => `${line} `.startsWith(`${verb} `)) ? `\`${formatCommand(target, line)}\`` : whole,
   );

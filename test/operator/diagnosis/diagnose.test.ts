@@ -302,3 +302,13 @@ test.each([
 ] as const)("commands in a finding are rewritten for %s: %s", (program, text, rendered) => {
   expect(renderCommands(text, { program, flags: ["-n", "a b"] })).toBe(rendered ?? text);
 });
+
+test("--manager is added only to commands that can select a cluster with it", () => {
+  const others = "`pika logs`, `pika cli t`, `pika backup list`, `pika backup verify`";
+  expect(renderCommands(`\`pika status\`, ${others}`, { program: "pika", flags: ["--manager", "m"] })).toBe(
+    `\`pika status --manager m\`, ${others}`,
+  );
+  expect(renderCommands("`pika logs`", { program: "pika", flags: ["--data-dir", "d"] })).toBe(
+    "`pika logs --data-dir d`",
+  );
+});
