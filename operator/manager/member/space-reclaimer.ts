@@ -31,6 +31,8 @@ export class SpaceReclaimer implements Service {
   #wasFullMs = Number.NEGATIVE_INFINITY;
   #bytesInUse = 0;
   #hasFault = false;
+  /** Why the last reclaim failed. Undefined if it succeeded. */
+  #failure: string | undefined;
 
   constructor(deps: SpaceReclaimerDeps) {
     this.#deps = deps;
@@ -39,6 +41,7 @@ export class SpaceReclaimer implements Service {
   /** A message that says why etcd refuses writes. Undefined while it has space. */
   get fault(): string | undefined {
     if (!this.#hasFault) return undefined;
+    if (this.#failure !== undefined) return `etcd's quota is used up, and reclaiming space failed: ${this.#failure}`;
     const use = formatBytes(this.#bytesInUse);
     return `etcd's quota is used up by live data (${use}): raise spec.etcd.managed.storage.size`;
   }
@@ -69,7 +72,12 @@ export class SpaceReclaimer implements Service {
       }
       this.#madeRoomMs = nowMs;
       logger.warn({}, "etcd has used up its quota: compacting and defragmenting");
-      this.#bytesInUse = await members.makeRoom();
+      this.#bytesInUse = await members.makeRoom().catch((error: unknown) => {
+        this.#failure = messageOf(error);
+        throw error;
+      });
+      if (this.#failure !== undefined) this.#hasFault = false;
+      this.#failure = undefined;
       logger.info({ bytesInUse: this.#bytesInUse }, "disarmed etcd's NOSPACE alarm");
     } catch (error) {
       logger.info({ error: messageOf(error) }, "could not reclaim space in etcd");

@@ -10,6 +10,7 @@ let clock: VirtualClock;
 let reclaimer: SpaceReclaimer;
 let isFull: boolean;
 let canBeAsked: boolean;
+let canReclaim: boolean;
 let madeRoom: number[];
 /** Whether there is room again after its history was given up. */
 let isHistory: boolean;
@@ -17,6 +18,7 @@ let isHistory: boolean;
 beforeEach(async () => {
   clock = new VirtualClock();
   [isFull, canBeAsked, madeRoom, isHistory] = [false, true, [], true];
+  canReclaim = true;
   const members = {
     isFull: async () => {
       if (!canBeAsked) throw new Error("away");
@@ -24,6 +26,7 @@ beforeEach(async () => {
     },
     makeRoom: async () => {
       madeRoom.push(clock.monotonicMs());
+      if (!canReclaim) throw new Error("timed out");
       if (isHistory) isFull = false;
       return 3 * 2 ** 20;
     },
@@ -62,4 +65,14 @@ test("a failed check of etcd's space is retried", async () => {
   canBeAsked = true;
   await clock.advanceAsync(MINUTE_MS);
   expect(madeRoom).toHaveLength(1);
+});
+
+test("a failed reclaim is reported with its error instead of as live data, and is retried after a minute", async () => {
+  [isFull, canReclaim] = [true, false];
+  await clock.advanceAsync(MINUTE_MS / 2);
+  expect(reclaimer.fault).toBe("etcd's quota is used up, and reclaiming space failed: timed out");
+  expect(madeRoom).toHaveLength(1);
+  canReclaim = true;
+  await clock.advanceAsync(MINUTE_MS);
+  expect([madeRoom.length, reclaimer.fault]).toEqual([2, undefined]);
 });
