@@ -193,6 +193,7 @@ export class Manager implements Service {
       await this.#checkCluster();
     } catch (error) {
       if (!isStoreUnavailable(error)) {
+        await this.#space?.stop();
         await this.#server.stop();
         throw error;
       }

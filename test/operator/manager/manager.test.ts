@@ -1,10 +1,12 @@
-import { afterEach, describe, expect, test } from "vitest";
+import { afterEach, describe, expect, test, vi } from "vitest";
 import { SystemClock } from "../../../node/base/clock.ts";
 import { OperatingError } from "../../../node/base/errors.ts";
 import { REPLICA_COPYING, REPLICA_IN_SYNC, type ReplicaPosition } from "../../../node/meta/api/manager-api.ts";
 import { replicaId } from "../../../node/meta/ids.ts";
 import { ManagerClient } from "../../../operator/manager/api/client.ts";
 import type { MetadataStore, MetadataWatchListener } from "../../../operator/manager/store/metadata-store.ts";
+import type { StoreMembers } from "../../../operator/manager/store/store-members.ts";
+import { VirtualClock } from "../../support/clocks/virtual-clock.ts";
 import {
   Playground,
   putClusterRequest,
@@ -268,6 +270,15 @@ describe("one manager on the embedded store", () => {
     const client = play.client([{ url: `${manager.url}/` }]);
     const [status, nodes, tables] = await Promise.all([client.status(), client.nodes(), client.tables()]);
     expect([status.nodes.registered, nodes.length, tables.length]).toEqual([0, 0, 0]);
+  });
+
+  test("does not poll etcd's space after a failed start", async () => {
+    const clock = new VirtualClock();
+    const isFull = vi.fn(async () => false);
+    const options = { clock, members: { isFull } as unknown as StoreMembers, clusterId: "f".repeat(32) };
+    await expect(play.manager(await play.embedded(), options)).rejects.toMatchObject({ code: "MetadataLost" });
+    await clock.advanceAsync(60_000);
+    expect(isFull).not.toHaveBeenCalled();
   });
 
   test("a port in use is a clear error", async () => {
