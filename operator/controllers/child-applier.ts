@@ -71,6 +71,7 @@ export async function applyInOrder(
       const refusal = refusalOf(error);
       if (!refusal) throw error;
       blocker ??= refusal;
+      isConfigStale ||= GIVEN_TO_PODS.includes(resource);
     }
   }
   return { written, blocker };
