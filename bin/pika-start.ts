@@ -1,14 +1,16 @@
 /**
- * The program's entry point, and the only file that reads the environment. It installs the SIGTERM and SIGINT handlers before it
- * loads the rest, which takes a while. The kernel drops a signal for a container's PID 1 that has no handler, so a pod deleted
- * during loading would otherwise run until the end of its grace period.
+ * The program's entry point, and the only file that reads the environment.
+ * It installs the SIGTERM and SIGINT handlers first, because loading the rest of the program takes a while.
+ * The kernel drops a signal to a container's PID 1 if that process has no handler.
+ * Without early handlers, a pod that is deleted during loading would run until the end of its grace period.
  */
 
 import { constants } from "node:os";
 import { measurePlace } from "../node/base/process/place.ts";
 import { settingsForSmallMemory } from "./small-memory.ts";
 
-// Re-execute before installing the signal handlers, because a signal that they had caught would be lost by execve. The pid stays.
+// With little memory, re-execute this process with smaller memory settings. The pid stays the same.
+// Do this before installing the signal handlers, because execve would lose a signal that a handler had already caught.
 const small = settingsForSmallMemory({ flags: process.execArgv, environment: process.env }, measurePlace().memoryBytes);
 if (small) {
   process.execve?.(process.execPath, [process.execPath, ...small.flags, ...process.argv.slice(1)], small.environment);

@@ -274,8 +274,8 @@ function optionsHere(): OptionTable {
 }
 
 /**
- * Exits when stdout cannot be written. A closed pipe (`pika status | head`) keeps the verb's exit code.
- * Other errors, such as a full disk, give 1.
+ * Exits when stdout cannot be written. If the pipe was closed, as in `pika status | head`, the verb's exit code is kept.
+ * After any other error, such as a full disk, the exit code is 1.
  */
 function exitOnOutputError(error: Error): void {
   if (codeOf(error) === "EPIPE") process.exit(process.exitCode ?? 0);

@@ -10,8 +10,8 @@ const SMALL_BELOW_BYTES = 512 * 1024 * 1024;
 const SEMI_SPACE = { usual: "--max-semi-space-size=16", small: "--max-semi-space-size=4" };
 
 /**
- * malloc's mmap threshold. The small value keeps 64 KiB socket buffers out of the heap, where a few large commands would leave
- * about 10 MiB of gaps.
+ * The size from which malloc uses mmap instead of its heap. With the small value, the 64 KiB socket buffers use mmap.
+ * On the heap, the buffers of a few large commands would waste about 10 MiB through fragmentation.
  */
 const MAPPED_FROM_BYTES = { usual: "131072", small: "32768" };
 

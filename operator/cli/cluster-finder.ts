@@ -45,7 +45,7 @@ export interface ClusterDescription {
   /** The command-line arguments that select this cluster. They contain no secret. */
   readonly flags: readonly string[];
   readonly namespace?: string;
-  /** The PikaTable of a table. */
+  /** Finds the PikaTable resource that declares the table with this name. */
   readonly findResource?: (table: string) => Promise<{ name: string; namespace: string } | undefined>;
 }
 
@@ -69,6 +69,6 @@ export interface ClusterFinder {
   readonly nameHelp: string;
   /** Adds the options that `find` reads. @param need whether the verb needs only the managers, or also the other processes. */
   addOptions(command: Command, need: "managers" | "processes"): Command;
-  /** @param command the verb that is running, with its options. */
+  /** Finds the cluster that `name` and the command-line options select. `command` is the running verb, which has those options. */
   find(name: string | undefined, command: Command): Promise<FoundCluster>;
 }

@@ -89,7 +89,10 @@ async function showStatus(cluster: FoundCluster, flags: StatusFlags, output: Out
   }
 }
 
-/** Adds the findings about processes to the error of a manager outage, during which nothing else can be shown. */
+/**
+ * If `error` is an outage of the managers, appends the findings about the cluster's processes to its message.
+ * Those findings are all that `pika status` can show without a manager. Other errors are returned unchanged.
+ */
 async function explainOutage(error: unknown, cluster: FoundCluster): Promise<unknown> {
   const code = codeOf(error) ?? "";
   if (!["ManagerUnavailable", "NoLeader", "StoreUnavailable"].includes(code)) return error;

@@ -22,7 +22,7 @@ export interface CompareOptions {
   /** How many keys of each database are drawn from each side. Undefined for all. */
   readonly sampleSize: number | undefined;
   readonly expiryToleranceMs: number;
-  /** How long a key that differs is compared again. */
+  /** How long to keep rechecking a key that differs, before it is reported as a difference. */
   readonly settleMs: number;
   /** The maximum number of keys that the output lists. */
   readonly findingLimit: number;

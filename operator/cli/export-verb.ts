@@ -24,7 +24,7 @@ export interface ExportOptions {
 }
 
 export interface ExportVerbDeps extends CopyVerbDeps {
-  /** Returns whether the file has all that the source has. */
+  /** Writes the RDB file, and returns whether all of the source's data was exported. */
   readonly exportFile: (options: ExportOptions, deps: ImportDeps) => Promise<boolean>;
 }
 

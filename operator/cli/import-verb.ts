@@ -60,12 +60,12 @@ export interface CopyVerbDeps extends ImportDeps {
 }
 
 export interface ImportVerbDeps extends CopyVerbDeps {
-  /** Returns whether the target has all that the source has. */
+  /** Imports from a server, and returns whether all of its data was copied. */
   readonly importServer: (options: ImportOptions, deps: ImportDeps) => Promise<boolean>;
   /** `followServer` and `finishImport` wait for the import to finish, and return whether the target has all of the source's data. */
   readonly followServer: (options: FollowOptions, deps: ImportDeps) => Promise<boolean>;
   readonly finishImport: (options: FinishOptions, deps: ImportDeps) => Promise<boolean>;
-  /** Returns whether the target has all that the file has. */
+  /** Imports an RDB file, and returns whether all of its data was copied. */
   readonly importFile: (options: FileImportOptions, deps: ImportDeps) => Promise<boolean>;
 }
 
@@ -74,7 +74,7 @@ export interface TableEnd {
   /** The help text of the table argument. */
   readonly help: string;
   addOptions(command: Command): void;
-  /** @param command the verb that is running, with its options. */
+  /** Returns the address and login for connecting to the table. `command` is the running verb, with its options. */
   open(side: Side, table: string, command: Command): Promise<Address>;
 }
 
@@ -100,8 +100,8 @@ interface ImportFlags extends EndFlags {
 /** The exit code of a verb that finished but did not copy all data. */
 export const INCOMPLETE = 3;
 /**
- * How long an import with `--follow` waits before it exits. Its exit stops the container, which would kill an `import finish`
- * under `kubectl exec` before that command has returned its exit code.
+ * How long a finished `import --follow` waits before it exits. `import finish` may be running in the same container, through
+ * `kubectl exec`. It needs this time to return its exit code, because the container stops when the import exits.
  */
 const LINGER_MS = 1000;
 const DEFAULT_PATIENCE_SECONDS = 120;
@@ -157,7 +157,8 @@ export function addImport(program: Command, deps: ImportVerbDeps, table?: TableE
     .addHelpText("after", table ? MORE_HELP : URL_HELP + MORE_HELP);
   addEndOptions(command, table ? ["source"] : ["source", "target"]);
   addFeedOptions(command);
-  // `finish` ignores the options that choose a cluster, which a user of the plugin passes to every verb.
+  // Collect the options that `import finish` rejects. Do so before the cluster-selecting options are added:
+  // users of `kubectl pika` pass those to every verb, so `finish` ignores them.
   const importOptions = command.options.filter(({ long }) => long !== "--state-file");
   table?.addOptions(command);
   command.action(async (source: string, target: string | undefined, flags: ImportFlags) => {

@@ -109,7 +109,10 @@ function addPrompt(program: Command, finder: ClusterFinder, deps: InspectionDeps
   });
 }
 
-/** Commander drops the `--`, which distinguishes `cli -- ping` from `cli ping`. */
+/**
+ * Splits the operands of `pika cli` into the table and the Redis command. `ping` is a table in `cli ping`, but a command in `cli
+ * -- ping`. Commander drops the `--`, so this function looks for it in the raw `line`.
+ */
 function splitOperands(operands: readonly string[], line: readonly string[]) {
   const dashes = line.indexOf("--");
   const hasTable = dashes < 0 || operands.length > line.length - dashes - 1;

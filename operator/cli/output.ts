@@ -32,7 +32,7 @@ export class Output {
     this.line(escapeControls(text));
   }
 
-  /** Replaces the status line; without a terminal it becomes a line of its own, once for each new text. */
+  /** Replaces the status line. If the output is not a terminal, prints the text as a normal line whenever it changes. */
   status(raw: string): void {
     const text = escapeOutput(raw);
     if (!this.#terminal.isTty) {
@@ -66,7 +66,7 @@ export class Output {
   }
 }
 
-/** `1 slot`, `2 slots`. */
+/** Formats a count with its noun, like `1 slot` or `2 slots`. */
 export function formatCount(count: number, noun: string): string {
   return `${count} ${noun}${count === 1 ? "" : "s"}`;
 }

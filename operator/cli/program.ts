@@ -69,7 +69,7 @@ const DEFAULT_PORT_BASE = 9200;
 
 export const FIRST_STEP = "To start, run `pika up -f examples/quickstart.yaml -d`, and then `pika status`.";
 
-/** The whole command line. `parseAsync(argv)` runs it. */
+/** Builds the `pika` command with all its verbs. Call `parseAsync(argv)` on the result to run it. */
 export function createProgram(deps: ProgramDeps): Command {
   const program = new Command("pika")
     .description("Pika cluster: Redis data types on disk, distributed, on Kubernetes or on this machine")

@@ -1,7 +1,7 @@
 /** Splits a stream of bytes into lines of text, with bounded memory. */
 
 const LF = 10;
-/** The rest of a longer line is dropped. */
+/** Longer lines are truncated to this length. */
 export const MAX_LINE_BYTES = 1024 * 1024;
 
 /** Yields each line without its line ending. The last line may be unterminated. */

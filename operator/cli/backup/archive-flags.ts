@@ -55,7 +55,10 @@ export function addArchiveOptions(command: Command): Command {
     .addHelpText("after", ARCHIVE_HELP);
 }
 
-/** A flag overrides the same setting of the local cluster. */
+/**
+ * Returns the location of the archive at `--url`, or else of the local cluster's archive.
+ * Flags such as `--region` override the local cluster's settings.
+ */
 export async function findArchive(flags: ArchiveFlags, deps: ArchiveDeps): Promise<ArchiveLocation> {
   let base: ArchiveLocation = { url: flags.url ?? "", endpoint: "", region: "", caFile: "" };
   if (flags.url === undefined) {

@@ -32,8 +32,8 @@ export async function findArchiveGap(
   const deadlineMs = clock.monotonicMs() + waitMs;
   let ends = await sources.readLogEnds();
   let archived = await sources.readArchivedEnd();
-  // Without log positions, wait until the restorable window grows past the present.
-  // After a wrong clock, it may already end in the future.
+  // An old cluster reports no log positions, so the loop waits until the archive's newest restorable moment is after `startMs`.
+  // A wrong clock may have put that moment in the future already. Taking the maximum ensures that the archive must still advance.
   const startMs = Math.max(clock.wallMs(), archived?.untilMs ?? 0);
   for (let isFirst = true; ; isFirst = false) {
     const gap = ends === undefined ? compareTimes(startMs, archived) : compareEnds(ends, archived);
@@ -53,7 +53,8 @@ function compareEnds(ends: LogEnds, archived: ArchivedEnd | undefined): string |
   for (const [slot, end] of ends.entries()) {
     if (end === null) return `no leader of slot ${slot} reports its log position`;
     const stored = archived?.positions[slot] ?? { term: 0, index: 0 };
-    // After a failover, a newer entry can have a lower index than the archived one.
+    // Count at least one missing entry. After a failover, the leader's last entry can be newer than the archive's last entry and
+    // still have a lower index.
     if (end.index > 0 && comparePositions(stored, end) < 0) entryCount += Math.max(1, end.index - stored.index);
   }
   if (entryCount === 0) return undefined;

@@ -13,7 +13,7 @@ export interface PreviewQuery extends RestoreChoice, Pick<RestoreRequest, "expir
   readonly measuresSize: boolean;
 }
 
-/** `neededBytes` is between 1 and this many times the size of the restored table. */
+/** The largest factor by which `RestorePreview.neededBytes` overestimates the restored table's size. It never underestimates. */
 export const MAX_SIZE_OVERESTIMATE = 1.15;
 
 export interface RestorePreview {
@@ -37,8 +37,14 @@ export interface ArchivedEnd {
 }
 
 export interface ArchiveQueries {
-  /** Prints the source table and the moment that would be restored. @throws OperatingError with which the restore would fail. */
+  /**
+   * Prints the source table and the moment that would be restored.
+   * @throws the OperatingError with which the real restore would fail.
+   */
   readonly previewRestore: (query: PreviewQuery) => Promise<RestorePreview>;
-  /** Undefined if the archive has no restorable moment of the table. @throws OperatingError of the store. */
+  /**
+   * Reads where the table's archive ends. Returns undefined if the archive has no restorable moment of the table.
+   * @throws OperatingError if the archive's store fails.
+   */
   readonly readArchivedEnd: (query: ArchivedEndQuery) => Promise<ArchivedEnd | undefined>;
 }

@@ -1,9 +1,12 @@
-/** Lists the caveats of a named backup: a moment later than its request, or omitted tables. */
+/** Lists warnings about a named backup: that it captures a later moment than was requested, or that it omits tables. */
 
 import type { NamedBackup } from "../../../node/meta/api/backup-api.ts";
 import { BACKUP_POSITIONS_LEVEL } from "../../../node/meta/api/backup-moment.ts";
 
-/** The manager answers a request within this time. A backup whose moment was recorded sooner does not count as late. */
+/**
+ * A backup counts as late if the manager fixed its moment more than this long after the request.
+ * The manager answers a request within this time.
+ */
 const PROMPT_MS = 3000;
 
 export function listCaveats({ state, requestedMs, recordedMs, timeMs, omittedTables }: NamedBackup): string[] {

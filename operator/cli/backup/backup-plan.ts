@@ -1,6 +1,7 @@
 /**
- * `spec.backup`, `spec.restore`, `spec.replicaOf` and PikaBackups on this machine, with their Secrets resolved. Reads no files.
- * Refuses a missing Secret or key, and a restore or named backup that has no archive.
+ * Converts `spec.backup`, `spec.restore`, `spec.replicaOf` and PikaBackups into the settings of a local cluster.
+ * Secrets are looked up in the manifests, so no files are read. A missing Secret or Secret key is refused.
+ * So is a restore or a named backup without an archive.
  */
 
 import { createHash } from "node:crypto";
@@ -59,13 +60,13 @@ export interface LocalRestore {
   readonly expiries: ExpiryMode | undefined;
   readonly backup: string | undefined;
   readonly clusterId: string | undefined;
-  /** The manifest names an archive, instead of taking the cluster's. */
+  /** Whether `spec.restore.url` is set. If not, the restore reads the cluster's own archive. */
   readonly hasOwnUrl: boolean;
 }
 
 export interface LocalStandby {
   readonly store: LocalStore;
-  /** The source's name in the archive, if it is not the standby's. */
+  /** The source table's name in the archive. Defaults to the standby's own name. */
   readonly table: string | undefined;
   readonly clusterID: string | undefined;
   readonly plan: StandbyPlan;
@@ -147,10 +148,10 @@ export function planRestore(
   const archive = archiveOfRestore(restore, cluster.spec.backup);
   if (archive === undefined) return refuse(["url"], NO_ARCHIVE_FAULT);
   const problems: ManifestProblem[] = [];
-  // Invalid proxy variables are already reported for the PikaCluster.
+  // Ignore invalid proxy variables here, because `planBackup` already reports them for the PikaCluster.
   const proxies = resolveProxies(cluster, manifest, () => undefined);
   const store = resolveStore(archive, { ...manifest, proxies }, (field, message) => {
-    // Problems with the cluster's own archive are already reported for the PikaCluster.
+    // Without `restore.url`, the restore uses the cluster's own archive, whose problems are already reported for the PikaCluster.
     if (restore.url !== undefined) problems.push(table.problem(["spec", "restore", field], message));
   });
   const { backup, clusterID: clusterId } = restore;
@@ -244,7 +245,7 @@ function resolveStore(
   const store = { url, endpoint, region, addressingStyle, ca };
   if (credentials === undefined) return { ...store, variables: proxies };
   const variables = Object.fromEntries([
-    // The SDK prefers a profile to keys in the environment.
+    // Unset AWS_PROFILE, because the AWS SDK would use that profile instead of the access keys below.
     ["AWS_PROFILE", undefined],
     ...CREDENTIAL_KEYS.map((key) => [key, need("credentialsSecretRef", credentials.name, key)]),
     ...OPTIONAL_CREDENTIAL_KEYS.map((key) => [key, find(credentials.name, key)]),
@@ -252,7 +253,10 @@ function resolveStore(
   return { ...store, variables: { ...proxies, ...variables } };
 }
 
-/** Removes a pod template that sets only proxy variables. These do apply locally, so the template must not be listed as ignored. */
+/**
+ * Returns `backup` without its pod template if the template sets only proxy variables.
+ * Proxy variables do apply to a local cluster, so such a template must not be reported as an ignored field.
+ */
 function withoutProxy(backup: PikaCluster["spec"]["backup"]): object | undefined {
   if (backup?.podTemplate === undefined) return backup;
   const {

@@ -36,7 +36,7 @@ export function replicatorProcessOf(table: string): string {
   return `replicator-${table}`;
 }
 
-/** Flags with their values, without those that are not set. */
+/** Converts flags to `--flag value` arguments. Skips flags whose value is undefined or empty. */
 function toArgs(flags: Readonly<Record<string, string | number | undefined>>): string[] {
   return Object.entries(flags).flatMap(([flag, value = ""]) => (value === "" ? [] : [`--${flag}`, `${value}`]));
 }
@@ -61,7 +61,10 @@ export function specifyArchiver(plan: LocalPlan, backup: LocalBackup, state: Sta
   return { name: ARCHIVER, group: ARCHIVER_GROUP, args, variables: store.variables, ca: store.ca };
 }
 
-/** A cluster can have any number of replicators, so each takes a free HTTP port and logs it. */
+/**
+ * Returns the process spec of a standby's replicator. A cluster can have any number of replicators, so they have no fixed ports.
+ * Each replicator picks a free HTTP port and logs it.
+ */
 export function specifyReplicator(
   plan: LocalPlan,
   target: { readonly name: string; readonly standby: LocalStandby },

@@ -43,7 +43,7 @@ export interface VerifyQuery extends ArchiveQuery {
 
 export interface BackupFunctions extends Pick<DeleteVerbDeps, "deleteBackup">, HistoryFunctions {
   readonly listBackups: (query: ArchiveQuery) => Promise<void>;
-  /** Whether the archive is intact. */
+  /** Verifies the archive, and returns whether it is intact. */
   readonly verifyBackups: (query: VerifyQuery) => Promise<boolean>;
 }
 
@@ -90,7 +90,7 @@ export function addBackup(program: Command, deps: BackupVerbDeps): void {
     .option("--secret-file <file>", "file with the cluster's secret or its read-only token; required with --manager")
     .option("--inner-tls-dir <dir>", "directory with the internal TLS files, for --manager https://…")
     .action(async (flags: QueryFlags & Omit<ClusterFlags, "caFile">) => {
-      // Here, --ca-file verifies the archive's store and not the managers.
+      // Do not use --ca-file for the connection to the managers. In this verb, it is the CA of the archive's store.
       const { caFile: _caFile, ...cluster } = flags;
       const named = flags.manager.length > 0 ? findManagers(undefined, cluster) : undefined;
       const readStatus = async () => await deps.connectManagers(named ?? findManagers(flags.cluster, cluster)).status();

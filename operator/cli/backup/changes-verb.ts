@@ -23,7 +23,10 @@ export interface ChangesQuery {
 }
 
 export interface ChangesVerbDeps extends ArchiveDeps {
-  /** Returns false if it has printed a gap or damage, or if the archive ends early. */
+  /**
+   * Prints a table's changes from the archive.
+   * Returns false if changes may be missing, because the archive has a gap, is damaged or ends early.
+   */
   readonly printChanges: (query: ChangesQuery) => Promise<boolean>;
   readonly setExitCode: (code: number) => void;
 }

@@ -1,6 +1,8 @@
 /**
- * `pika backup create`: asks the manager for a named backup, and waits until its moment is fixed, or until it can be restored.
- * It ends without an error only if later writes cannot get into the backup. Below feature level 4, it warns instead.
+ * `pika backup create`: asks the manager for a named backup, and waits until the backup's point in time is fixed.
+ * With `--wait`, it waits until the backup can be restored.
+ * Success guarantees that later writes are not in the backup. Below feature level 4, the command cannot guarantee this, and
+ * warns.
  */
 
 import { randomUUID } from "node:crypto";
@@ -40,7 +42,10 @@ const RECORD_MS = 30_000;
 const STORE_MS = 10_000;
 const TRANSIENT_CODES: readonly unknown[] = ["ManagerUnavailable", "NoLeader", "StoreUnavailable", "ManagerSettling"];
 
-/** @throws OperatingError the manager's refusal, `BackupFailed`, or `BackupPending` if the wait was given up. */
+/**
+ * Runs `pika backup create`. If the manager refuses the request, its error is passed on.
+ * @throws OperatingError `BackupFailed` if the backup fails, or `BackupPending` if the wait times out.
+ */
 export async function runCreateBackup(
   source: NamedBackupSource,
   options: { readonly name: string; readonly tables: readonly string[]; readonly waits: boolean },
@@ -83,7 +88,10 @@ export async function runCreateBackup(
   for (const caveat of listCaveats(backup)) output.line(`note: ${caveat}`);
 }
 
-/** Deletes the backup request, which would otherwise get a later moment than the user expects. Returns the error to throw. */
+/**
+ * Deletes the request for a backup whose moment could not be fixed in time, and returns the error to throw.
+ * If the request stayed, the backup would capture a later moment than the user expects.
+ */
 async function withdraw(source: NamedBackupSource, name: string, cause: string): Promise<OperatingError> {
   const fate = await source.deleteBackup(name).then(
     () => "the request is withdrawn: try again, or pass --wait to take the first possible moment",
@@ -92,7 +100,7 @@ async function withdraw(source: NamedBackupSource, name: string, cause: string):
   return new OperatingError("BackupFailed", `the moment of backup ${name} cannot be recorded: ${cause}; ${fate}`);
 }
 
-/** Polls until the backup has finished, or until `isOver`. */
+/** Polls the manager until the backup has finished or `start.isOver` returns true. Returns the last progress. */
 async function follow(
   source: NamedBackupSource,
   start: Pick<Progress, "backup" | "archive"> & { readonly isOver: (progress: Progress) => boolean },

@@ -19,7 +19,7 @@ export interface BackupDeletion {
   readonly name: string;
   /** Defaults to the only cluster that has a backup of this name. */
   readonly clusterId?: string | undefined;
-  /** The backup's request was removed from the manager, so it is not an error if the archive lacks the backup. */
+  /** Whether the manager had a request for this backup. If so, it is not an error that the archive lacks the backup. */
   readonly wasRequested: boolean;
 }
 
@@ -65,7 +65,7 @@ async function askCluster(
   flags: DeleteFlags,
   deps: DeleteVerbDeps,
 ): Promise<Pick<BackupDeletion, "clusterId" | "wasRequested">> {
-  // Here, --ca-file verifies the archive's store and not the managers.
+  // Do not use --ca-file for the connection to the managers. In this verb, it is the CA of the archive's store.
   const { caFile: _caFile, ...ofCluster } = flags;
   const withdraw = (cluster?: string) =>
     withdrawBackup(deps.connectManagers(findManagers(cluster, ofCluster)), name, deps);

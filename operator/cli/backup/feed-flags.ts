@@ -48,7 +48,10 @@ export function addFeedOptions(command: Command): void {
   for (const option of listDetails()) command.addOption(option);
 }
 
-/** Undefined without `--changes`. @throws OperatingError if the options lead to no managers. */
+/**
+ * Reads the source's archive location and managers from the options. Returns undefined without `--changes`.
+ * @throws OperatingError if the managers cannot be determined from the options.
+ */
 export function readFeedArchive(command: Command, deps: Pick<ArchiveDeps, "environment">): FeedArchive | undefined {
   const flags = command.opts<FeedFlags>();
   if (flags.changes === undefined) {

@@ -68,8 +68,8 @@ export class LocalBackups {
   }
 
   /**
-   * Starts a restore for each table in the state "restoring", even after a failure, and stops all other restores.
-   * @returns the names of these tables.
+   * Starts a restore process for each table in the state "restoring", even if its last restore failed. Stops all other restores.
+   * @returns the names of the tables that are being restored.
    */
   async runRestores(plan: LocalPlan): Promise<string[]> {
     const open = await this.#findRestoring(plan);
@@ -105,8 +105,9 @@ export class LocalBackups {
   }
 
   /**
-   * Declares the plan's held backups to the manager, if its list differs or it has none yet.
-   * Calls are serialized, so an older list never replaces a newer one. @returns the states of the held backups.
+   * Sends the plan's list of held backups to the manager, unless the manager already has the same list.
+   * Calls are serialized, so an older list never replaces a newer one.
+   * @returns the states of the held backups.
    */
   hold({ backup }: LocalPlan): Promise<NamedBackup[]> {
     const { manager } = this.#deps;

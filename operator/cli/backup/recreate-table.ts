@@ -57,7 +57,10 @@ const ARCHIVING_WAIT_MS = 60_000;
 /** How long to wait for the archiver to store the last log entries of a table that was just removed from the backup. */
 const LEAVING_WAIT_MS = 3000;
 
-/** @throws OperatingError `InvalidOption`, `NotRestorable` or `Unfit`, with the table unchanged; or an error of the managers. */
+/**
+ * Prints the plan of the recreation, and deletes the table if the safety checks pass. Errors of the managers are passed on.
+ * @throws OperatingError `InvalidOption`, `NotRestorable` or `Unfit` if a check fails. The table is then unchanged.
+ */
 export async function deleteForRestore(recreation: Recreation, deps: RecreateDeps): Promise<void> {
   const { name, plan, state } = recreation;
   const source = await checkSource(recreation, deps);
@@ -65,7 +68,7 @@ export async function deleteForRestore(recreation: Recreation, deps: RecreateDep
   try {
     const [tables, { clusterId, featureLevel }] = await Promise.all([manager.tables(), manager.status()]);
     const table = tables.find((one) => one.name === name);
-    // An earlier run was interrupted after the deletion.
+    // There is nothing to delete, for example because an earlier `--recreate` was interrupted after it deleted the table.
     if (table === undefined) return;
     const observed = { ...source, table, clusterId, featureLevel };
     const step = planRecreation(observed, await observeArchive(recreation, observed, { ...deps, manager }));
@@ -85,7 +88,10 @@ export async function deleteForRestore(recreation: Recreation, deps: RecreateDep
   }
 }
 
-/** A standby can be filled if the latest moment of its source can be restored. */
+/**
+ * Describes a standby as a restore of its source's latest moment, so that the checks for a restore can be reused.
+ * If that restore is possible, the standby can be filled.
+ */
 function asRestore(name: string, { store, table = name, clusterID }: LocalStandby): LocalRestore {
   const moment = { time: undefined, clock: undefined, expiries: undefined, backup: undefined };
   return { store, table, clusterId: clusterID, hasOwnUrl: true, ...moment };
@@ -140,7 +146,8 @@ async function observeArchive(
     }
   };
   try {
-    // The new manifests may name another archive than the one that the archiver writes to.
+    // If the table is being archived, check the archive that the archiver writes to now.
+    // `observed.store` comes from the new manifests, and may be a different archive.
     const store = isArchived ? findLocalArchive(dataDir, plan.cluster) : observed.store;
     return await withStore(store, deps, async (location) => {
       const readArchivedEnd = () => deps.readArchivedEnd({ ...location, clusterId, table });

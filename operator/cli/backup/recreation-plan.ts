@@ -21,17 +21,17 @@ export interface ObservedRecreation {
   readonly preview: RestorePreview;
 }
 
-/** How far the table that would be deleted is archived. */
+/** The backup state of the table that `--recreate` would delete. */
 export interface VictimArchive {
   readonly isArchived: boolean;
   /** The table is archived now, or was until it was removed from the backup. */
   readonly wasArchived: boolean;
-  /** Undefined only if the archive has all of the table's writes. */
+  /** Describes why the archive may lack some of the table's writes. Undefined only if the archive has them all. */
   readonly gap: string | undefined;
 }
 
 interface QuotaExcess {
-  /** The excess is larger than the estimate's error. */
+  /** Whether the data exceeds the quota even if its size was overestimated by `MAX_SIZE_OVERESTIMATE`. */
   readonly isCertain: boolean;
   readonly sizes: string;
   readonly remedy: string;
@@ -66,8 +66,10 @@ export function planRecreation(observed: ObservedRecreation, archive: VictimArch
 }
 
 /**
- * Whether the user can expect to restore the deleted table from the archive. False if the table cannot be archived, if another
- * cluster's data replaces it, or if it was never archived and is restored from another table.
+ * Whether the user can expect the table to be restorable from the archive after its deletion. False in these cases:
+ * - The table cannot be archived.
+ * - The table is replaced by a standby, or by another cluster's data.
+ * - The table was never archived, and is restored from a different table.
  */
 export function promisesArchive(observed: ObservedRecreation, wasArchived: boolean): boolean {
   const { table, clusterId, wanted, restore, preview } = observed;
@@ -80,7 +82,7 @@ function isStandby({ standby }: ObservedRecreation["table"]): boolean {
   return standby !== undefined && standby.state !== "Promoted";
 }
 
-/** Why the new table could not be created, or would never open. */
+/** Returns the reason why the new table could not be created or its restore could not finish. Undefined if there is none. */
 function findBlocker(observed: ObservedRecreation): StepPlan["blocker"] {
   const refusal = `table ${observed.table.name} was left as it is, because`;
   const field = findFieldAbove(observed.featureLevel, observed.wanted);
@@ -96,7 +98,10 @@ function findQuotaRisk(observed: ObservedRecreation): string | undefined {
   return `${excess.sizes}. If they do not fit, the table stays closed until you ${excess.remedy} and apply that without --recreate`;
 }
 
-/** The eviction policy does not matter, because a table evicts nothing while it is restored. */
+/**
+ * Returns the sizes and a remedy if the restored data is estimated to exceed `quota.maxBytes`, and otherwise undefined.
+ * The eviction policy does not matter, because a table evicts nothing while it is restored.
+ */
 function findQuotaExcess({ wanted, preview }: ObservedRecreation): QuotaExcess | undefined {
   const maxBytes = wanted.quota?.maxBytes;
   if (maxBytes === undefined) return undefined;

@@ -33,7 +33,10 @@ export interface RestoreRequest extends ArchiveLocation {
   readonly clock?: "table" | "store" | undefined;
   /** Defaults to "keep". */
   readonly expiries?: ExpiryMode | undefined;
-  /** Glob patterns. With any of them, or with `database`, only those keys are restored, and the target stays open. */
+  /**
+   * Glob patterns for the keys to restore. If `match` or `database` is set, the restore is partial:
+   * only the selected keys are restored, and the target keeps serving clients.
+   */
   readonly match?: readonly string[] | undefined;
   readonly database?: number | undefined;
   /** Whether a restore with `match` or `database` overwrites existing keys in the target. */
@@ -48,7 +51,7 @@ export interface RestoreRequest extends ArchiveLocation {
   readonly scratchBytes?: number | undefined;
   /** How many seconds to retry while the store or the target is down. */
   readonly patience: number;
-  /** Undefined only in a dry run. */
+  /** The URL of the table to restore into. Undefined only in a dry run. */
   readonly targetUrl: string | undefined;
   /** The value of PIKA_TARGET_PASSWORD. */
   readonly targetPassword: string | undefined;

@@ -13,14 +13,18 @@ export interface BackupRequests {
 }
 
 /**
- * Waits until the archiver has seen that a request is deleted. It finds out at its next report, and may be storing the backup
- * until then.
+ * Waits long enough for the archiver to learn that a backup request was deleted.
+ * The archiver learns this when it next reports to the manager. Until then, it may still store the backup.
  */
 export function outwaitArchiver({ clock, signal }: StepDeps): Promise<void> {
   return delay(clock, 3 * BACKUP_REPORT_INTERVAL_MS, signal);
 }
 
-/** @throws OperatingError `NameInUse` for a held backup, `NotSupported`, or why no manager answers. */
+/**
+ * Deletes the backup's request at the manager. Returns the cluster id, and whether such a request existed.
+ * @throws OperatingError `NameInUse` for a held backup, or `NotSupported` if the managers are too old.
+ * Connection errors are passed on.
+ */
 export async function withdrawBackup(
   manager: BackupRequests,
   name: string,

@@ -12,7 +12,7 @@ export interface CommandWalk {
   readonly values: ReadonlyMap<string, string>;
   /** The given options in command-line order, including repetitions. */
   readonly given: readonly (readonly [flag: string, value: string])[];
-  /** The last word was this option, and its value is missing. */
+  /** The option that still needs its value, if the command line ends with such an option. */
   readonly pending: Option | undefined;
   /** There was a `--`, after which all words are operands. */
   readonly isLiteral: boolean;

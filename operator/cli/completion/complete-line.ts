@@ -34,7 +34,7 @@ async function findCandidates(walk: CommandWalk, typed: string, lookUp: NameLook
   const { command, pending, operands, isLiteral } = walk;
   const valuesOf = async (kind: string, { argChoices }: Option | Argument): Promise<Candidates> => {
     if (/^(file|dir|source)$/.test(kind)) return { words: [], isFile: true };
-    // A cluster that cannot be reached must not break the shell's prompt.
+    // Ignore lookup errors, so that an unreachable cluster does not disturb the shell's prompt during completion.
     const names = argChoices ?? (await lookUp?.(kind, walk).catch(() => [])) ?? [];
     return { words: names.map((name) => [name]) };
   };

@@ -5,7 +5,7 @@ import { codeOf, OperatingError } from "../../../node/base/errors.ts";
 
 export interface Progress {
   readonly text: string;
-  /** A blocker outside this cluster: why the metadata store does not answer, or is being rebuilt. */
+  /** Describes an outage or a rebuild of the metadata store, if that is what `apply` waits for. */
   readonly fault?: string;
   /** The wait is part of a conversion to another engine, and may take hours. */
   readonly isConverting?: boolean;
@@ -15,7 +15,7 @@ export interface Progress {
 export const POLL_MS = 100;
 /** After this time without progress, `apply` fails and says what is missing. The processes keep running. */
 export const STALLED_MS = 60_000;
-/** A manager that was just started refuses connections for a moment. That is reported as an error only after this time. */
+/** How long a newly started manager may refuse connections before this is reported as an error. */
 const MANAGER_START_MS = 10_000;
 /** The timeout for an unavailable metadata store. It replaces STALLED_MS, because the user may have to start the store. */
 export const STORE_DEADLINE_MS = 600_000;

@@ -19,7 +19,10 @@ import type { LocalPlan } from "./plan.ts";
 import { type ClusterRecord, StateDirectory } from "./state-directory.ts";
 import { describeReady, describeWaiting, planManifest, refuseOrphans } from "./up.ts";
 
-/** Added to the supervisor's timeout, so that the supervisor gives up before `pika apply` does, unless replicas are being copied. */
+/**
+ * `pika apply` waits this much longer than the supervisor's timeout, so that the supervisor normally gives up first.
+ * The exception is while replicas are being copied, which extends the supervisor's timeout.
+ */
 const GRACE_MS = 30_000;
 const POLL_MS = 50;
 
@@ -32,7 +35,7 @@ export interface ApplyDeps {
 }
 
 /**
- * Returns false if it waited for a standby's promotion, and the promotion could not apply the whole archive.
+ * Runs `pika apply`. Returns true, unless it waited for a standby's promotion that could not apply the whole archive.
  * @throws OperatingError that says what is wrong with the manifest, or why it did not take effect.
  */
 export async function runApply(
@@ -138,8 +141,9 @@ function describeGrowth({ heldLevel, placement }: LocalPlan): string {
 }
 
 /**
- * Polls until the supervisor has applied the manifests. Copies and moves can take any time, so with `waits` the deadline no
- * longer applies once the supervisor has read the manifests. An engine conversion always suspends the deadline.
+ * Polls cluster.json until the supervisor has applied the manifests.
+ * With `waits`, the deadline applies only until the supervisor has read the manifests, because moving replicas can take any time.
+ * The deadline is also suspended while nodes convert to another storage engine.
  */
 async function untilApplied(
   state: StateDirectory,

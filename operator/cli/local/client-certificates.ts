@@ -51,7 +51,10 @@ export function planClientCertificates(
   return { files, problems };
 }
 
-/** Files are never removed, since a node that was started with them goes on reading them. */
+/**
+ * Writes the client certificate files to the state directory. Old files are never removed, because a running node may still read
+ * them.
+ */
 export function writeClientCertificates(files: ClientCertificateFiles | undefined, state: StateDirectory): void {
   if (files === undefined) return;
   makeDirectory(clientCertificatePath(state));

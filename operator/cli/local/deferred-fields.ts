@@ -1,7 +1,8 @@
 /**
- * Applies a spec with fields that the managers refuse until the feature level has risen. The refusal names the field and the
- * level, so a new field needs no code here. An existing object keeps the stored value of such a field, and gets all other
- * changes. A new table is not created, because it would lack a guarantee that its manifest asks for.
+ * Defers the fields of a spec that need a higher feature level than the cluster has.
+ * The managers' refusal names the field and the level, so this file needs no list of such fields.
+ * An existing cluster or table keeps the stored value of a deferred field, and gets all other changes.
+ * A new table with a deferred field is not created, because it would lack a guarantee that its manifest asks for.
  */
 
 import { isDeepStrictEqual } from "node:util";
@@ -13,13 +14,14 @@ import { type FieldLevel, readLevelRefusal, withStoredField } from "../../manage
 export interface DeferredField extends FieldLevel {
   /** Absent for a field of the cluster. */
   readonly table?: string | undefined;
-  /** What became of the rest of the spec. */
+  /** What happened to the spec's other fields, which were not deferred. */
   readonly rest: "applied" | "unchanged" | "notCreated";
 }
 
 /**
- * @param stored the spec that the managers have, if any.
- * @returns the fields that wait; none if the whole spec was applied.
+ * Sends `wanted` through `put`. If a field needs a higher feature level, retries with that field's value from `stored`.
+ * `stored` is the spec that the managers have, if any.
+ * @returns the deferred fields; empty if the whole spec was applied.
  */
 export async function putOrDefer<Spec extends object>(
   wanted: Spec,
@@ -34,7 +36,8 @@ export async function putOrDefer<Spec extends object>(
       return finish("applied");
     } catch (error) {
       const later = readLevelRefusal(error);
-      // The stored value of a field may not fit the rest of the new spec.
+      // A deferred field keeps its stored value, which may conflict with the rest of the new spec.
+      // The managers then refuse the retry with `NotSupported`, and the stored spec stays unchanged.
       if (later === undefined && refused.length > 0 && codeOf(error) === "NotSupported") return finish("unchanged");
       if (later === undefined) throw error;
       if (!refused.some(({ field }) => field === later.field)) refused.push(later);
@@ -77,7 +80,7 @@ export function findDeferred(deferred: readonly DeferredField[]): Finding[] {
   );
 }
 
-/** One note for each field, and one about when the level rises. */
+/** Returns a note for each deferred field, and a final note that says when the feature level rises. */
 export function describeDeferred(deferred: readonly DeferredField[]): string[] {
   return deferred.length === 0 ? [] : [...findDeferred(deferred).map(({ text }) => text), WHEN_APPLIED];
 }

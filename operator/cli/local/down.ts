@@ -9,7 +9,7 @@ import { isRunning } from "../../../node/base/process/process-mark.ts";
 import type { Output } from "../output.ts";
 import { StateDirectory } from "./state-directory.ts";
 
-/** Longer than the supervisor's own deadline for a process that does not end. */
+/** How long to wait for the cluster to stop. It exceeds the time after which the supervisor kills a process that ignores SIGTERM. */
 const DEADLINE_MS = 60_000;
 const POLL_MS = 50;
 
@@ -19,7 +19,10 @@ export interface DownDeps {
   readonly signal: AbortSignal;
 }
 
-/** @throws OperatingError `NotRunning` where there is no such cluster, `DidNotStop` after the deadline. */
+/**
+ * Runs `pika down`.
+ * @throws OperatingError `NotRunning` if there is no such cluster, or `DidNotStop` if processes still run at the deadline.
+ */
 export async function runDown(
   options: { readonly dataDir: string; readonly cluster: string },
   deps: DownDeps,

@@ -15,9 +15,9 @@ export class LocalEngines {
   readonly #flags = new Map<string, StorageEngine>();
 
   /**
-   * Takes over a plan's engine.
-   * @param starting the node processes that do not run yet.
-   * @returns the processes that were started for an engine that is no longer wanted.
+   * Updates the `--engine` flags for a new plan that asks for the engine `wanted`.
+   * `starting` lists the node processes that are not running yet.
+   * @returns the processes that were started with a flag for a different engine.
    */
   adopt(wanted: StorageEngine | undefined, starting: readonly string[]): string[] {
     const outdated = [...this.#flags].filter(([, engine]) => engine !== wanted).map(([process]) => process);
@@ -26,7 +26,7 @@ export class LocalEngines {
     return outdated;
   }
 
-  /** Takes effect at the next start of the process. */
+  /** Sets a process's `--engine` flag, which takes effect at its next start. */
   set(process: string, engine: StorageEngine): void {
     this.#flags.set(process, engine);
   }

@@ -11,7 +11,7 @@ import { explainHeldQuota } from "../../diagnosis/rules/evictions.ts";
 /** The quota changes that wait for confirmation, by table name. */
 export type QuotaHolds = ReadonlyMap<string, QuotaHold>;
 
-/** A smaller limit without a unit suggests that the author forgot the unit. */
+/** A `quota.maxBytes` below this number and without a unit causes a warning, because the unit was probably forgotten. */
 const MIN_PLAUSIBLE_BYTES = 100_000;
 
 /** Returns the table spec to send to the managers. A quota that waits for confirmation is sent separately, as `heldQuota`. */

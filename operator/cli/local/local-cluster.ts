@@ -109,8 +109,8 @@ export class LocalCluster {
       ...plan.placement,
       ...(plan.backup && { backup: { ...(plan.backup.tables && { tables: plan.backup.tables }), expectsHeld: true } }),
     };
-    // Treat a new cluster as having an empty stored spec. It needs the fields that are not deferred in order to reach its feature
-    // level.
+    // A new cluster has no stored spec. Pass an empty one, so that `putOrDefer` still applies the fields that are not deferred.
+    // The cluster needs those fields before its feature level can rise.
     const deferred = await putOrDefer(wanted, stored.spec ?? ({} as typeof wanted), (spec) =>
       deadlines.untilAccepted(() => this.#deps.manager.putCluster({ owner, generation, spec })),
     );
@@ -137,8 +137,9 @@ export class LocalCluster {
   }
 
   /**
-   * Re-evaluates the quotas of an applied plan, and resends the held ones so that the manager keeps reporting them.
-   * @throws the manager's error, also if a newer plan was applied meanwhile.
+   * Checks which quotas of an applied plan still wait for the user's confirmation, and returns them.
+   * They are sent to the manager again, so that it keeps reporting them.
+   * @throws the manager's error, for example if a newer plan was applied meanwhile.
    */
   recheckHolds(plan: LocalPlan, planGeneration: number): Promise<QuotaHolds> {
     return this.#tables.recheckHolds({
@@ -207,8 +208,9 @@ export class LocalCluster {
   }
 
   /**
-   * Restarts each node that lacks the plan's engine once. Each batch waits until the cluster is ready.
-   * @returns the status after the last restart; undefined if there was none.
+   * Converts the nodes to the plan's storage engine by restarting them in batches. No node is restarted twice.
+   * After each batch, it waits until the cluster is ready.
+   * @returns the status after the last restart; undefined if no node was restarted.
    */
   async #convertNodes(deadlines: ApplyDeadlines, plan: LocalPlan): Promise<StatusReply | undefined> {
     const { engine } = plan;
@@ -241,7 +243,10 @@ export class LocalCluster {
     return `${node.name}: ${text}`;
   }
 
-  /** Lists why nodes are not ready. They may be in an engine conversion that began at `pika up` or under an earlier plan. */
+  /**
+   * If the plan sets a storage engine, asks the nodes why they are not ready, and returns their answers.
+   * A node may still be in a conversion that began at `pika up` or under an earlier plan. That extends the deadlines.
+   */
   async #describeStarts(deadlines: ApplyDeadlines, plan: LocalPlan, { nodes }: StatusReply): Promise<string[]> {
     if (plan.engine === undefined) return [];
     if (nodes.ready >= nodes.desired) {
@@ -282,7 +287,8 @@ export class LocalCluster {
         const isMoved = moves ? isAtRest(moves) && !moves.obstacles.some(matters) : !status.isSettling;
         const isQuiet = isShrunk && isMoved && (moves === undefined || (await this.#isInPlace(plan, moves)));
         quietMs = isQuiet ? quietMs + MOVES_POLL_MS : 0;
-        // The status reflects the manager's last planning round and may be stale, whereas `moves()` plans again.
+        // The status shows the moves that the manager planned last, and may be up to REPLAN_MS old.
+        // To finish sooner than that, confirm with `moves()`, which computes a fresh plan.
         if (isQuiet && (moves === undefined || quietMs > REPLAN_MS || (await manager.moves()).count === 0))
           return { ...status, notes: [...(await this.#listBlockers(plan)), ...status.notes] };
         const rest = isShrunk ? "waiting for links and leaders" : LEAVING;
@@ -374,8 +380,8 @@ export class LocalCluster {
 }
 
 /**
- * Describes a pending change of `consistency` or `readOnly`. A table under restore is not awaited for `readOnly`: it is closed,
- * and `pika up` starts the restore only after the plan is applied.
+ * Describes a pending change of `consistency` or `readOnly`, or returns undefined if there is nothing to wait for.
+ * `readOnly` is ignored for a table that is closed for a restore. `pika up` starts the restore only after this wait has ended.
  */
 function describeModeChange({ name, spec, presentConsistency, readOnly, restore }: KnownTable): string | undefined {
   if (presentConsistency !== undefined) return `table ${name} is changing to ${spec.consistency}`;
@@ -395,7 +401,10 @@ function processOf({ index }: LocalNode): string {
   return `node-${index}`;
 }
 
-/** A cluster whose disks are full counts as started: clients must be able to delete, and nodes must be able to join. */
+/**
+ * Whether the cluster has finished starting. A cluster that is unready only because of full disks counts as started.
+ * The user must be able to free space by deleting keys or adding nodes.
+ */
 function isStarted({ isReady, writeFaults, isSettling, storeFault, nodes, tables, behind }: StatusReply): boolean {
   if (isReady || writeFaults === undefined || isSettling || storeFault !== undefined) return isReady;
   const isApplied = behind === undefined || behind.config.length + behind.credentials.length === 0;

@@ -13,7 +13,7 @@ import { convertFeatures, type TableFeatures } from "../../api/v1alpha1/table/fe
 export interface LocalPasswords {
   /** Empty if there is no password. */
   readonly password: string;
-  /** Accepted too, during a rotation. */
+  /** The old password, which is still accepted during a password rotation. */
   readonly previousPassword?: string;
 }
 
@@ -41,7 +41,7 @@ function lookupIn({ secrets }: Manifest): SecretLookup {
   };
 }
 
-/** The passwords that `ref` names, or what is wrong with its Secret. */
+/** Returns the passwords from the Secret that `ref` names, or an error message if that Secret is missing or invalid. */
 export function planPasswords(ref: SecretKeyRef | undefined, manifest: Manifest): LocalPasswords | string {
   if (ref === undefined) return { password: "" };
   const { passwords, fault } = readPasswords(ref, lookupIn(manifest));
@@ -52,7 +52,7 @@ export function planPasswords(ref: SecretKeyRef | undefined, manifest: Manifest)
   return { password, ...(previousPassword !== undefined && { previousPassword }) };
 }
 
-/** `users`, `quota`, `priority`, `readOnly`, `redisVersion` and `modules` of a table. */
+/** Converts a PikaTable's `users`, `quota`, `priority`, `readOnly`, `redisVersion` and `modules` for the local plan. */
 export function planFeatures(
   located: Located<PikaTable>,
   manifest: Manifest,

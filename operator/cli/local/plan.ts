@@ -68,11 +68,14 @@ export interface LocalTable extends ReturnType<typeof tablePlacementOf>, KeyLayo
   readonly restore?: LocalRestore;
   readonly restoreSource?: RestoreSource;
   readonly standby?: LocalStandby;
-  /** The manifest sets `leaders: Spread` explicitly. Otherwise a promoted standby keeps its source's value. */
+  /** Set if the manifest explicitly says `leaders: Spread`. If it omits `leaders`, a promoted standby keeps its source's setting. */
   readonly statesSpread?: true;
-  /** The manifest sets `orderedKeys: false` explicitly. Otherwise a promoted standby keeps its source's value. */
+  /**
+   * Set if the manifest explicitly says `orderedKeys: false`. If it omits the field, a promoted standby keeps its source's
+   * setting.
+   */
   readonly statesUnordered?: true;
-  /** The annotation that confirms an eviction. */
+  /** The value of the annotation with which the user confirms a quota that would evict most of the table. */
   readonly confirmation?: string;
 }
 

@@ -11,7 +11,10 @@ const BASE_STEP = 100;
 /** The highest allowed port base. The nodes need several hundred ports above it. */
 export const HIGHEST_BASE = 64_000;
 
-/** @throws OperatingError `PortInUse` that names the port and a base from which all are free. */
+/**
+ * Checks that all ports of the plan are free.
+ * @throws OperatingError `PortInUse`, which names the busy port and suggests a free `--port-base`.
+ */
 export async function refuseBusyPorts(plan: LocalPlan, portBase: number): Promise<void> {
   const ports = [
     ...plan.managerPorts,

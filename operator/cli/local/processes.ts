@@ -26,7 +26,10 @@ export function specifyProcesses(
   options: {
     readonly state: StateDirectory;
     readonly etcd: readonly string[];
-    /** The id of a cluster that has run before. Its nodes then rebuild an empty store, instead of being refused by a new cluster. */
+    /**
+     * The cluster's id, if it has run before. Managers with an empty metadata store then rebuild it from the nodes.
+     * Without the id, they would create a new cluster and refuse the old nodes.
+     */
     readonly clusterId?: string | undefined;
   },
 ): ProcessSpec[] {

@@ -7,7 +7,10 @@ import { pulseSchema } from "../../../node/meta/api/leadership-api.ts";
 
 const TIMEOUT_MS = 2000;
 
-/** The text of /readyz, such as `waiting for its start`; undefined if the node is ready. Never rejects. */
+/**
+ * Returns the reason why the node is not ready, such as `waiting for its start` from its /readyz endpoint.
+ * Returns undefined if the node is ready. Never rejects.
+ */
 export async function askReadiness(http: HttpClient, host: string, port: number): Promise<string | undefined> {
   try {
     const url = `http://${hostPort(host, port)}/readyz`;

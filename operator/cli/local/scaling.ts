@@ -23,7 +23,10 @@ interface LocalMember extends NodeReply {
   readonly index: number;
 }
 
-/** The members that have the names of this cluster's processes. Others were started by hand, and are left alone. */
+/**
+ * Returns the nodes named `<cluster>-nodes-<index>` that are not retired.
+ * Nodes with other names were started by hand, so `pika up` does not manage them.
+ */
 export async function findMembers(plan: LocalPlan, { manager }: ScalingDeps): Promise<LocalMember[]> {
   return (await manager.nodes()).flatMap((node) => {
     const [, cluster, index] = /^(.*)-nodes-(\d+)$/.exec(node.name) ?? [];
@@ -44,9 +47,9 @@ export async function reconcileDrains(plan: LocalPlan, deps: ScalingDeps): Promi
 }
 
 /**
- * Takes the next scale-in step, and returns true if none was left. It stops one node at a time, because each stopped member is a
- * missing lease voter.
- * @throws the client's error, which is `NodeAlive` until the manager has noticed that the node is down.
+ * Takes the next scale-in step. Returns true if the scale-in was already complete.
+ * It stops one node at a time, because a stopped node that is not retired yet cannot give its lease vote.
+ * @throws the manager client's error. Retiring a node fails with `NodeAlive` until the manager has noticed that the node is down.
  */
 export async function shrink(plan: LocalPlan, deps: ScalingDeps): Promise<boolean> {
   const { manager, supervisor } = deps;

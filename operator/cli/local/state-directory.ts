@@ -70,8 +70,8 @@ const clusterRecord = z.object({
   /** The tables that were closed for a restore when the cluster became ready. */
   restoring: z.array(z.string()).optional(),
   /**
-   * Current and former standbys. Each has the slot count taken from its source, the lines to print, and whether the promotion
-   * requested in its manifest may lack data.
+   * Current and former standbys. `slots` is the slot count taken from the source, and `lines` is the status text to print.
+   * `hasShortfall` is set if the manifest requested a promotion and the promoted table may lack data.
    */
   standbys: z
     .array(
@@ -168,7 +168,7 @@ export class StateDirectory {
     rmSync(this.dataOf(process), { recursive: true, force: true });
   }
 
-  /** The record, or undefined where no cluster was started here. */
+  /** Reads cluster.json. Returns undefined if the file does not exist. */
   readRecord(): ClusterRecord | undefined {
     const file = join(this.path, "cluster.json");
     if (!existsSync(file)) return undefined;
@@ -204,7 +204,7 @@ export class StateDirectory {
   }
 }
 
-/** Names of the clusters that have a state directory under `dataDir`. */
+/** Returns the names of the clusters under `dataDir` that have a cluster.json. */
 export function listClusters(dataDir: string): string[] {
   if (!existsSync(dataDir)) return [];
   return readdirSync(dataDir).filter((name) => existsSync(join(dataDir, name, "cluster.json")));

@@ -1,6 +1,6 @@
 /**
- * Declares the tables of a local cluster to its manager, and holds back quotas that would evict most of a table.
- * It puts only the tables that differ, because the manager plans and stores each one.
+ * Sends the table specs of a local cluster to its manager. A quota that would evict most of a table waits for confirmation.
+ * Only changed tables are sent, because each request makes the manager plan and store the table.
  */
 
 import { isDeepStrictEqual } from "node:util";
@@ -36,7 +36,7 @@ export type KnownTable = SizedTable &
 export interface Waiting {
   readonly deferred: readonly DeferredField[];
   readonly holds: QuotaHolds;
-  /** The standbys that get their `consistency` or `quota` after their promotion. */
+  /** The names of the standbys whose `consistency` or `quota` cannot be applied until they are promoted. */
   readonly unpromoted: readonly string[];
 }
 
@@ -79,7 +79,8 @@ export class LocalTables {
       })
       .filter(({ name, spec, heldQuota, restoreSource }) => {
         const has = before.get(name);
-        // Restoring the managers' metadata resets the generation to 0, and the table's moves wait until it is declared again.
+        // Generation 0 means that the managers' metadata was restored. Send the table even if its spec is unchanged, because its
+        // replicas do not move until it is declared again.
         if (has?.owner !== owner || has.generation === 0) return true;
         if (restoreSource && !isDeepStrictEqual(has.restoreSource, restoreSource)) return true;
         return !isDeclared(has.spec, spec) || !isDeepStrictEqual(has.heldQuota, heldQuota);
@@ -109,7 +110,8 @@ export class LocalTables {
     const { known, holds } = await this.#readTables(tables);
     for (const [name, { held }] of holds) {
       const table = known.get(name);
-      // A spec from restored metadata has generation 0 once the manager has settled. Only `pika apply` may declare it again.
+      // Skip a table whose spec may come from restored metadata, because only `pika apply` may declare that table again.
+      // Such a table has generation 0, but this shows only after the manager has settled.
       if (!table?.generation || table.isSettling) continue;
       await manager.putTable(name, { ...intent, spec: table.spec, heldQuota: held });
     }
@@ -153,7 +155,7 @@ export function hasEvictionPolicy({ features }: LocalTable): boolean {
   return features?.quota?.evictionPolicy !== undefined;
 }
 
-/** Leaves out passwords that are absent or empty. */
+/** Returns the hashes of the passwords. Skips passwords that are undefined or empty. */
 export function hashPasswords(
   passwords: readonly (string | undefined)[],
   hash: (password: string) => string,

@@ -9,7 +9,7 @@ import type { Located, Manifest, ManifestProblem } from "../../api/v1alpha1/mani
 import type { PikaCluster } from "../../api/v1alpha1/pika-cluster.ts";
 import { secretValue } from "../../api/v1alpha1/secret.ts";
 
-/** PEM texts; `ca` is "" where the Secret has none. */
+/** A certificate with its key and CA, as PEM text. `ca` is "" if the Secret has no CA. */
 export interface LocalCertificate {
   readonly cert: string;
   readonly key: string;

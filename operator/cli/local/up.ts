@@ -296,7 +296,7 @@ class UpRun {
       signal.throwIfAborted();
       this.#deferred = status.deferred;
       this.#holds = status.holds;
-      // The managers of a new cluster get its id at their next start.
+      // A new cluster's id is known only now. Add it to the managers' arguments, which take effect at their next start.
       this.#clusterId = status.clusterId;
       this.#supervisor.ensure(this.#specify(plan).filter(({ args }) => args[0] === "manager"));
       this.#restoring = await this.#backups.runRestores(plan);
@@ -390,11 +390,14 @@ class UpRun {
     const holds = this.#holds;
     if (holds.size === 0) return false;
     const current = await this.#cluster.recheckHolds(this.#plan, this.#generation);
-    // Newer manifests may have come meanwhile.
+    // Ignore the result if newer manifests have replaced `#holds` during the await.
     return holds === this.#holds && holds.keys().some((name) => !current.has(name));
   }
 
-  /** Records the phase. Updates about an older generation are ignored, even if the newer manifests were refused. */
+  /**
+   * Writes the phase of the apply, such as "ready" or "failed", to cluster.json.
+   * Does nothing if manifests newer than `generation` have arrived, even if they were refused.
+   */
   #setPhase(phase: ClusterRecord["phase"], message: string, generation = this.#generation): void {
     if (generation !== this.#generation) return;
     this.#phase = phase;

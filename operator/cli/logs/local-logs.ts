@@ -54,7 +54,7 @@ class LogFile implements LogSource {
   async *read({ follows, signal }: LogRead): AsyncGenerator<RawLine> {
     for (;;) {
       for await (const text of splitLines(this.#readNew(follows))) {
-        // A restore prints plain text without times.
+        // The log lines of a restore have no timestamps, so use the file's modification time.
         yield this.role === "restore" ? { text, timeMs: this.#changedMs } : { text };
       }
       if (!follows) return;
@@ -62,13 +62,16 @@ class LogFile implements LogSource {
     }
   }
 
-  /** @param waitsForEnd leave a line that is still being written for the next call. */
+  /**
+   * Yields the bytes that were appended to the file since the last call.
+   * With `waitsForEnd`, an unterminated last line is left for the next call.
+   */
   async *#readNew(waitsForEnd: boolean): AsyncGenerator<Buffer> {
     const file = await open(this.#path);
     try {
       const { size, ino, mtimeMs } = await file.stat();
       this.#changedMs = mtimeMs;
-      // The file was rotated or truncated.
+      // Read from the start if the file was rotated or truncated.
       if (ino !== this.#inode || size < this.#offset) this.#offset = 0;
       this.#inode = ino;
       while (this.#offset < size) {

@@ -26,7 +26,7 @@ export function parseObject(text: string): Record<string, unknown> | undefined {
   return text.startsWith("{") ? (parseJson(text) as Record<string, unknown> | undefined) : undefined;
 }
 
-/** @param previousMs the time of the previous line, which is used if this line has no timestamp. */
+/** Parses one log line. A line without a timestamp gets `previousMs`, the time of the previous line. */
 export function parseLogLine(source: string, raw: RawLine, previousMs: number): LogLine {
   const { level, time, ts, msg, ...fields } = parseObject(raw.text) ?? {};
   const ownMs = typeof (time ?? ts) === "string" ? Date.parse(String(time ?? ts)) : Number.NaN;
@@ -35,7 +35,10 @@ export function parseLogLine(source: string, raw: RawLine, previousMs: number): 
   return { source, timeMs, level: LEVELS.get(level), message: msg, fields };
 }
 
-/** `2026-12-27T09:30:00.123Z demo-nodes-0 WARN  a call failed  error="no answer"`. A stack follows on lines of its own. */
+/**
+ * Formats a line like `2026-12-27T09:30:00.123Z demo-nodes-0 WARN  a call failed  error="no answer"`.
+ * An error's stack trace follows on separate lines.
+ */
 export function formatLogLine({ source, timeMs, level, message, fields }: LogLine, sourceWidth: number): string {
   const head = `${new Date(timeMs).toISOString()} ${source.padEnd(sourceWidth)} ${(level ?? "").toUpperCase().padEnd(5)}`;
   const frames: string[] = [];

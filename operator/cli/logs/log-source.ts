@@ -23,7 +23,10 @@ export interface LogSource {
   /** The name of the pod or process. A second container is `pod/container`. */
   readonly name: string;
   readonly role: string;
-  /** False once all of its lines were read and its process has ended. It turns true again when the process restarts. */
+  /**
+   * Whether `read` may yield more lines. False once the process has exited and its whole log was read.
+   * It becomes true again when the process restarts.
+   */
   readonly hasMore: boolean;
   /** Yields the lines that earlier calls have not returned yet. @throws OperatingError */
   read(options: LogRead): AsyncIterable<RawLine>;

@@ -140,7 +140,7 @@ class LogPrinter {
       }
     };
     try {
-      // A slow listing must not hold back the lines that have arrived.
+      // List new logs in the background, so that a slow listing does not delay printing the lines that have arrived.
       let isListing = false;
       for (let batches = 0; ; batches++) {
         if (batches % BATCHES_PER_LISTING === 0 && !isListing) {

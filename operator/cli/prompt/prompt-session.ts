@@ -20,7 +20,7 @@ const STREAMING = ["subscribe", "psubscribe", "ssubscribe", "monitor"];
 export class PromptSession {
   table: string;
   database = 0;
-  /** Between MULTI and EXEC. */
+  /** Whether the session is between MULTI and EXEC. */
   isQueueing = false;
   readonly #access: TableAccess;
   readonly #clock: Clock;
@@ -39,7 +39,10 @@ export class PromptSession {
     this.#loginTable = tableOfLogin(user);
   }
 
-  /** @throws OperatingError `NotLoggedIn` or `Interrupted`. */
+  /**
+   * Replaces the current connection with a new one to `node`, and logs in.
+   * @throws OperatingError `NotLoggedIn` if the login is refused, or `Interrupted` if all connection attempts fail.
+   */
   async connect(signal: AbortSignal, node: HostAndPort = this.#access.address): Promise<PromptLink> {
     this.close();
     for (let tries = 1; ; tries++) {
@@ -61,7 +64,10 @@ export class PromptSession {
     }
   }
 
-  /** The command's reply, after any pushes. After SUBSCRIBE or MONITOR it goes on until the signal aborts. */
+  /**
+   * Sends a command, and yields any push messages followed by the command's reply.
+   * After SUBSCRIBE or MONITOR, it keeps yielding messages until the signal aborts.
+   */
   async *run(words: readonly Buffer[], signal: AbortSignal): AsyncGenerator<ShownReply> {
     const name = String(words[0]).toLowerCase();
     let link = await this.#currentLink(signal);
@@ -154,7 +160,8 @@ export class PromptSession {
       const at = rest.findIndex((word) => word.toLowerCase() === "auth");
       if (at >= 0) this.#noteLogin(words.slice(at + 3, at + 5));
     } else if (name === "reset") {
-      // RESET leaves the connection in the table `default`, so the next command logs in again.
+      // RESET switches the connection to the table `default`. Close it, so that the next command logs in to the session's table
+      // again.
       this.database = 0;
       this.#isResp3 = false;
       this.close();
@@ -180,7 +187,7 @@ function ask(link: PromptLink, words: Command, signal: AbortSignal): Promise<Sho
   return link.next(signal);
 }
 
-/** A login is `admin`, a table's name, or `<table>_<user>`. */
+/** Returns the table that a login selects. A login is `admin`, a table's name, or `<table>_<user>`. */
 function tableOfLogin(login: string): string {
   return login === "" || login === "admin" ? "default" : (login.split("_")[0] ?? "");
 }

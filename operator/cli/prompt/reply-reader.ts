@@ -42,7 +42,10 @@ export class ReplyReader {
     take: (reply) => this.#done.push(reply),
   });
 
-  /** The replies that `chunk` completes. @throws OperatingError `NotRedis` or `TooLarge`; the reader is then unusable. */
+  /**
+   * Parses the next chunk, and returns the replies that are now complete.
+   * @throws OperatingError `NotRedis` or `TooLarge`. The reader is then unusable.
+   */
   push(chunk: Buffer): ShownReply[] {
     this.#parser.push(chunk);
     const done = this.#done.splice(0);

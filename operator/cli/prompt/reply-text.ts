@@ -1,4 +1,4 @@
-/** Writes replies as redis-cli does. The form for terminals holds no control character except the ends of lines. Pure. */
+/** Formats replies as redis-cli does. Output for a terminal contains no control characters except newlines. Pure. */
 
 import { escapeControls } from "../../../node/base/text/escape-controls.ts";
 import { quoteBytes } from "../../../node/base/text/quote-bytes.ts";

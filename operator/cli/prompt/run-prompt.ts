@@ -33,7 +33,11 @@ type Execute = (words: readonly Buffer[], signal: AbortSignal) => Promise<boolea
 
 const UNBALANCED = "a quote is not closed, or is not followed by a space";
 
-/** Returns false if a command that was not typed at the prompt got an error. @throws OperatingError if it cannot connect. */
+/**
+ * Runs `pika cli`. Returns false if a command from the arguments or from piped input got an error reply.
+ * Errors at the interactive prompt do not affect the result.
+ * @throws OperatingError if it cannot connect.
+ */
 export async function runPrompt(options: PromptOptions, deps: PromptDeps): Promise<boolean> {
   const { stdin, stdout } = deps.stdio;
   const session = new PromptSession(options, deps.clock);
@@ -80,7 +84,7 @@ function isExit(words: readonly Buffer[]): boolean {
  * the failed one.
  */
 async function runScript(execute: Execute, { stdio, signal }: PromptDeps): Promise<boolean> {
-  // As latin1, bytes that are not UTF-8 stay as they are.
+  // Decode the input as latin1, which preserves bytes that are not valid UTF-8.
   const input = addAbortSignal(signal, stdio.stdin.setEncoding("latin1"));
   let isGood = true;
   let number = 0;
@@ -100,7 +104,10 @@ async function runScript(execute: Execute, { stdio, signal }: PromptDeps): Promi
   }
 }
 
-/** Ctrl-C ends a command that waits, such as BLPOP or SUBSCRIBE. At the prompt it ends the program, as Ctrl-D does. */
+/**
+ * Runs the interactive prompt. Ctrl-C interrupts a running command, such as BLPOP or SUBSCRIBE.
+ * If no command is running, Ctrl-C exits, as Ctrl-D does.
+ */
 async function runInteractive(execute: Execute, promptOf: () => string, { stdio, signal }: PromptDeps): Promise<void> {
   const lines = createInterface({ input: stdio.stdin, output: stdio.stdout, historySize: 1000, signal });
   let running: AbortController | undefined;

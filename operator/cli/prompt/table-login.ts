@@ -17,11 +17,14 @@ export interface DeclaredTable {
 export interface ChosenLogin {
   readonly table: string;
   readonly user: string;
-  /** Undefined if there is no password. */
+  /** The Secret key that holds the password. Undefined if the login has no password. */
   readonly ref: SecretKeyRef | undefined;
 }
 
-/** @throws OperatingError `NoSuchTable` or `NoSuchUser`, with the names that exist. */
+/**
+ * Resolves the login options to a table, a user name and the Secret with the password.
+ * @throws OperatingError `NoSuchTable` or `NoSuchUser`, which lists the existing names.
+ */
 export function chooseLogin(
   login: TableLogin,
   cluster: { readonly tables: readonly DeclaredTable[]; readonly adminRef: SecretKeyRef | undefined },
@@ -64,9 +67,10 @@ export interface ServedCertificate {
 type TlsSettings = Pick<Address, "isTls" | "ca" | "tlsServerName" | "identity" | "isPinned">;
 
 /**
- * Trusts the cluster's CA and the served chain. The server name is taken from the certificate, because the connection goes to a
- * loopback address.
- * @param served undefined if clients have no TLS. @throws OperatingError `MissingOption` or `InvalidOption`.
+ * Returns TLS settings that trust the cluster's CA and the nodes' certificate chain.
+ * The server name is taken from the certificate, because the connection goes to a loopback address.
+ * `served` is undefined if the cluster has no TLS for clients.
+ * @throws OperatingError `MissingOption` or `InvalidOption` if the client certificate is missing or invalid.
  */
 export function chooseTls(login: TableLogin, served: ServedCertificate | undefined): TlsSettings {
   const identity = readIdentity(login, "--");

@@ -22,7 +22,10 @@ export interface RangesOptions extends ProposalQuery {
   readonly format: "text" | "json" | "yaml";
 }
 
-/** @throws the client's OperatingError, or `NoProposal` if only YAML is wanted and there are no split keys. */
+/**
+ * Runs `pika ranges`. Errors of the manager client are passed on.
+ * @throws OperatingError `NoProposal` if the output format is YAML and there are no split keys to propose.
+ */
 export async function runRanges(source: RangesSource, options: RangesOptions, deps: StepDeps): Promise<void> {
   const { output } = deps;
   const table = await source.table(options.table);

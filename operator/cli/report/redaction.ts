@@ -10,7 +10,7 @@ export const REDACTED = "[redacted]";
 
 type Fields = Readonly<Record<string, unknown>>;
 
-/** The names of fields that hold a secret, or keys of a table. References, such as `passwordSecretRef`, do not end like this. */
+/** Matches the names of fields that hold a secret or a table's keys. References such as `passwordSecretRef` do not match. */
 const SECRET_FIELD = /(password|passwd|requirepass|token|secret|secretIds|hash(es)?|(split|first)Keys)$/i;
 /**
  * Annotations that are kept, because Kubernetes or the operator writes them.
@@ -38,9 +38,9 @@ const IN_TEXT: readonly (readonly [RegExp, string])[] = [
   [/([?&][\w-]*(?:token|signature|credential|key|secret|password)=)[^\s&"]*/gi, `$1${REDACTED}`],
   [new RegExp(String.raw`\b(key|field|member|group|consumer|library) ${QUOTED}`, "g"), `$1 ${REDACTED}`],
   [/(with args beginning with).*/g, `$1 ${REDACTED}`],
-  // A refusal of split keys quotes them after the field's name.
+  // An error about invalid split keys quotes the keys after the field's name. Redact from the first quote to the end of the line.
   [/((?:split|first)Keys\b[^"'\n]*)["'][^\n]*/g, `$1${REDACTED}`],
-  // A container's last log lines are quoted in its status and in conditions.
+  // Redact the fields of embedded JSON log lines. A container's status and the conditions can quote its last log lines.
   [new RegExp(`("(?:${CLIENT_FIELDS.join("|")}|message|stack)":)${QUOTED}`, "g"), `$1"${REDACTED}"`],
 ];
 
@@ -77,7 +77,7 @@ function redactField(name: string, value: unknown, owner: Fields): unknown {
 
 export function redactLogLine(text: string): string {
   const line = parseObject(text);
-  // Plain text comes from a restore or a crash, and both quote what they were working on.
+  // A line that is not JSON comes from a restore or a crash. It may quote user data, so redact every quoted string.
   if (line === undefined) return redactText(text).replaceAll(new RegExp(`${QUOTED}|'[^']*'`, "g"), REDACTED);
   // In the operator's log, `key` is the name of a resource and not a Redis key, so it is kept.
   const names = "controller" in line ? CLIENT_FIELDS : [...CLIENT_FIELDS, "key"];

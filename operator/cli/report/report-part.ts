@@ -27,7 +27,7 @@ export function dataPart(path: string, read: (signal: AbortSignal) => Promise<un
   };
 }
 
-/** @param address `host:port` of a process's HTTP port. */
+/** Fetches /metrics from a process. `address` is the `host:port` of its HTTP server. */
 export async function readMetrics(address: string, clock: Clock, signal: AbortSignal): Promise<string> {
   const http = new HttpClient(clock);
   try {

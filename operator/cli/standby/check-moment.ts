@@ -1,7 +1,8 @@
 /**
- * Asks a standby's replicator, through the managers, whether the standby can be promoted at a given backup or time.
- * Nothing is stored.
- * During the check, the standby limits how far it advances, as it does while it cannot find a promotion's moment.
+ * Checks whether a standby can be promoted at a given backup or time.
+ * The managers relay the question to the standby's replicator, and store nothing.
+ * During the check, the standby limits how far it advances in the archive.
+ * The same limit applies during a real promotion whose backup or time has not been found yet.
  */
 
 import { delay } from "../../../node/base/clock.ts";
@@ -33,8 +34,9 @@ const LASTING_REASONS = [
 const UNCHECKED = "the moment could not be checked";
 
 /**
- * @returns why the check could not be made, or undefined if the moment can be reached.
- * @throws OperatingError `NotPromoted` if it cannot.
+ * Checks that the standby can be promoted at `moment`.
+ * @returns undefined if the check passed, or the reason why the check could not be made.
+ * @throws OperatingError `NotPromoted` if the standby cannot reach the moment.
  */
 export async function checkMoment(
   managers: MomentChecker,

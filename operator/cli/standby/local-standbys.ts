@@ -50,7 +50,7 @@ export class LocalStandbys {
     return this.#processes.names.length > 0 || this.#deps.plan().tables.some(isOpen);
   }
 
-  /** Clears the cached tables for a new plan, in which a name may belong to another table. */
+  /** Clears the cached standbys. Called for each new plan, because a table may have been recreated under the same name. */
   forgetTables(): void {
     this.#known = new Map();
   }
@@ -87,11 +87,12 @@ export class LocalStandbys {
       state.removeDataOf(process);
     }
     for (const { name, standby } of open) {
-      // The manager refuses a manifest without `replicaOf` or with another source, so the replicator stays as it is.
+      // Leave the replicator unchanged if the manifest drops `replicaOf` or names another source.
+      // The manager refuses both changes.
       const known = this.#known.get(name);
       if (standby === undefined || hasOtherSource(known, standby)) continue;
-      // Including the table's id restarts the replicator when the table is recreated.
-      // A running replicator would stay with the source that it found first.
+      // Add the table's id to the spec, so that recreating the table changes the spec and restarts the replicator.
+      // Without a restart, the replicator would keep following the source that it found first.
       const spec = { ...specifyReplicator(plan, { name, standby }, state), tableId: known?.id };
       await this.#processes.run(spec);
     }
@@ -132,7 +133,7 @@ function hasOtherSource(known: KnownStandby | undefined, { plan }: LocalStandby)
   return replicaOf !== undefined && (replicaOf.url !== plan.replicaOf?.url || replicaOf.table !== plan.replicaOf.table);
 }
 
-/** @param table undefined if the table is not in the manifests. */
+/** Returns the status lines to print for a standby. `table` is undefined if the standby is not in the manifests. */
 function describeStandby(known: KnownStandby, table: LocalTable | undefined, state: StateDirectory): string[] {
   const { name, spec, standby } = known;
   const wanted = table?.standby?.plan.replicaOf;

@@ -16,7 +16,10 @@ interface TableSource {
 /** Matches the owner of a table that the operator manages, which is the uid of its PikaTable. */
 const KUBERNETES_UID = /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/;
 
-/** @throws OperatingError for a table that the operator declares, or the managers' refusal. */
+/**
+ * Sets `replicaOf.promote` in the table's spec at the managers.
+ * @throws OperatingError if the operator manages the table, or if the managers refuse the change.
+ */
 export async function putPromotion(
   managers: TableSource,
   { table, promotion }: { readonly table: string; readonly promotion: Promotion },

@@ -54,7 +54,11 @@ const DELIVERY_MS = 60_000;
 const STALE_MS = 1500;
 const MANAGER_FAULTS = ["ManagerUnavailable", "StoreUnavailable"];
 
-/** @returns `isComplete: false` if the promoted table may lack data. @throws OperatingError if the table is not promoted as asked. */
+/**
+ * Runs `pika promote`.
+ * @returns `isComplete: false` if the promoted table may lack data.
+ * @throws OperatingError if the table is not promoted as requested.
+ */
 export async function runPromote(
   cluster: Cluster,
   options: PromoteOptions,
@@ -119,7 +123,11 @@ function choosePromotion({ promotion, hasMoment, expiries }: PromoteOptions, sto
   return dropAbsent({ ...(!hasMoment && stored), ...promotion, expiries: mode === "keep" ? undefined : mode });
 }
 
-/** Returns why the moment could not be checked, if so. @throws OperatingError if the request cannot be carried out. */
+/**
+ * Checks that the requested promotion is possible.
+ * @returns the reason why its backup or time could not be checked; otherwise undefined.
+ * @throws OperatingError if the promotion is impossible.
+ */
 async function checkRequest(
   managers: PromotionSource,
   { table, promotion, isDryRun, found }: PromoteOptions & { readonly found: Standby },

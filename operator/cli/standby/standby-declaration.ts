@@ -7,7 +7,7 @@ import type { LocalTable } from "../local/plan.ts";
 
 type KnownTable = Pick<TableReply, "spec" | "standby">;
 
-/** @param wanted the spec as an ordinary table would have it. It is returned for a table that never was a standby. */
+/** Adjusts the ordinary table spec `wanted` for a current or former standby. For any other table, returns `wanted` unchanged. */
 export function declareLocalStandby(wanted: TableSpec, table: LocalTable, known: KnownTable | undefined): TableSpec {
   const leaders = table.statesSpread ? "Spread" : table.leaders;
   const { shape, replicaOf } = table.standby?.plan ?? standbyPlanOf({ ...table, leaders }, table.name);
@@ -21,7 +21,8 @@ export function declareLocalStandby(wanted: TableSpec, table: LocalTable, known:
 
 function keepPromotion(wanted: StandbySpec, known: KnownTable | undefined): StandbySpec | undefined {
   const stored = known?.spec.replicaOf?.promote;
-  // Once `replicaOf` has been removed, an older manifest does not bring it back.
+  // A promoted table keeps its stored promotion. If its `replicaOf` was already removed, return undefined, so that applying an
+  // older manifest does not add `replicaOf` again.
   if (known?.standby?.state === "Promoted") return stored && { ...wanted, promote: stored };
   return wanted.promote === undefined && stored ? { ...wanted, promote: stored } : wanted;
 }

@@ -7,11 +7,14 @@ import type { Promotion, StandbyStatus } from "../../../node/meta/api/standby-ap
 import { EXPIRY_MODE_NAMES, formatExpired } from "../../../node/meta/tables/expiry-modes.ts";
 
 /**
- * How long a problem may last without progress. It exceeds the time for a failover, for a new archive's first objects, and for a
- * promotion's own wait for an unreachable store.
+ * A standby counts as stuck after it has had a problem and no progress for this long. The limit exceeds these normal delays:
+ * a failover, the wait for a new archive's first objects, and a promotion's wait for an unreachable store.
  */
 export const STUCK_MS = 45_000;
-/** The shorter limit for `PromotionPassed`. That problem is permanent, unless it is left over from an earlier request. */
+/**
+ * Replaces STUCK_MS for the problem `PromotionPassed`, where the standby is already past the requested moment.
+ * Waiting cannot fix that. The short wait only lets a stale report about an earlier request clear.
+ */
 const PASSED_MS = 5000;
 
 /** A one-line summary of the standby's state and progress. It omits the standby's problem. */
@@ -58,7 +61,10 @@ export class StandbyStall {
     this.#sinceMs = clock.monotonicMs();
   }
 
-  /** @returns the problem's message once the standby has had a problem and no progress for too long. */
+  /**
+   * Takes the standby's latest status. If the standby has had a problem and no progress for too long, returns the problem's
+   * message.
+   */
   observe(status: StandbyStatus): string | undefined {
     const nowMs = this.#clock.monotonicMs();
     // Copied bytes do not count as progress, because a failed copy starts over.

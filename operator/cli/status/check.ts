@@ -10,7 +10,7 @@ export const CHECK_HELP = `
 With --check, the exit code is ${CHECK_CODES.served} if every slot is served, and ${CHECK_CODES.unserved} if a slot has no serving leader.
 It is ${CHECK_CODES.unknown} if that is not known: the cluster or table is not found, no manager answers, or the manager was just elected.`;
 
-/** @param reply the status of a cluster or of one table. */
+/** Returns the exit code of `--check` for the status of a cluster or of one table. */
 export function checkSlots({ slots, isSettling }: Pick<StatusReply, "slots" | "isSettling">): CheckCode {
   if (isSettling) return CHECK_CODES.unknown;
   return slots.withLeader < slots.total ? CHECK_CODES.unserved : CHECK_CODES.served;

@@ -16,7 +16,7 @@ export function quoteKey(escaped: string): string {
   return `"${escaped.replaceAll('"', '\\"')}"`;
 }
 
-/** One note for each node and reason. */
+/** Returns notes that say which nodes' figures are missing and why, without duplicates. */
 export function describeMissing(missing: readonly MissingNode[]): string[] {
   const lines = missing.map(({ node, reason }) => `note: ${node} ${MISSING_TEXTS[reason]}, so its figures are missing`);
   return [...new Set(lines)];

@@ -9,7 +9,7 @@ import type { Output } from "../output.ts";
 
 const HEADINGS = ["STANDBY", "STATE", "REACHED", "LAG", "DELAY", "SOURCE"];
 
-/** A promoted table is listed until its `replicaOf` is removed. */
+/** Prints a row for each standby. A promoted table is still listed until its `replicaOf` is removed. */
 export function printStandbys(tables: readonly TableReply[], output: Output): void {
   const rows = tables.flatMap(({ name, spec: { replicaOf }, standby }) => {
     if (standby === undefined || (standby.state === "Promoted" && replicaOf === undefined)) return [];
@@ -25,7 +25,10 @@ export function printStandbys(tables: readonly TableReply[], output: Output): vo
   output.table(HEADINGS, rows);
 }
 
-/** `waiting` or `filling` for a standby that serves no reads yet, whatever its slots say. */
+/**
+ * Returns `waiting` or `filling` for a standby that serves no reads yet, even if its slots are ready.
+ * Otherwise returns undefined.
+ */
 export function findUnfilledState({ standby }: TableReply): string | undefined {
   return standby?.state === "Waiting" || standby?.state === "Filling" ? standby.state.toLowerCase() : undefined;
 }

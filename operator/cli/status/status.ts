@@ -87,7 +87,7 @@ function printHead(status: StatusReply, findings: readonly Finding[], output: Ou
   output.line(`features  level ${featureLevel}: ${effect}`);
 }
 
-/** The disks that will be full first. */
+/** Prints when the nodes' disks are forecast to be full, the soonest first. */
 function printForecasts(nodes: readonly NodeReply[], output: Output): void {
   const filling = nodes
     .flatMap(({ name, diskForecast }) => (diskForecast?.fullInSeconds ? [{ name, ...diskForecast }] : []))
@@ -127,7 +127,7 @@ function stateOf({ state, isRelieved, isBarred }: NodeReply, word: NodeStateWord
 }
 
 function nodeRow(node: NodeReply, word: NodeStateWord): string[] {
-  // The last report of a node that is down or retired is no longer true.
+  // Show no load for a node that is down or retired, because its last report is stale.
   const load = word === "down" || word === "retired" ? null : node.load;
   return [
     node.name,

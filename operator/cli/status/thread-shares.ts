@@ -22,7 +22,7 @@ export function printThreadShares(tables: readonly TableReply[], output: Output)
   if (tables.some(({ thread }) => thread?.isPartial)) output.line(`(${PARTIAL})`);
 }
 
-/** For example `42.5% on demo-nodes-1, its busiest node; priority High`. */
+/** Describes a table's share of the command thread, like `42.5% on demo-nodes-1, its busiest node; priority High`. */
 export function describeThreadShare({ thread, spec }: TableReply): string {
   const priority = `priority ${priorityOf(spec)}`;
   if (thread === undefined) return `not reported; ${priority}`;
@@ -30,7 +30,7 @@ export function describeThreadShare({ thread, spec }: TableReply): string {
   return `${formatPercent(thread.percent)} ${place}${thread.isPartial ? ` (${PARTIAL})` : ""}; ${priority}`;
 }
 
-/** A table's share on one node. The last report of a node that is down is no longer true. */
+/** Formats a table's share of one node's command thread. Returns "-" if the node is down, because its last report is stale. */
 export function formatNodeShare({ isAlive, load }: NodeReply, { id }: TableReply): string {
   return formatPercent(isAlive ? findThreadPercent(load?.thread, id) : undefined);
 }

@@ -1,6 +1,6 @@
 /**
- * `pika accept-loss`: recreates, as empty slots, those slots of a table whose data is on no node,
- * and replaces the majorities that no node can bring back.
+ * `pika accept-loss`: if no node has a slot's data any more, recreates the slot empty.
+ * If a slot of a consistent table has permanently lost the majority of its voters, replaces that majority.
  */
 
 import type { StatusReply, TableReply } from "../../../node/meta/api/manager-api.ts";
@@ -14,7 +14,7 @@ export interface LossSource {
   acceptLoss(name: string, request: AcceptLossRequest): Promise<{ readonly epoch: number }>;
 }
 
-/** @throws the client's OperatingError where the step is refused. */
+/** Runs `pika accept-loss`, and prints what changed. @throws OperatingError if the manager refuses the request. */
 export async function runAcceptLoss(source: LossSource, table: string, output: Output): Promise<void> {
   const {
     total,
@@ -34,7 +34,7 @@ export async function runAcceptLoss(source: LossSource, table: string, output: O
   const stuck =
     isChanged && withoutMajority > 0 ? ((await source.table(table)).slots.withoutMajority ?? 0) : withoutMajority;
   const recreated = isChanged ? lost : 0;
-  // A lost slot of a consistent table has no majority either.
+  // Subtract the recreated slots, because `withoutMajority` also counts the lost slots of a consistent table.
   const replaced = Math.max(0, withoutMajority - stuck - recreated);
   if (recreated > 0) output.line(`${recreated} of ${total} slots of ${table} were recreated empty`);
   if (replaced > 0)

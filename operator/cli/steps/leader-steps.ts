@@ -1,6 +1,6 @@
 /**
- * `pika failover` and `pika handover`: manual changes of slot leaders.
- * Both fail if a slot gets no new leader, unless the failover has replaced all lost majorities.
+ * `pika failover` and `pika handover`: manual changes of slot leaders. Both fail if a slot gets no new leader.
+ * There is one exception: a failover only warns if it has replaced all lost voter majorities of consistent tables.
  */
 
 import { delay } from "../../../node/base/clock.ts";
@@ -18,7 +18,10 @@ interface FailoverOptions {
   readonly acceptsDataLoss: boolean;
 }
 
-/** @throws OperatingError `SlotsLeft` with the manager's reason, or the client's error. */
+/**
+ * Runs `pika failover`. Errors of the manager client are passed on.
+ * @throws OperatingError `SlotsLeft`, with the manager's reason, if a slot gets no new leader.
+ */
 export async function runFailover(source: LeaderStepSource, options: FailoverOptions, deps: StepDeps): Promise<void> {
   const { target, acceptsDataLoss } = options;
   const { moved, left, reason, majorities } = await untilAnswered(deps, async () => {
@@ -43,7 +46,10 @@ export async function runFailover(source: LeaderStepSource, options: FailoverOpt
     );
 }
 
-/** @throws OperatingError `SlotsLeft` if the node still leads slots, or the client's error. */
+/**
+ * Runs `pika handover`. Errors of the manager client are passed on.
+ * @throws OperatingError `SlotsLeft` if the node still leads slots afterwards.
+ */
 export async function runHandOver(
   source: LeaderStepSource,
   { node, isUndone }: { readonly node: string; readonly isUndone: boolean },

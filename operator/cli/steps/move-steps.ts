@@ -16,7 +16,10 @@ export type MoveStepSource = Pick<
 
 const SHOWN_MOVES = 20;
 
-/** With `isJson` it prints the manager's reply and does not wait. @throws OperatingError `MovesBlocked`, or the client's error. */
+/**
+ * Runs `pika rebalance`. With `isJson`, it prints the manager's reply and does not wait for the moves.
+ * @throws OperatingError `MovesBlocked` if the moves stall. Errors of the manager client are passed on.
+ */
 export async function runRebalance(
   source: MoveStepSource,
   options: { readonly isDryRun: boolean; readonly isJson: boolean; readonly waits: boolean },
@@ -66,13 +69,16 @@ export async function runCancel(source: MoveStepSource, deps: StepDeps): Promise
 interface MoveOptions {
   readonly table: string;
   readonly slot: number;
-  /** Names or ids of nodes. Without `from` the leader's replica moves. */
+  /** `from` and `to` are node names or ids. `from` defaults to the node that leads the slot. */
   readonly from: string | undefined;
   readonly to: string;
   readonly waits: boolean;
 }
 
-/** @throws OperatingError `NotMoved` if the move was rolled back, `MovesBlocked`, or the client's error. */
+/**
+ * Runs `pika move`. Errors of the manager client are passed on.
+ * @throws OperatingError `NotMoved` if the move was rolled back, or `MovesBlocked` if it stalls.
+ */
 export async function runMove(source: MoveStepSource, options: MoveOptions, deps: StepDeps): Promise<void> {
   const name = `${options.table}/${options.slot}`;
   const { from, to, replica } = await untilAnswered(deps, () => beginMove(source, options));

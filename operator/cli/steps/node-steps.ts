@@ -17,7 +17,10 @@ export interface NodeStepSource {
 /** The owner recorded on manual drains. The operator uses another owner, and cancels only its own drains. */
 const OWNER = "cli";
 
-/** @throws OperatingError `MovesBlocked` or `NotDraining` where the node keeps replicas, or the client's error. */
+/**
+ * Runs `pika drain`. Errors of the manager client are passed on.
+ * @throws OperatingError `MovesBlocked` or `NotDraining` if the replicas do not move off the node.
+ */
 export async function runDrain(
   source: NodeStepSource,
   options: { readonly node: string; readonly isCancelled: boolean; readonly waits: boolean },
@@ -65,7 +68,10 @@ function holdingRow({ table, replicas, leads, only }: TableHolding): string[] {
   return [table, `${replicas}`, `${leads}`, `${only}`];
 }
 
-/** @throws OperatingError `MovesBlocked` or `NotDraining` where the node keeps replicas, or the client's error. */
+/**
+ * Runs `pika retire`. Errors of the manager client are passed on.
+ * @throws OperatingError `MovesBlocked` or `NotDraining` if the replicas do not move off the node.
+ */
 export async function runRetire(
   source: NodeStepSource,
   options: { readonly node: string; readonly isForced: boolean },

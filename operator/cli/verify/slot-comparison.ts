@@ -33,7 +33,10 @@ export interface SlotAttempt {
   readonly silent: readonly NodeId[];
 }
 
-/** @throws the signal's reason, once the nodes were asked to cancel. */
+/**
+ * Hashes the slot's replicas at the same log index, and returns each replica's result.
+ * If the signal aborts, it asks the nodes to cancel their jobs, and then throws the signal's reason.
+ */
 export async function compareSlot(sender: StepSender, target: ComparedSlot, signal: AbortSignal): Promise<SlotAttempt> {
   const leader = new RemoteJob(sender, target, target.leader);
   const followers = target.followers.map((replica) => new RemoteJob(sender, target, replica));

@@ -8,14 +8,14 @@ export type ReplicaResult = ReplicaFinding & { readonly node: string; readonly i
 
 export interface SlotVerdict {
   readonly slot: number;
-  /** `read`: the table has one replica, and it was read without an error. */
+  /** The outcome for the slot. `read` means that the table has only one replica, which was read without an error. */
   readonly result: "equal" | "read" | "different" | "damaged" | "notCompared";
   /** The log index at which the replicas were hashed, or null if the leader named none. */
   readonly index: number | null;
   readonly replicas: readonly ReplicaResult[];
-  /** Nodes whose hash differs from the one that more than half of the hashed replicas have. */
+  /** The nodes whose hash differs from the majority's. Empty unless more than half of the hashed replicas agree. */
   readonly minority: readonly string[];
-  /** Replicas that the table asks for, and that no node has. */
+  /** How many replicas the slot lacks, compared with the table's replica count. */
   readonly missingCount: number;
 }
 

@@ -38,7 +38,7 @@ interface ClusterView {
 }
 
 export class TableComparison {
-  /** 0 until the table is known. */
+  /** The number of slots to compare. It is 0 until `run` has read the table. */
   slotCount = 0;
   readonly #source: VerifySource;
   readonly #target: VerifyTarget;
@@ -58,7 +58,10 @@ export class TableComparison {
     return this.#verdicts.size - this.#interrupted.size;
   }
 
-  /** @throws OperatingError `NotFound` for an unknown table or slot, the client's errors, and the signal's reason. */
+  /**
+   * Compares the slots, and returns their verdicts in slot order.
+   * @throws OperatingError `NotFound` for an unknown table or slot. Manager errors and the signal's abort reason are passed on.
+   */
   async run(): Promise<SlotVerdict[]> {
     const view = await this.#readView();
     const { slot, table } = this.#target;

@@ -7,7 +7,10 @@ import { printReport, summarize } from "./verify-report.ts";
 
 const PROGRESS_MS = 2000;
 
-/** Whether every replica of every slot was read, and none differs. @throws as `TableComparison.run`. */
+/**
+ * Runs `pika verify`. Returns true if every replica of every slot was read and none differs.
+ * @throws the errors of `TableComparison.run`.
+ */
 export async function runVerify(
   source: VerifySource,
   options: VerifyTarget & { readonly isJson: boolean },
