@@ -56,7 +56,7 @@ const SWITCHES = new Set([
   "unsafe-no-fsync",
 ]);
 
-/** Options that the file has in a section, or under another name. */
+/** Maps an option to its section and key in etcd's configuration file. Options that are not listed are top-level settings. */
 const PLACES: Readonly<Record<string, readonly [section: string, key: string]>> = {
   "auto-tls": ["client-transport-security", "auto-tls"],
   "client-cert-file": ["client-transport-security", "client-cert-file"],
@@ -78,7 +78,7 @@ const OWN = /^(config-file|wal-dir|discovery(-.*)?)$/;
 /** Options that etcd accepts only as flags, and not in its configuration file. */
 const FLAGS_ONLY = new Set(["client-crl-file", "peer-crl-file", "raft-read-timeout", "raft-write-timeout"]);
 
-/** @param given names of the options that the operator sets. */
+/** Converts the `ETCD_…` variables to settings. `given` names the options that the operator sets; variables for those are ignored. */
 export function readEnvironment(
   environment: Readonly<Record<string, string | undefined>>,
   given: ReadonlySet<string>,

@@ -1,6 +1,6 @@
 /**
- * `pika manager` as a process: the composition of store, manager, log and metrics.
- * Refuses to start without the cluster's secret, and with both or neither of etcd and a data directory.
+ * The `pika manager` process: sets up the metadata store, logging and metrics, and runs a manager.
+ * To start, it needs the cluster secret and exactly one store: either etcd or a data directory.
  */
 
 import { SecretFile } from "../node/base/auth/cluster-secret.ts";

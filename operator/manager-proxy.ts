@@ -12,7 +12,7 @@ export interface EtcdPlace {
   readonly noProxy: string;
 }
 
-/** @param address host:port, or the host alone. */
+/** Whether the etcd endpoint may be reached through a proxy. `address` is `host:port`, or only the host. */
 export function mayUseProxy(address: string, { isManaged, noProxy }: EtcdPlace): boolean {
   if (isManaged) return false;
   // The proxy URL is a placeholder. Only the decision matters here, and the gRPC library finds the real proxy itself.

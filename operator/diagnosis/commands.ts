@@ -29,7 +29,7 @@ export function renderCommands(text: string, target: CommandTarget): string {
   );
 }
 
-/** A whole command line. @param verb the verb with its arguments. */
+/** Formats a command line from the program, `verb` and the flags that select the cluster. `verb` may include arguments. */
 export function formatCommand({ program, flags }: CommandTarget, verb: string): string {
   return [program, verb, ...flags.map(quoteWord)].join(" ");
 }

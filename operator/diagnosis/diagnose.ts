@@ -69,7 +69,10 @@ const CLUSTER_RULES: readonly Rule[] = [
   findOlderEngine,
 ];
 
-/** The limit applies per reason, so that a thousand similar findings cannot push other reasons off the list. */
+/**
+ * The maximum number of findings with the same reason. With one limit for all reasons, a thousand similar findings could push the
+ * others off the list.
+ */
 export const MAX_FINDINGS_OF_REASON = 50;
 const RANKS = new Map(Object.keys(REASONS).map((reason, rank) => [reason, rank]));
 

@@ -44,7 +44,7 @@ export function namesOf(named: readonly { readonly name: string }[]): string[] {
   return named.map(({ name }) => name);
 }
 
-/** The nodes that are up. The last report of any other node is stale. */
+/** Returns the nodes that are up. Only their load reports are current. */
 export function listRunning({ nodes }: RuleInput): Member[] {
   return nodes.filter(({ isAlive, word }) => isAlive && word !== "down");
 }

@@ -17,6 +17,6 @@ export function makeFinding(reason: Reason, details: FindingDetails): Finding {
 /** Text and remedy as one line, for a condition, an event, a note or an error. */
 export function describeFinding({ text, remedy }: Explanation): string {
   if (remedy === "") return text;
-  // Two colons in one sentence are hard to read.
+  // If the text already contains a colon, start a new sentence for the remedy instead of adding a second colon.
   return text.includes(": ") ? `${text}. ${capitalize(remedy)}` : `${text}: ${remedy}`;
 }

@@ -2,13 +2,16 @@
 
 import type { NodeReply } from "../../node/meta/api/manager-api.ts";
 
-/** `unknown`: a newly elected manager has not heard the node yet. Draining is not a state: such a node still serves. */
+/**
+ * A node's state as shown to users. `unknown` means that a newly elected manager has not heard from the node yet.
+ * There is no word for draining, because a draining node still serves.
+ */
 export type NodeStateWord = "ready" | "starting" | "busy" | "down" | "unknown" | "retired";
 
-/** @param nodes all nodes of the cluster. */
+/** Returns the state to show for `node`. `nodes` are all nodes of the cluster. */
 export function nodeStateOf(node: NodeReply, nodes: readonly NodeReply[]): NodeStateWord {
   if (node.state === "retired") return "retired";
-  // A blocked node sends no heartbeats, but its liveness probe answers.
+  // Check "busy" before "down". A node whose thread is blocked sends no heartbeats, but still answers the liveness probe.
   if (node.busy !== undefined) return "busy";
   if (node.isSettling) return "unknown";
   if (!node.isAlive || node.liveness === "down") return "down";

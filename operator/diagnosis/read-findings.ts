@@ -1,6 +1,7 @@
 /**
- * The findings for a reader of the manager's API: the operator, the CLI or the console. Pure.
- * A manager before 0.4.0 serves none. Its replies are then diagnosed here, and each of its notes is shown unparsed.
+ * Extracts the findings from a manager's replies, for the operator, the CLI and the console. Pure.
+ * Managers before 0.4.0 send no findings. For them, the diagnosis runs here, and each of their notes becomes a finding with the
+ * note's text.
  */
 
 import type { NamedBackup } from "../../node/meta/api/backup-api.ts";
@@ -18,7 +19,10 @@ export interface Replies {
   readonly nodes: readonly NodeReply[];
   readonly tables: readonly TableReply[];
   readonly backups?: readonly NamedBackup[] | undefined;
-  /** The findings that the caller reported last. They provide the hysteresis that a manager before 0.4.0 lacks. */
+  /**
+   * The findings that the caller reported last, which keep a finding from flapping near its threshold.
+   * They are needed only with a manager before 0.4.0, for which the diagnosis runs in the caller.
+   */
   readonly previous?: readonly PreviousFinding[];
 }
 
@@ -65,7 +69,10 @@ function diagnoseReplies({ status, nodes, tables, backups = [], previous = [] }:
   });
 }
 
-/** Builds the findings that no rule can derive, from the dedicated status fields of a manager before 0.4.0. */
+/**
+ * Converts the status fields of a manager before 0.4.0, such as `failoverObstacles`, to findings.
+ * It covers only the findings that the rules cannot derive themselves.
+ */
 function listReported(status: StatusReply, tables: readonly TableReply[]): Finding[] {
   const unserved = namesOf(tables.filter(({ slots }) => slots.withLeader < slots.total));
   return [

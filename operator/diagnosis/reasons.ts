@@ -14,7 +14,7 @@ export interface ReasonRow {
   readonly condition?: string;
   /** The finding is also listed in `notes`, the only place where API clients before 0.4.0 can see it. */
   readonly isNote?: true;
-  /** A path below docs/. */
+  /** The manual page for this reason, as a path relative to docs/. */
   readonly manual: string;
   readonly meaning: string;
 }
@@ -29,7 +29,7 @@ const ROWS = {
       "The leading manager does not know the state of nodes and slots yet, for example right after its election.",
   },
 
-  // Slots are not served.
+  // The following reasons are about slots that are not served.
   SlotsLost: {
     severity: "error",
     about: "table",
@@ -83,7 +83,7 @@ const ROWS = {
     meaning: "Slots of a consistent table are electing a leader.",
   },
 
-  // Nodes or commands fail.
+  // The following reasons are about failing nodes or commands.
   NodeDown: {
     severity: "error",
     about: "node",
@@ -145,7 +145,7 @@ const ROWS = {
     meaning: "The metadata store takes no writes, so nothing can change and no failover can happen.",
   },
 
-  // Data is at risk.
+  // The following reasons are about data at risk.
   DamageReported: {
     severity: "warning",
     about: "cluster",
@@ -267,7 +267,7 @@ const ROWS = {
     meaning: "After a restore of the metadata, a node keeps data of tables whose ids now belong to other tables.",
   },
 
-  // The service of a single table is limited.
+  // The following reasons are about a single table whose service is limited.
   TableFull: {
     severity: "error",
     about: "table",
@@ -360,7 +360,7 @@ const ROWS = {
     meaning: "One range of the table gets far more commands than the others.",
   },
 
-  // A change does not finish.
+  // The following reasons are about changes that do not finish.
   InsufficientCapacity: {
     severity: "warning",
     about: "cluster",
@@ -606,7 +606,7 @@ export type Reason = keyof typeof ROWS;
 
 export const REASONS: Readonly<Record<Reason, ReasonRow>> = ROWS;
 
-/** Undefined for a reason that only a later version knows. */
+/** Returns the reason's row in `REASONS`, or undefined for a reason that only a later version knows. */
 export function rowOf(reason: string): ReasonRow | undefined {
   return isReason(reason) ? REASONS[reason] : undefined;
 }

@@ -1,4 +1,7 @@
-/** Derives from the findings the status fields in which managers reported problems before 0.4.0. Pure. */
+/**
+ * Derives the status fields `notes`, `failoverObstacles` and `writeFaults` from the findings.
+ * API clients before 0.4.0 know no findings, and read these fields instead. Pure.
+ */
 
 import type { Finding } from "../../node/meta/api/findings-api.ts";
 import type { StatusReply } from "../../node/meta/api/manager-api.ts";
@@ -24,7 +27,7 @@ export function deriveStatusFields(
   };
 }
 
-/** A table's notes are about the table and its moves, and not about its nodes. */
+/** Returns a table's `notes`. They include findings about the table and its blocked moves, but no findings about its nodes. */
 export function deriveTableNotes(findings: readonly Finding[]): string[] {
   const isOwn = ({ reason, tables }: Finding) =>
     rowOf(reason)?.about === "table" || (MOVE_BLOCKERS.has(reason) && tables.length > 0);

@@ -2,14 +2,14 @@
 
 const MAX_LISTED = 3;
 
-/** `a`, `a and b`, `a, b, c and 2 more`. */
+/** Joins names for a sentence, like `a and b` or `a, b, c and 2 more`. */
 export function joinNames(names: readonly string[]): string {
   const shown =
     names.length > MAX_LISTED ? [...names.slice(0, MAX_LISTED), `${names.length - MAX_LISTED} more`] : names;
   return shown.length < 2 ? shown.join("") : `${shown.slice(0, -1).join(", ")} and ${shown.at(-1)}`;
 }
 
-/** `table a`, `tables a and b`. */
+/** Formats table names like `table a` or `tables a and b`. */
 export function nameTables(names: readonly string[]): string {
   return `${names.length === 1 ? "table" : "tables"} ${joinNames(names)}`;
 }

@@ -22,7 +22,8 @@ export function addChangesInArchiver(
     .option("--cluster-id <id>", "id of the archived cluster, if the archive has several")
     .addHelpText("after", HELP);
   finder.addOptions(command).action(async (flags: ChangesFlags) => {
-    // Ctrl-C does not end a process in a pod, and the cursor file is on this machine.
+    // Refuse the two flags that cannot work in the pod. `--follow` would keep running there after Ctrl-C, and `--cursor-file`
+    // names a file on this machine.
     if (flags.follow || flags.cursorFile !== undefined) {
       const problem = `${flags.follow ? "--follow" : "--cursor-file"} does not work in the archiver's pod`;
       command.error(

@@ -1,4 +1,7 @@
-/** `kubectl pika backup create`: creates a PikaBackup, and waits until its moment is fixed, or until it can be restored. */
+/**
+ * `kubectl pika backup create`: creates a PikaBackup, and waits until the backup's point in time is fixed.
+ * With `--wait`, it waits until the backup can be restored.
+ */
 
 import { codeOf, OperatingError } from "../../node/base/errors.ts";
 import { BACKUP_POSITIONS_LEVEL } from "../../node/meta/api/backup-moment.ts";
@@ -20,13 +23,13 @@ interface BackupObject {
 
 export interface BackupOptions {
   readonly name: string;
-  /** Empty: all archived tables. */
+  /** The tables to back up. Empty means all archived tables. */
   readonly tables: readonly string[];
   readonly waits: boolean;
   readonly timeoutMs: number;
 }
 
-/** @throws OperatingError `NotSupported`, `AlreadyExists`, `BackupFailed` or `TimedOut`. */
+/** Runs `kubectl pika backup create`. @throws OperatingError `NotSupported`, `AlreadyExists`, `BackupFailed` or `TimedOut`. */
 export async function createBackup(link: ClusterLink, options: BackupOptions, deps: StepDeps): Promise<void> {
   const { name, tables, timeoutMs } = options;
   const { kubectl, namespace } = link;

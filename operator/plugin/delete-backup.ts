@@ -8,7 +8,7 @@ import type { KubernetesCluster } from "./kubernetes-cluster.ts";
 import { awaitOperator } from "./object-wait.ts";
 import { runInArchiver } from "./pod-verbs.ts";
 
-/** Returns the exit code. */
+/** Runs `kubectl pika backup delete`, and returns its exit code. */
 export async function deleteBackup(
   cluster: Pick<KubernetesCluster, "link" | "connectManagers">,
   { name, timeoutMs }: { readonly name: string; readonly timeoutMs: number },
@@ -32,7 +32,8 @@ export async function deleteBackup(
       if (codeOf(error) === "ManagerSettling") return messageOf(error);
       if (codeOf(error) !== "NameInUse") throw error;
     }
-    // Delete the PikaBackup only now that the managers have shown that they support deleting a backup.
+    // Delete the PikaBackup only after `withdrawBackup`. If the managers are too old to delete a backup, that call throws, and
+    // the PikaBackup is kept.
     if (object !== undefined && !isDeleted) {
       await link.kubectl.run(["delete", "pikabackups.pika.io", name, "--ignore-not-found"]);
       deps.output.line(`PikaBackup ${name} is deleted`);

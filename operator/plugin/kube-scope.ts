@@ -22,14 +22,14 @@ const FLAGS = {
 
 export const SCOPE_FLAGS: readonly string[] = Object.values(FLAGS);
 
-/** The scope that a command line names. */
+/** Extracts kubectl's flags, such as `--context` and `--namespace`, from a command line. */
 export function readScope({ values, given }: CommandWalk): KubeScope {
   const last = Object.entries(FLAGS).map(([name, flag]) => [name, values.get(flag)]);
   const asGroup = given.filter(([flag]) => flag === FLAGS.asGroup).map(([, group]) => group);
   return { ...Object.fromEntries(last), asGroup };
 }
 
-/** Each flag that has a value, and `--as-group` once for each group. */
+/** Returns a [flag, value] pair for each kubectl flag that is set. `--as-group` is repeated for each group. */
 export function listScopeFlags(scope: KubeScope): (readonly [flag: string, value: string])[] {
   return Object.entries(FLAGS).flatMap(([name, flag]) =>
     [scope[name as keyof KubeScope]].flat().flatMap((value) => (value ? [[flag, value] as const] : [])),

@@ -129,17 +129,17 @@ export class Kubectl {
     }
   }
 
-  /** @throws OperatingError `NotFound`, or any error of `run`. */
+  /** Gets one object. @throws OperatingError `NotFound`, or any error of `run`. */
   async get<T>(resource: string, name: string, options?: CallOptions): Promise<T> {
     return JSON.parse(await this.run(["get", "--output=json", "--", resource, name], options));
   }
 
-  /** @param query the resource, and flags such as a selector. */
+  /** Lists objects with `kubectl get`. `query` is the resource type, followed by flags such as a selector. */
   async list<T>(query: readonly string[], options?: CallOptions): Promise<T[]> {
     return JSON.parse(await this.run(["get", ...query, "--output=json"], options)).items ?? [];
   }
 
-  /** Synchronous, so that it can run while the process exits. */
+  /** Kills all running kubectl processes. It is synchronous, so that it can be called from an "exit" handler. */
   close(): void {
     this.#isClosed = true;
     for (const child of this.#children) killChild(child);

@@ -1,4 +1,7 @@
-/** A cluster on Kubernetes, for the verbs that `pika` has too. Managers and nodes are reached through port-forwards. */
+/**
+ * Implements `FoundCluster` on Kubernetes, for the verbs that `kubectl pika` shares with `pika`.
+ * Managers and nodes are reached through port-forwards.
+ */
 
 import { codeOf, messageOf, OperatingError } from "../../node/base/errors.ts";
 import type { Finding } from "../../node/meta/api/findings-api.ts";

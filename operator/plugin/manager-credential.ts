@@ -11,7 +11,10 @@ export type ManagerCredential = Pick<ManagerClientOptions, "secret" | "rereadSec
 
 type Values = Readonly<Record<string, string>>;
 
-/** @throws OperatingError `Forbidden` if neither the secret nor the token can be read, or any error of `readOwnSecret`. */
+/**
+ * Reads the cluster secret, and falls back to the read-only token if RBAC forbids that.
+ * @throws OperatingError `Forbidden` if neither can be read. Other errors of `readOwnSecret` are passed on.
+ */
 export async function readManagerCredential(link: ClusterLink): Promise<ManagerCredential> {
   const name = secretNames.cluster(link.name);
   const certificate = link.readOwnSecret(secretNames.certificate(link.name, "operator"));

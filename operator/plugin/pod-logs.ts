@@ -1,4 +1,7 @@
-/** The logs of pods. A log belongs to a pod's name, so it goes on when the container restarts or the pod is replaced. */
+/**
+ * Reads the logs of pods. A log is identified by its pod's name, so it continues after the container restarts or the pod is
+ * replaced.
+ */
 
 import type { LogRead, LogSource, RawLine } from "../cli/logs/log-source.ts";
 import { splitLines } from "../cli/text-lines.ts";
@@ -84,7 +87,8 @@ class ContainerLog implements LogSource {
       try {
         yield* this.#stream(["--previous"], options);
       } catch {
-        // The kubelet may have removed the previous log. Any other failure recurs below.
+        // Ignore the error, because the kubelet may have removed the previous log.
+        // An error with any other cause occurs again when the current log is read below.
       }
     }
     this.#begun = instanceOf(status);
@@ -95,14 +99,14 @@ class ContainerLog implements LogSource {
   async *#stream(flags: readonly string[], { sinceMs = 0, signal }: LogRead): AsyncGenerator<RawLine> {
     const given = this.#last;
     const fromMs = Math.max(sinceMs, given.timeMs);
-    // `--since-time` takes whole seconds, so some lines are returned again.
+    // `--since-time` takes whole seconds, so kubectl repeats some lines that were already read. The loop below skips them.
     const since = fromMs > 0 ? [`--since-time=${new Date(fromMs).toISOString().replace(/\.\d+/, "")}`] : [];
     const args = ["logs", `pod/${this.pod}`, `--container=${this.status.name}`, "--timestamps", ...since, ...flags];
     let repeatedCount = 0;
     for await (const line of splitLines(this.#kubectl.stream(args, { signal }))) {
       const [, seconds, fraction = "", zone, text = ""] = STAMPED.exec(line) ?? [];
       const wholeMs = Date.parse(`${seconds}${zone}`);
-      // A line without a timestamp is the kubelet's own message that it has no log.
+      // Skip a line without a timestamp. It is not from the container, but is the kubelet's message that it has no log.
       if (Number.isNaN(wholeMs)) continue;
       const nanos = fraction.padEnd(9, "0");
       const stamp = `${new Date(wholeMs).toISOString()}${nanos}`;

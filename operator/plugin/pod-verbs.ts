@@ -25,7 +25,7 @@ async function runInPod(link: ClusterLink, pod: Pod, { args, onLine, stdio }: Po
   const { name } = pod.metadata;
   const running = link.kubectl.start(["exec", `pod/${name}`, `--container=${roleOf(pod)}`, "--", "pika", ...args]);
   try {
-    // A line of lost writes holds whole values, and must not be cut.
+    // Do not limit the line length, because `pika lost-writes` prints whole values, which must not be truncated.
     for await (const line of splitLines(running.stdout, Number.POSITIVE_INFINITY)) {
       if (!stdio.stdout.write(`${onLine(line)}\n`)) await once(stdio.stdout, "drain");
     }
@@ -46,10 +46,16 @@ function isRunning(pod: Pod): boolean {
 
 /** From this feature level on, every node knows `--allow-none`. */
 const ALLOW_NONE_LEVEL = 6;
-/** Older nodes report only by this text that they have no lost writes. */
+/**
+ * Matches the error that `pika lost-writes` prints without `--allow-none` if the node has no lost writes.
+ * On older nodes, only this text distinguishes that case from a failure.
+ */
 const NO_LOST_WRITES = /^pika: \/data\/lost-writes: (does not exist|holds no file)/;
 
-/** Returns whether every node could be read. @param options.nodes empty: all. */
+/**
+ * Prints the lost writes of the nodes in `options.nodes`, or of all nodes if that list is empty.
+ * Returns whether every node could be read.
+ */
 export async function runLostWrites(
   link: ClusterLink,
   options: { readonly nodes: readonly string[]; readonly isJson: boolean },
@@ -127,7 +133,7 @@ export async function runInArchiver(
     throw new OperatingError("NoPod", `the archiver of ${link.name} is not running${state}; ${elsewhere}`);
   }
   const own = pod.spec.containers.find(({ name }) => name === "archiver")?.args ?? [];
-  // In a pod's arguments, $$ stands for $.
+  // Copy the archive's location from the archiver's own arguments. Kubernetes escapes `$` as `$$` there, so unescape it.
   const location = own.flatMap((flag, at) =>
     ARCHIVE_FLAGS.includes(flag) ? [flag, (own[at + 1] ?? "").replaceAll("$$", "$")] : [],
   );

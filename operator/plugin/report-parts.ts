@@ -118,7 +118,7 @@ async function describeEvents(link: ClusterLink, signal: AbortSignal): Promise<s
   return formatTable(["TIME", "TYPE", "OBJECT", "REASON", "COUNT", "MESSAGE"], rows);
 }
 
-/** The operator also logs about other teams' namespaces, and those lines are left out. */
+/** Yields the operator's log without the lines about other namespaces, which may belong to other teams. */
 async function* readOperatorLog(link: ClusterLink, { metadata }: Pod, signal: AbortSignal): AsyncGenerator<RawLine> {
   const args = ["logs", `pod/${metadata.name}`, `--namespace=${metadata.namespace}`];
   for await (const text of splitLines(link.kubectl.stream(args, { signal }))) {

@@ -7,8 +7,8 @@ import type { ClusterLink } from "./cluster-link.ts";
 import { tableNameOf } from "./cluster-objects.ts";
 
 /**
- * Replaces any earlier promotion. @param table the table's name in the cluster.
- * @throws OperatingError `NotFound`, or kubectl's error.
+ * Writes the promotion to the standby's PikaTable, replacing any earlier one. `table` is the table's name inside the cluster.
+ * @throws OperatingError `NotFound` if no PikaTable with `replicaOf` declares the table. Errors of kubectl are passed on.
  */
 export async function requestPromotion(
   link: Pick<ClusterLink, "name" | "namespace" | "listMembers"> & {

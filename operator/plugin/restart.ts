@@ -33,7 +33,10 @@ export interface RestartOptions {
   readonly timeoutMs: number;
 }
 
-/** @throws OperatingError `NotRestarted` if no pod would restart, and `TimedOut`. */
+/**
+ * Runs `kubectl pika restart`. @throws OperatingError `NotRestarted` if no pod would restart, or `TimedOut` if the wait times
+ * out.
+ */
 export async function runRestart(link: ClusterLink, options: RestartOptions, deps: StepDeps): Promise<void> {
   const { kubectl, name } = link;
   const { output, clock } = deps;
@@ -92,8 +95,8 @@ function listPodNames(sets: readonly StatefulSet[]): string[] {
 }
 
 /**
- * Whether the pod is ready and has its StatefulSet's current restart annotation, which another restart request may have changed
- * meanwhile.
+ * Whether the pod is ready and has the same restart annotation as its StatefulSet's template.
+ * The value that this command wrote is not compared, because another restart request may have replaced it.
  */
 function isRestarted(pod: Pod, sets: readonly StatefulSet[]): boolean {
   const set = sets.find(({ metadata }) => metadata.name === pod.metadata.name.replace(/-\d+$/, ""));

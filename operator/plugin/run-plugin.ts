@@ -19,7 +19,7 @@ export interface RunPluginDeps extends Omit<PluginDeps, "output"> {
   readonly pika: Command;
 }
 
-/** @param words the arguments after the program's name. */
+/** Runs a `kubectl pika` command. `words` are the arguments after the program's name. */
 export async function runPlugin(words: readonly string[], deps: RunPluginDeps): Promise<void> {
   const { terminal, stdio, pika } = deps;
   const finder = new KubernetesFinder(deps);

@@ -36,7 +36,7 @@ export interface Address extends HostAndPort {
   readonly database: number | undefined;
   /** Whether `ca` may hold the server's own certificate instead of a root. */
   readonly isPinned?: boolean;
-  /** Where to connect for a node, if the addresses that the nodes announce cannot be reached from here. */
+  /** Maps a node's announced address to the address to connect to. Set if announced addresses are unreachable from this machine. */
   readonly route?: (node: HostAndPort) => HostAndPort;
 }
 
@@ -104,7 +104,11 @@ export function readAddress(side: Side, given: GivenEnd | Address): Address {
   };
 }
 
-/** Reads a client certificate. @param prefix of the options that name its files: `--target-`. @throws OperatingError `InvalidOption` */
+/**
+ * Reads a client certificate and its key. Returns undefined if neither file is given.
+ * `prefix` starts the flag names in error messages, for example `--target-`.
+ * @throws OperatingError `InvalidOption`
+ */
 export function readIdentity(
   { certFile, keyFile }: Pick<GivenEnd, "certFile" | "keyFile">,
   prefix: string,

@@ -18,7 +18,7 @@ interface Waiting {
 /** Receives the push messages of a connection that has subscribed to channels, or has enabled RESP3 client tracking. */
 export interface Subscriber {
   readonly maxMessageBytes: number;
-  /** @param message undefined if it had more than `maxMessageBytes`. */
+  /** Called for each push message. `message` is undefined if it was larger than `maxMessageBytes`. */
   onMessage(message: readonly Reply[] | undefined): void;
 }
 
@@ -105,7 +105,10 @@ export class Connection {
     });
   }
 
-  /** Rejects new commands with `failure`, and closes after the last reply. Resolves with false if it closes before that. */
+  /**
+   * Rejects new commands with `failure`, and closes the connection once all pending commands are answered.
+   * Resolves with false if the connection closes while replies are still missing.
+   */
   drain(failure: unknown): Promise<boolean> {
     if (this.#waiting.length <= this.#answeredCount) this.close(failure);
     if (this.#isClosed) return Promise.resolve(true);

@@ -1,8 +1,8 @@
 /**
- * What an import must know about Apache Kvrocks: its cursors, its databases and its namespaces.
- *
- * With `redis-cursor-compatible yes` a cursor is a number in a ring of 16,384 that all clients share, and a scan whose
- * cursor was overwritten starts again without an error. With `no` a cursor is the last name, as bytes.
+ * Handles the cursors, databases and namespaces of Apache Kvrocks for an import.
+ * With `redis-cursor-compatible yes`, a cursor is a number that refers to a ring buffer of 16,384 scan positions.
+ * All clients share the buffer. If a scan's position is overwritten, the scan silently starts over.
+ * With `redis-cursor-compatible no`, a cursor is the name of the last key or element, as bytes.
  */
 
 import { redisSlotOf } from "../../node/meta/slot.ts";
@@ -10,7 +10,7 @@ import { itemsOf, type Server, stringsOf, unlessRefused } from "./server.ts";
 
 const DEFAULT_NAMESPACE = "__namespace";
 const NAMESPACES_BYTES = 16 * 1024 * 1024;
-/** If a cursor is an element's name, Kvrocks strips this prefix from it. */
+/** Kvrocks can use an element's name as a scan cursor. It strips this prefix from such a cursor before it resumes the scan. */
 const NAME_PREFIX = Buffer.from("_");
 
 interface Page<Cursor> {
@@ -31,7 +31,8 @@ export async function scanKvrocks(
   const [own, listed] = from === "0" ? [] : from.slice(1).split("-");
   const before = listed === undefined ? undefined : Buffer.from(listed, "hex");
   const page = await scan(own === undefined ? "0" : Buffer.from(own, "hex"));
-  // Kvrocks lists keys in byte order, and in a cluster slot by slot.
+  // Keep only the keys that come after `before` in scan order. Kvrocks scans in byte order, and a cluster sorts by hash slot
+  // first.
   const slotOf = (key: Buffer) => (isSharded ? redisSlotOf(key, 0, key.length) : 0);
   const names = page.names.filter((key) => !before || (slotOf(key) - slotOf(before) || key.compare(before)) > 0);
   if (String(page.cursor) === "0") return { names, cursor: "0" };
@@ -40,15 +41,18 @@ export async function scanKvrocks(
 }
 
 /**
- * The cursor to send after a full page of HSCAN, SSCAN or ZSCAN whose last element is `last`. A cursor that is the element's name
- * gets the prefix `_`. Otherwise the name `0` would end the scan, and a name that begins with `_` would resume it at the wrong
- * position.
+ * Returns the cursor to send after a full page of HSCAN, SSCAN or ZSCAN whose last element is `last`.
+ * If the cursor is that element's name, it gets the prefix `_`, which Kvrocks strips again.
+ * Without the prefix, the name `0` would end the scan, and a name that begins with `_` would lose its first character.
  */
 export function elementCursorOf(cursor: Buffer, last: Buffer): Buffer {
   return cursor.equals(last) ? Buffer.concat([NAME_PREFIX, last]) : cursor;
 }
 
-/** Without `redis-databases`, Kvrocks answers OK to every SELECT and stays in its only database. */
+/**
+ * Reads the number of databases from the setting `redis-databases`. Returns 1 if it is not set.
+ * Probing with SELECT would not work, because Kvrocks then answers OK to every SELECT and stays in its only database.
+ */
 export async function countKvrocksDatabases(server: Server): Promise<number> {
   const reply = await unlessRefused(server.call(["CONFIG", "GET", "redis-databases"]));
   return Number(itemsOf(reply ?? [])[1]) || 1;

@@ -1,4 +1,4 @@
-/** A connection to one node with its login, and the meaning of that node's error replies. */
+/** Opens a connection to one node and logs in. Also classifies the node's error replies as temporary or permanent. */
 
 import type { Clock } from "../../node/base/clock.ts";
 import { OperatingError } from "../../node/base/errors.ts";
@@ -8,7 +8,10 @@ import { Connection } from "./connection.ts";
 import { ErrorReply } from "./reply-parser.ts";
 
 export interface ClusterNode extends HostAndPort {
-  /** The expected reply to CLUSTER MYID. An announced address may lead to another server, as behind a forwarded port. */
+  /**
+   * The node's id, which is checked with CLUSTER MYID after the login.
+   * The check is needed because an announced address can lead to a different server, for example behind a port forward.
+   */
   readonly id?: string;
 }
 
@@ -35,12 +38,15 @@ export function openLink(address: Address, node: ClusterNode, clock: Clock): Lin
   return { connection, ready };
 }
 
-/** A failure after which another try may succeed. */
+/** Creates an `Interrupted` error, which tells the caller that a retry may succeed. */
 export function interrupted(message: string): OperatingError {
   return new OperatingError("Interrupted", message);
 }
 
-/** The error's code is `Interrupted` if a later try may succeed, `NotLoggedIn` for bad credentials, and otherwise `Refused`. */
+/**
+ * Converts an error reply to an OperatingError.
+ * Its code is `Interrupted` if a retry may succeed, `NotLoggedIn` for bad credentials, and otherwise `Refused`.
+ */
 export function toError(address: Address, { text }: ErrorReply): OperatingError {
   const { side } = address;
   const code = isTemporary(address, text) ? "Interrupted" : NOT_LOGGED_IN.test(text) ? "NotLoggedIn" : "Refused";
@@ -55,7 +61,7 @@ function isTemporary({ passwordFile }: Address, errorText: string): boolean {
   return TEMPORARY.test(errorText) || (passwordFile?.hasWorked === true && BAD_PASSWORD.test(errorText));
 }
 
-/** Whether this is the error of a server without cluster support. A Standalone table then answers PKCLUSTER. */
+/** Whether the error says that cluster support is disabled. A Standalone table answers CLUSTER this way, but accepts PKCLUSTER. */
 export function isClusterDisabled(errorText: string): boolean {
   return errorText.includes("cluster support disabled");
 }
@@ -66,10 +72,12 @@ async function logIn(connection: Connection, address: Address, node: ClusterNode
   const demand = async (command: Command, what: string) => {
     const reply = await connection.send(command, SMALL_REPLY_BYTES);
     if (!(reply instanceof ErrorReply)) return;
-    // A server without AUTH repeats the arguments in its error, shortened.
+    // Remove the arguments that a server echoes if it does not know AUTH.
+    // They may contain a truncated password, which the masking below would miss.
     const message = reply.text.replace(/, with args beginning with.*/, "");
     const text = password === "" ? message : message.replaceAll(password, "…");
-    // A refusal at an announced address may come from an unrelated server.
+    // A node with an id was reached at its announced address, where an unrelated server may be listening.
+    // A refusal there does not prove that the credentials are wrong, so it counts as temporary.
     const code = isTemporary(address, text) || node.id !== undefined ? "Interrupted" : "NotLoggedIn";
     throw new OperatingError(code, `the ${side} refuses ${what}: ${text}`);
   };
@@ -88,6 +96,6 @@ async function readNodeId(connection: Connection): Promise<string | undefined> {
     id = await connection.send(["PKCLUSTER", "MYID"], SMALL_REPLY_BYTES);
   }
   if (!(id instanceof ErrorReply)) return String(id);
-  // Kvrocks has no CLUSTER MYID.
+  // Kvrocks has no CLUSTER MYID, so take the id from the `myself` line of CLUSTER NODES.
   return /^(\S+) \S+ myself/m.exec(String(await connection.send(["CLUSTER", "NODES"], NODES_BYTES)))?.[1];
 }

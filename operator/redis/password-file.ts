@@ -3,7 +3,10 @@
 import { readFileSync } from "node:fs";
 
 export class PasswordFile {
-  /** A login has succeeded, so a later refusal may only mean that the token has yet to be renewed. */
+  /**
+   * Whether a login with this file has ever succeeded. If so, a refused login is retried, because the file may soon get a new
+   * token.
+   */
   hasWorked = false;
   readonly #path: string;
   #last: string;

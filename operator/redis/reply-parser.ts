@@ -18,7 +18,10 @@ export class ErrorReply {
 /** A parsed reply. RESP simple strings become strings, and bulk strings become Buffers. */
 export type Reply = string | Buffer | number | null | ErrorReply | readonly Reply[];
 
-/** What a parser accepts, and how it builds the parts of a reply. A `type` is the first character of a part. */
+/**
+ * Defines which RESP types a parser accepts, and which values it builds from them. A part is one RESP value, possibly nested.
+ * Its `type` is its first character, such as `$` or `*`.
+ */
 export interface ReplyFormat<Part> {
   readonly types: string;
   readonly maxLineBytes: number;
@@ -55,9 +58,9 @@ export const PLAIN_REPLIES: ReplyFormat<Reply> = {
 };
 
 export interface ReplyReceiver<Part> {
-  /** The limit of the reply that is arriving. */
+  /** Returns the size limit for the reply that is being parsed. */
   maxBytes(): number;
-  /** @param reply undefined where it was too large. */
+  /** Called for each complete reply. `reply` is undefined if it exceeded `maxBytes()`. */
   take(reply: Part | undefined): void;
 }
 

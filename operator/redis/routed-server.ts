@@ -25,7 +25,7 @@ const WAIT_MS = 2000;
 const NO_WAIT_MS = 60_000;
 /** The leaders are read again after this time, because they can change without causing an error. */
 const SURVEY_MS = 15_000;
-/** A node that could not be reached is avoided for this many times the duration of the failed try. */
+/** After a failed connection attempt, the node is avoided for the attempt's duration multiplied by this factor. */
 const UNREACHABLE_FACTOR = 20;
 
 interface Batch {
@@ -44,11 +44,11 @@ export function repliesOf(results: Result[]): Reply[] {
 }
 
 export class RoutedServer extends Server {
-  /** Whether new connections send PKRESTORE BEGIN. */
+  /** Whether each new connection sends PKRESTORE BEGIN, which lets it use a table that is closed for a restore. */
   isGated = false;
   /** WAIT is skipped until this time on the monotonic clock. Infinity if the table has only one node. */
   noWaitUntilMs = 0;
-  /** A Range table's ranges, after a survey. */
+  /** The key ranges of a Range table, as last read by `survey`. Undefined for other tables. */
   ranges: KeyRanges | undefined;
   /** Whether the user lacks permission to read the ranges. The table may then be a Range table although `ranges` is undefined. */
   hidesRanges = false;
@@ -111,8 +111,8 @@ export class RoutedServer extends Server {
   }
 
   /**
-   * Makes the next survey try a direct connection to every leader, even to a table's only node.
-   * This is needed if nodes do not forward commands, as a MOVED shows.
+   * Makes the next `survey` try a direct connection to every leader, even if the table has only one node.
+   * Call it after a MOVED reply, which shows that the nodes do not forward commands.
    */
   demandLeaders(): void {
     this.#needsLeaders = true;
@@ -126,7 +126,7 @@ export class RoutedServer extends Server {
 
   async #readSurvey(lane: Lane): Promise<void> {
     this.#surveyedMs = this.clock.monotonicMs();
-    // A connection that broke while it was idle would make its node look unreachable.
+    // Start with new connections. An old one may have broken while idle, which would make its node look unreachable.
     lane.disconnect();
     const [seconds, microseconds] = itemsOf(await lane.call(this.entry, ["TIME"]));
     this.#clockOffsetMs = Math.round(1000 * Number(seconds) + Number(microseconds) / 1000) - this.clock.wallMs();
@@ -174,7 +174,10 @@ export class Lane {
     this.target = target;
   }
 
-  /** Runs one try of some work. After a failure the next try has new connections and fresh leaders. */
+  /**
+   * Refreshes the leaders if necessary, and runs `work` once.
+   * After a failure, the next attempt opens new connections and reads the leaders again.
+   */
   async attempt<Result>(work: () => Promise<Result>): Promise<Result> {
     try {
       await this.target.survey(this);
@@ -217,7 +220,8 @@ export class Lane {
     const [followerCount] = repliesOf(results.splice(writes.length, wait.length));
     if (followerCount === 0) {
       if (clock.monotonicMs() - startMs >= WAIT_MS / 2) this.target.noWaitUntilMs = clock.monotonicMs() + NO_WAIT_MS;
-      // After a failover, WAIT gives 0 at once to the connections that wrote before it.
+      // WAIT returned 0 without waiting, which means a failover since this connection wrote.
+      // Drop the connection, because it would keep getting 0.
       else this.#drop(node, interrupted("the target has failed over"));
     }
     return { results, isConfirmed: isAlone || Number(followerCount) > 0 };
@@ -255,7 +259,7 @@ export class Lane {
     if (known !== undefined) return known;
     const startMs = target.clock.monotonicMs();
     const { connection, ready: loggedIn } = target.connect(node);
-    // A login without a password sends nothing, and so does not show whether the node can be reached.
+    // Without a password, the login sends no command. Send PING instead, to find out whether the node is reachable.
     const reached =
       target.address.password === "" ? loggedIn.then(() => connection.send(["PING"], REPLY_BYTES)) : loggedIn;
     const ready = reached.then(

@@ -64,7 +64,7 @@ export class Server {
     return this.callAt(key ? this.nodeOf(key) : this.entry, command, maxBytes);
   }
 
-  /** The node that MOVED has last named for the key's slot, and otherwise the entry. */
+  /** Returns the node that the last MOVED named for the key's slot. Defaults to the entry node. */
   nodeOf(key: Buffer): ClusterNode {
     return (this.#slotOwners.size > 0 && this.#slotOwners.get(redisSlotOf(key, 0, key.length))) || this.entry;
   }
@@ -104,7 +104,7 @@ export class Server {
     const results = new Array<Reply | OperatingError>(commands.length);
     const pipeline = { commands, maxBytesOf, results };
     const sent = this.#groupByNode(commands).map((group) => this.#callGroup(group, pipeline));
-    // All commands must have ended before the caller retries.
+    // Wait for all commands before throwing, so that none is still in flight when the caller retries.
     for (const end of await Promise.allSettled(sent)) if (end.status === "rejected") throw end.reason;
     return results;
   }
@@ -128,7 +128,7 @@ export class Server {
     return openLink(this.address, node, this.clock);
   }
 
-  /** Notes that the connection to a node has failed. If that node is the entry, the next one becomes the entry. */
+  /** Handles a failed connection: forgets the slot owners, and switches `entry` to the next node if `node` was the entry node. */
   protected leave(node: HostAndPort): void {
     this.interruptionCount++;
     this.#slotOwners.clear();
@@ -181,7 +181,7 @@ export class Server {
     const known = this.#links.get(name);
     if (known !== undefined && known.connection.failure === undefined) return known;
     const link = this.connect(node);
-    // A connection that broke while it was idle has failed no command, but the server may still have changed.
+    // Count every reconnect as an interruption. Even if the old connection broke while idle, the server may have been replaced.
     if (known !== undefined) this.interruptionCount++;
     this.#links.set(name, link);
     return link;
@@ -207,7 +207,7 @@ function toResult(error: unknown): OperatingError {
   throw error;
 }
 
-/** The error reply that a command was rejected for; empty for any other failure. */
+/** Returns the text of the server's error reply that caused `error`, or "" if the error has another cause. */
 export function errorReplyOf(error: unknown): string {
   return error instanceof OperatingError ? String(error.data.reply ?? "") : "";
 }

@@ -57,7 +57,7 @@ export async function identify(server: Server): Promise<ServerFacts> {
   if (product === "Pika cluster") {
     return { product, version, isSharded: false, info, distribution: await learnTable(server, { product, info }) };
   }
-  // Some managed services report the mode `standalone` although they are clusters.
+  // Check `cluster_enabled` too, because some managed clusters report the mode `standalone`.
   const isSharded = mode === "cluster" || (product !== "Pika" && (await isClusterEnabled(server)));
   if (isSharded) await learnNodes(server);
   return { product, version, isSharded, info };
@@ -81,7 +81,10 @@ async function learnTable(
   return distribution;
 }
 
-/** The command for listing nodes. A Standalone table has nodes to fall back on too, but refuses CLUSTER, so it needs PKCLUSTER. */
+/**
+ * Returns PKCLUSTER for a Standalone table, which refuses CLUSTER, and otherwise CLUSTER.
+ * Even a Standalone table's nodes are worth listing, because the client can fall back on them.
+ */
 export function clusterCommandOf({ product, info }: Pick<ServerFacts, "product" | "info">): string {
   return product === "Pika cluster" && info.get("redis_mode") === "standalone" ? "PKCLUSTER" : "CLUSTER";
 }
@@ -98,12 +101,15 @@ export function isAtLeast({ version }: ServerFacts, major: number, minor = 0): b
   return first > major || (first === major && second >= minor);
 }
 
-/** Pika before 4.0 keeps each type in a separate database, and expiries in seconds. Its TYPE and EXISTS ignore streams. */
+/**
+ * Whether the server is Pika before 4.0. Those versions store each type in a separate database, and expiries in seconds.
+ * Their TYPE and EXISTS ignore streams.
+ */
 export function isPikaBefore4(facts: ServerFacts): boolean {
   return facts.product === "Pika" && !isAtLeast(facts, 4);
 }
 
-/** Pika 4.0 truncates a key after its last zero byte. */
+/** Whether the server is Pika 4.0, which truncates a key after its last zero byte. */
 export function cutsKeysAtZero(facts: ServerFacts): boolean {
   return facts.product === "Pika" && isAtLeast(facts, 4) && !isAtLeast(facts, 4, 1);
 }
@@ -140,7 +146,10 @@ export async function findMasters(server: Server, facts: ServerFacts): Promise<r
   });
 }
 
-/** Pika and Kvrocks answer DBSIZE with the result of the last count that somebody requested, which is 0 at first. */
+/**
+ * Whether the server's key counts may be stale. Pika and Kvrocks count their keys only on request.
+ * Their DBSIZE returns the result of the last count, or 0 before the first.
+ */
 export function hasStaleCounts({ product }: ServerFacts): boolean {
   return product === "Pika" || product === "Kvrocks";
 }
@@ -168,9 +177,10 @@ export async function findDatabases(server: Server, facts: ServerFacts): Promise
 }
 
 /**
- * Counts the keys in each database of a table whose INFO keyspace is empty. That section is also empty if a leader is missing or
- * slow, whereas PIKA KEYSPACE then waits or fails. So does SCAN, the fallback for a user who may not run PIKA KEYSPACE.
- * PIKA KEYSPACE returns two counts for each database: all keys, and keys with an expiry.
+ * Counts the keys in each database of a table whose INFO keyspace section is empty.
+ * The table may still have keys, because the section is also empty if a leader is missing or slow.
+ * PIKA KEYSPACE is reliable: it waits or fails in that case. It returns two counts per database: all keys, and expiring keys.
+ * If the user may not run it, each database is probed with SCAN, which also waits or fails.
  */
 async function countTableDatabases(server: Server): Promise<ReadonlyMap<number, number>> {
   const reply = await unlessRefused(server.call(["PIKA", "KEYSPACE"]));
@@ -199,7 +209,8 @@ export async function countLastingKeys(server: Server, facts: ServerFacts): Prom
   for (const { node } of await findMasters(server, facts)) {
     const line = (await unlessRefused(readInfo(server, node, "keyspace")))?.get(`db${database}`) ?? "";
     const [counts, all = 0, expiring = 0] = /^keys=(\d+),expires=(\d+)/.exec(line) ?? [];
-    // INFO omits an empty database. It also omits all databases if the section is hidden, or a table's leader is slow.
+    // If INFO does not list the database, confirm with DBSIZE that it is empty.
+    // The line is also missing if the keyspace section is hidden or a table's leader is slow.
     if (counts === undefined && (await unlessRefused(server.callAt(node, ["DBSIZE"]))) !== 0) return undefined;
     count += Number(all) - Number(expiring);
   }

@@ -15,7 +15,7 @@ export const logReadingSchema = z.object({
 /** A table's log positions and counters at one moment, across all of its databases. */
 export type LogReading = z.infer<typeof logReadingSchema>;
 
-/** The log entries between two readings, in the slots that have kept their term. */
+/** The numbers of log entries written between two `LogReading`s. Slots whose term has changed in between are not counted. */
 export interface LogChange {
   readonly writeCount: number;
   /** The number of log entries that removed expired hash fields. Each entry concerns one hash. */

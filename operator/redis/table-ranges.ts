@@ -1,4 +1,7 @@
-/** The ranges of a table with `distribution: Range`, as a client learns them. CLUSTER SLOTS shows such a table as one node. */
+/**
+ * Reads the ranges and leaders of a table with `distribution: Range` from PKCLUSTER RANGES.
+ * CLUSTER SLOTS cannot be used, because it shows such a table as one node.
+ */
 
 import { KeyRanges } from "../../node/meta/tables/key-ranges.ts";
 import type { Command } from "./command-socket.ts";
@@ -18,7 +21,10 @@ export interface TableRanges {
   readonly nodes: readonly ClusterNode[];
 }
 
-/** Undefined for a table that hashes its keys. @throws OperatingError `Refused` for a reply of another shape. */
+/**
+ * Parses the reply to PKCLUSTER RANGES. Returns undefined for a table that hashes its keys.
+ * @throws OperatingError `Refused` if the reply is malformed.
+ */
 export function parseRanges(reply: Reply): TableRanges | undefined {
   const rows = itemsOf(reply).map(itemsOf);
   if (rows.length === 0) return undefined;

@@ -1,4 +1,4 @@
-/** The continuous backup and named backups. Pure. */
+/** Reports problems of the continuous backup and of named backups. Pure. */
 
 import type { Finding } from "../../../node/meta/api/findings-api.ts";
 import { namesOf, type RuleInput } from "../facts.ts";
@@ -9,7 +9,7 @@ const DAMAGE_SHOWN_MS = 86_400_000;
 export function findBackupFaults({ status: { backup } }: RuleInput): Finding[] {
   if (backup === undefined) return [];
   const { health, problem, notes } = backup;
-  // The first note repeats `problem`.
+  // If `problem` is set, skip the first note, which only repeats it.
   const remarks = notes
     .slice(problem === undefined ? 0 : 1)
     .map((text) => makeFinding("BackupNote", { title: "The backup has a note", text }));

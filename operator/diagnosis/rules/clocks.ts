@@ -1,4 +1,4 @@
-/** Clocks that are wrong, and slots whose time is ahead of the clock. Pure. */
+/** Reports nodes whose clock is wrong, and slots whose time is ahead of the clock. Pure. */
 
 import { listSome } from "../../../node/base/text/list-some.ts";
 import type { Finding } from "../../../node/meta/api/findings-api.ts";

@@ -48,7 +48,10 @@ export function findUnapplied(input: RuleInput): Finding[] {
   ];
 }
 
-/** Every node checks a table's logins, so this needs all nodes and not only the table's holders. */
+/**
+ * Reports the nodes that have not applied the table's current passwords yet.
+ * `input` must have all nodes of the cluster, because even a node without the table's replicas checks its logins.
+ */
 export function findUnappliedPasswords(input: RuleInput, { name, spec, behind = [] }: TableFacts): Finding[] {
   const what = `the table's current ${spec.users ? "users and passwords" : "password"}`;
   return describeLag(input, behind, what).map((finding) => ({ ...finding, tables: [name] }));

@@ -1,5 +1,5 @@
 /**
- * Followers that cannot catch up, because their full copies keep failing.
+ * Reports followers that cannot catch up, because copying a whole slot to them keeps failing.
  * A failing copy to a new replica is reported as a blocked move instead. Pure.
  */
 
@@ -8,7 +8,10 @@ import { listRunning, namesOf, type RuleInput } from "../facts.ts";
 import { makeFinding } from "../finding.ts";
 import { countOf, nameTables } from "../wording.ts";
 
-/** These findings have no `remedy`, because the reason that the node reports already ends with one. */
+/**
+ * Returns a finding for each node and cause of failing copies.
+ * The findings have no `remedy` field, because the node's own message already ends with a remedy.
+ */
 export function findFailingCopies(input: RuleInput): Finding[] {
   const known = new Set(namesOf(input.tables));
   return listRunning(input).flatMap(({ name, load }) => {

@@ -1,4 +1,4 @@
-/** Nodes that are short of disk space, cannot write, or have damaged data. Pure. */
+/** Reports nodes that are short of disk space, cannot write, or have damaged data. Pure. */
 
 import { formatBytes } from "../../../node/base/text/format-bytes.ts";
 import { listSome } from "../../../node/base/text/list-some.ts";
@@ -51,7 +51,10 @@ export function findFillingDisks(input: RuleInput): Finding[] {
   ];
 }
 
-/** One finding for each reason. It is an error exactly if one of its nodes leads slots and refuses their writes. */
+/**
+ * Returns one finding for each kind of disk fault, with all affected nodes.
+ * Its severity is "error" if one of those nodes leads slots and refuses writes, and otherwise "warning".
+ */
 export function findDiskFaults({ nodes, tables, previous }: RuleInput): Finding[] {
   const before = ["DiskFull", "DiskSpaceLow"].find((reason) => previous.some((one) => one.reason === reason));
   return DISK_REASONS.flatMap((reason) => {

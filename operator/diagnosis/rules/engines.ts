@@ -1,4 +1,4 @@
-/** Nodes that cannot convert their database, and clusters that could use a better storage engine. Pure. */
+/** Reports nodes that cannot convert their database, and clusters that could use a better storage engine. Pure. */
 
 import type { Finding } from "../../../node/meta/api/findings-api.ts";
 import { ENGINE_FIELD, LEVEL_OF_ENGINE } from "../../api/v1alpha1/cluster/storage-engines.ts";

@@ -1,4 +1,4 @@
-/** Changes of a quota that wait for a confirmation, because they would evict most of a table. Pure. */
+/** Reports quota changes that wait for the user's confirmation, because they would evict most of a table. Pure. */
 
 import { formatBytes } from "../../../node/base/text/format-bytes.ts";
 import { formatSize } from "../../../node/base/text/sizes.ts";
@@ -17,8 +17,8 @@ export function findHeldQuotas({ tables }: RuleInput): Finding[] {
 }
 
 /**
- * @param bytes the table's reported size. If the quota would not evict most of that, the quota is held because some slots have
- * not reported their size.
+ * Explains why a new quota waits for confirmation. `bytes` is the table's size as reported so far.
+ * There are two causes: the quota would evict most of the table, or some slots have not reported their size yet.
  */
 export function explainHeldQuota({ maxBytes, evictionPolicy }: HeldQuota, bytes: number): Explanation {
   const size = formatSize(maxBytes);

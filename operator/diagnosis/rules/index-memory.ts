@@ -1,4 +1,4 @@
-/** Nodes whose database is outgrowing the memory for its indexes. Pure. */
+/** Reports nodes whose database indexes are outgrowing their memory. Pure. */
 
 import { formatBytes } from "../../../node/base/text/format-bytes.ts";
 import type { Finding } from "../../../node/meta/api/findings-api.ts";
@@ -9,7 +9,10 @@ import { joinNames } from "../wording.ts";
 
 const MIB = 2 ** 20;
 
-/** All nodes have the same memory limit, so they share one finding, which recommends the highest limit that any of them needs. */
+/**
+ * Returns a single finding for all nodes that are short of index memory, because all nodes have the same memory limit.
+ * The finding recommends the highest limit that any of them needs.
+ */
 export function findLowIndexMemory({ nodes, previous }: RuleInput): Finding[] {
   const known = previous.filter(({ reason }) => reason === "IndexMemoryLow").flatMap((one) => one.nodes ?? []);
   const found = nodes.flatMap(({ name, isAlive, load }) => {

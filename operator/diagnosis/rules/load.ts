@@ -1,4 +1,4 @@
-/** Overloaded nodes and ranges, and tables with `leaders: Together` that outgrow their single leader. Pure. */
+/** Reports overloaded nodes and ranges, and tables with `leaders: Together` that outgrow their single leader. Pure. */
 
 import { formatBytes } from "../../../node/base/text/format-bytes.ts";
 import type { Finding } from "../../../node/meta/api/findings-api.ts";
@@ -8,7 +8,7 @@ import { type Explanation, makeFinding } from "../finding.ts";
 
 /** The disk or thread utilization at which a finding is raised. It leaves the user time to act. */
 const FULL_PERCENT = 80;
-/** A finding stays until the load is this much lower, so that a load near the threshold is reported once. */
+/** A finding clears only when the load falls this many percentage points below the threshold, so that it does not flap. */
 const RELIEF_PERCENT = 10;
 const STEP_PERCENT = 5;
 /** A table with less than this share of its node's data is not blamed for a filling disk. The binlog alone takes gigabytes. */

@@ -1,4 +1,4 @@
-/** Nodes that do not serve, and drains or leader evictions that the user may have forgotten to undo. Pure. */
+/** Reports nodes that do not serve. Also reports drains and leader evictions, which the user may have forgotten to undo. Pure. */
 
 import type { Finding } from "../../../node/meta/api/findings-api.ts";
 import { REPLACEMENT_FIELD, REPLACEMENT_OWNER } from "../../../node/meta/api/replacement-api.ts";
@@ -17,7 +17,7 @@ export function findOutages({ nodes }: RuleInput): Finding[] {
 
 function describeDown({ name, isAlive, isRelieved, leads }: Member): Finding {
   return makeFinding("NodeDown", {
-    // A node that handed over its slots first was stopped on purpose.
+    // Only warn if the node handed over all its slots before it went down, because it was then stopped on purpose.
     ...(isRelieved && leads === 0 && { severity: "warning" }),
     title: `${name} is down`,
     text: `${name} is down: ${isAlive ? "its peers cannot reach it" : "it sends no heartbeats"}`,

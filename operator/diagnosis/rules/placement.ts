@@ -1,4 +1,4 @@
-/** Moves that are blocked, and replicas or nodes that one failure can take down together. Pure. */
+/** Reports blocked moves, and placements in which a single failure can take down several replicas or nodes. Pure. */
 
 import type { Finding } from "../../../node/meta/api/findings-api.ts";
 import { listMajorities } from "../../../node/meta/api/machines-api.ts";

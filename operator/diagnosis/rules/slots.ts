@@ -1,4 +1,4 @@
-/** Slots that are not served, refuse writes or lack a replica. Tables with the same fault share a finding. Pure. */
+/** Reports slots that are not served, refuse writes or lack a replica. Tables with the same fault share a finding. Pure. */
 
 import type { Finding } from "../../../node/meta/api/findings-api.ts";
 import type { SlotCounts } from "../../../node/meta/api/manager-api.ts";
@@ -13,7 +13,7 @@ interface SlotFault {
   readonly verb: readonly [singular: string, plural: string];
   /** The rest of a sentence that begins like `3 of 64 slots`. */
   readonly text: string;
-  /** @param comeBack the advice to bring back the nodes that are down; empty if no node is down. */
+  /** Builds the remedy text. `comeBack` is the advice to bring back the nodes that are down, or "" if no node is down. */
   readonly remedy: (comeBack: string, tables: readonly string[]) => string;
 }
 
@@ -62,7 +62,7 @@ export function findSlotFaults(input: RuleInput): Finding[] {
   const known = input.tables.filter(({ isSettling }) => !isSettling);
   const byFault = Map.groupBy(known, ({ slots }) => FAULTS.find(({ count }) => count(slots) > 0));
   return FAULTS.flatMap((fault) => {
-    // The manager may have reported the same fault with its exact cause.
+    // Skip the tables for which the manager has already reported this fault, because its finding names the exact cause.
     const explained = new Set(input.reported.flatMap(({ reason, tables }) => (reason === fault.reason ? tables : [])));
     const tables = (byFault.get(fault) ?? []).filter(({ name }) => !explained.has(name));
     return tables.length === 0 ? [] : [describe(fault, tables, input)];

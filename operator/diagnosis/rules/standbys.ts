@@ -1,11 +1,11 @@
-/** Standby tables that do not follow their source, do not serve yet, or would behave unexpectedly after a promotion. Pure. */
+/** Reports standbys that do not follow their source, do not serve yet, or would behave unexpectedly after a promotion. Pure. */
 
 import type { Finding } from "../../../node/meta/api/findings-api.ts";
 import type { RuleInput, TableFacts } from "../facts.ts";
 import { type Explanation, makeFinding } from "../finding.ts";
 import type { Reason } from "../reasons.ts";
 
-/** The reason of a standby's problem when nothing is wrong but its lag. */
+/** The `problem.reason` of a standby that works, but is too far behind its source. */
 export const LAGGING = "Lagging";
 
 export function findStandbyFaults({ tables }: RuleInput): Finding[] {

@@ -13,8 +13,9 @@ export interface Channel {
   /** Whether `reads` run after a follower has the writes. If not, the caller must look for lost keys later. */
   readonly isConfirming: boolean;
   /**
-   * Sends `writes` and then `reads` to the node that has `key`, and returns a result for each. It repeats nothing that
-   * may have been executed, and rejects for any failure other than a refused command.
+   * Sends `writes` and then `reads` to the node that has `key`, and returns a result for each command.
+   * A refused command has its error as its result. Any other failure rejects the promise.
+   * A command that may have been executed is never sent again.
    */
   send(key: Buffer, writes: readonly Command[], reads?: readonly Command[]): Promise<Result[]>;
 }
@@ -29,13 +30,13 @@ export function sharedChannel(target: Server): Channel {
     send(key, writes, reads = []) {
       const node = target.nodeOf(key);
       const sent = [...writes, ...reads].map((command) => target.callAt(node, command, REPLY_BYTES));
-      // An import sends one command for most keys, and that needs no bookkeeping.
+      // A fast path without Promise.allSettled, because an import sends only one command for most keys.
       if (sent.length === 1)
         return (sent[0] as Promise<Reply>).then(
           (reply) => [reply],
           (error) => [toRefusal(error)],
         );
-      // All commands must have ended before the caller retries.
+      // Wait for all commands before rejecting, so that none is still in flight when the caller retries.
       return Promise.allSettled(sent).then((all) =>
         all.map((one) => ("value" in one ? one.value : toRefusal(one.reason))),
       );

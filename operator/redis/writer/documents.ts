@@ -1,4 +1,7 @@
-/** A JSON document as a payload of DUMP. Only version 3 of the type is known here, whose one field is the document's text. */
+/**
+ * Handles the DUMP payloads of JSON documents. Only version 3 of the module's encoding is supported, which stores just the JSON
+ * text.
+ */
 
 import { RDB_TYPE } from "../../../node/base/bytes/rdb-payload.ts";
 import { formatBytes } from "../../../node/base/text/format-bytes.ts";

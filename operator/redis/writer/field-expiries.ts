@@ -43,7 +43,10 @@ export function withoutExpired(piece: Elements, nowMs: number): Elements {
 /** Asks the source for the expiries of fields, because no command that lists fields shows them. */
 export class FieldExpiryReader {
   readonly #source: Server;
-  /** Whether the source may have field expiries. If its version does not settle that, this is true until it refuses HPEXPIRETIME. */
+  /**
+   * Whether the source may have field expiries. For Redis and Valkey, the version decides.
+   * For Kvrocks, it is true until HPEXPIRETIME is refused. For a Pika cluster, it is always true.
+   */
   #mayHaveAny: boolean;
   readonly #isUncertain: boolean;
   readonly #isTable: boolean;
@@ -75,7 +78,8 @@ export class FieldExpiryReader {
       return withExpiries(pairs, itemsOf(reply).map(Number), (timeMs) => timeMs === NO_FIELD);
     } catch (error) {
       if (!this.#isUncertain || !UNSUPPORTED.test(errorReplyOf(error))) throw error;
-      // A cluster's feature level may rise during the import.
+      // Stop asking for expiries, unless the source is a Pika cluster.
+      // Its feature level may rise during the import and enable them.
       if (!this.#isTable) this.#mayHaveAny = false;
       return pairs;
     }
@@ -89,7 +93,10 @@ export class FieldExpiryReader {
 export class FieldExpiryWriter {
   readonly #key: Buffer;
   readonly #nowMs: () => number;
-  /** The number of fields that expire in each second since 1970, up to `LONGEST_COPY_MS` ahead. */
+  /**
+   * Maps a Unix time in seconds to the number of fields that expire then.
+   * Expiries more than `LONGEST_COPY_MS` ahead are left out.
+   */
   readonly #countsBySecond = new Map<number, number>();
   /** The fields that `listChecks` reads back: from each piece, the field whose expiry was set last. */
   readonly #witnesses: Buffer[] = [];
@@ -123,7 +130,10 @@ export class FieldExpiryWriter {
     return this.#countsBySecond.entries().reduce((sum, [second, count]) => sum + (second <= lastSecond ? count : 0), 0);
   }
 
-  /** A check fails if a failover has lost the expiries of a piece and kept its fields. */
+  /**
+   * Yields checks that the sampled fields in `#witnesses` still have an expiry in the target.
+   * They detect a failover that kept the fields of a piece but lost their expiries.
+   */
   *listChecks(): Generator<{ readonly command: Command; readonly isRight: (reply: Reply) => boolean }> {
     for (let at = 0; at < this.#witnesses.length; at += WITNESSES_A_CALL) {
       const command = askExpiries(this.#key, this.#witnesses.slice(at, at + WITNESSES_A_CALL));
@@ -132,7 +142,10 @@ export class FieldExpiryWriter {
   }
 }
 
-/** The refusal of a command, with a clearer message if the target has no field expiries. */
+/**
+ * Returns a clearer error if the target refused HPEXPIREAT because it does not support field expiries.
+ * Otherwise returns `refusal`.
+ */
 export function explainRefusal(command: Command | undefined, refusal: unknown): unknown {
   if (command?.[0] !== "HPEXPIREAT" || !UNSUPPORTED.test(errorReplyOf(refusal))) return refusal;
   const needed = "Redis 7.4, Valkey 9 or feature level 3";

@@ -12,7 +12,7 @@ export interface FilterChunk {
   readonly data: Buffer;
 }
 
-/** @param ask sends a command to the server that has the key. */
+/** Yields a Bloom filter's chunks from BF.SCANDUMP. `ask` sends a command to the server that has the key. */
 export async function* scanFilter(key: Buffer, ask: (command: Command) => Promise<Reply>): AsyncGenerator<FilterChunk> {
   let chunk = toChunk(await ask(["BF.SCANDUMP", key, 0]));
   while (chunk !== undefined) {
@@ -22,9 +22,10 @@ export async function* scanFilter(key: Buffer, ask: (command: Command) => Promis
 }
 
 /**
- * Loads a filter's chunks into the target, and reads the filter back to verify it.
- * A chunk that was lost in a failover would leave zeros, and so cause false negatives.
- * A failover after that can lose only the latest writes, so the final check reads only the last chunk.
+ * Loads a Bloom filter's chunks into the target, and reads all chunks back to verify them.
+ * A chunk that was lost in a failover would leave zeros in the filter, and so cause false negatives.
+ * It also registers a final check against a later failover. That check reads only the last chunk, because a failover loses the
+ * newest writes first.
  */
 export async function buildFilter(
   writer: PieceWriter,
@@ -49,7 +50,7 @@ export async function buildFilter(
   });
 }
 
-/** Undefined at the end of the filter. */
+/** Parses a reply to BF.SCANDUMP. Returns undefined at the end of the filter. */
 function toChunk(reply: Reply): FilterChunk | undefined {
   const [iterator, data] = itemsOf(reply);
   return Number(iterator) !== 0 && Buffer.isBuffer(data) ? { iterator: Number(iterator), data } : undefined;

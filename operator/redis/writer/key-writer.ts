@@ -45,7 +45,7 @@ export interface PiecewiseValue {
   readonly type: ValueType;
   /** Adds all pieces of the value to `writer`. Each call starts from the first piece. A value without pieces counts as `gone`. */
   fill(writer: PieceWriter): Promise<void>;
-  /** Called after the last piece. */
+  /** Returns the key's expiry. Called after the last piece was added. */
   readExpiry(): Expiry | Promise<Expiry>;
   /** Called with the size of each batch of pieces that the target has taken. */
   onSent?(sizeBytes: number): void;
@@ -67,7 +67,7 @@ const MSET_BYTES = 40 * 1024;
 const MAX_USER_KEY_BYTES = 65_535;
 /** Matches RESTORE's error for an existing key. Redis 2.8 lacks the BUSYKEY prefix. */
 const KEY_EXISTS = /^BUSYKEY|key name is busy/;
-/** Pika 3 keeps an expiry as seconds in 32 bits. */
+/** The latest expiry that Pika 3 can store, because it keeps expiries as 32-bit seconds. */
 const PIKA_3_LAST_END_MS = (2 ** 31 - 2) * 1000;
 
 export class KeyWriter {
@@ -108,16 +108,20 @@ export class KeyWriter {
     return count !== 0;
   }
 
-  /** Deletes the key's work key. The key itself must be whole or missing, because the work key may mark it as unfinished. */
+  /**
+   * Deletes the work key of `key`. Call it only if `key` is complete or absent in the target, because the work key may be the
+   * only sign that a value is partial.
+   */
   async removePieces(key: Buffer): Promise<void> {
     const { into, marker = into } = placeValue(key, this.#plan);
-    // A user who may not delete the work key cannot have written it.
+    // Ignore a refusal. If the ACL denies access to the work key, this user cannot have created it.
     if (marker !== key) await unlessRefused(call(this.#channel, ["DEL", marker]));
   }
 
   /**
-   * Writes values of one node in one pipeline, and returns the outcome or the refusal of each. Strings that share an MSET
-   * share its refusal. The check for an existing key is part of each command, and so is atomic.
+   * Writes the values in one pipeline. All their keys must be on the same node. Returns an outcome or an error for each value.
+   * If an MSET is refused, all strings in it get that error. Each command checks for an existing key itself, so the check is
+   * atomic.
    */
   async writeBatch(values: readonly WholeValue[], isReplacing: boolean): Promise<(CopyOutcome | OperatingError)[]> {
     const { writes, writeOf } = this.#toCommands(values, isReplacing);
@@ -138,7 +142,7 @@ export class KeyWriter {
     return outcomes;
   }
 
-  /** Writes one payload. Undefined means that the value must be written in another way. */
+  /** Writes one DUMP payload with RESTORE. Returns undefined if the caller must write the value in pieces instead. */
   async restore(task: KeyTask, payload: Buffer, expiry: Expiry): Promise<CopyOutcome | undefined> {
     const { key, isReplacing } = task;
     if (this.#needsPieces(key)) return undefined;
@@ -153,8 +157,8 @@ export class KeyWriter {
   }
 
   /**
-   * The first half of `restore`, for a caller that sends many values in a pipeline of its own. Undefined means that the value
-   * must be written in another way.
+   * Builds the RESTORE command for a caller that pipelines many values itself. Pass the command's result to `conclude`.
+   * Returns "gone" if the value has expired, or undefined if it must be written in pieces instead.
    */
   prepare({ key, isReplacing }: KeyTask, payload: Buffer, expiry: Expiry): Command | "gone" | undefined {
     return this.#needsPieces(key)
@@ -221,8 +225,9 @@ export class KeyWriter {
   }
 
   /**
-   * The outcome for a key that already exists in the target, which our own earlier attempt may have written.
-   * Undefined if that attempt left a partial value.
+   * Decides the outcome for a key that already exists in the target: "copied" if an earlier attempt may have written it,
+   * otherwise "kept".
+   * Returns undefined if an earlier attempt left a partial value.
    */
   async #checkKept({ key, mayBeWritten }: KeyTask): Promise<CopyOutcome | undefined> {
     if (await this.#isPartial(key)) return undefined;
@@ -281,7 +286,7 @@ export class KeyWriter {
     return { writes, writeOf };
   }
 
-  /** Undefined if the value has expired. */
+  /** Builds the SET or RESTORE command for a value. Returns undefined if the value has expired. */
   #toCommand({ key, data, isString, expiry }: WholeValue, isReplacing: boolean): Command | undefined {
     const leftMs = this.#leftMs(expiry);
     const atMs = this.#wallMs(expiry);
@@ -309,7 +314,7 @@ export class KeyWriter {
   #isPartial(key: Buffer): Promise<boolean> | false {
     if (this.#plan.canRename && this.#plan.target.distribution === undefined) return false;
     const { marker } = placeValue(key, this.#plan);
-    // A user who may not read the marker cannot have written it.
+    // Treat a refusal as "no marker". If the ACL denies access to the marker key, this user cannot have created it.
     return marker !== undefined && unlessRefused(call(this.#channel, ["EXISTS", marker])).then((count) => count === 1);
   }
 
@@ -318,7 +323,10 @@ export class KeyWriter {
     return key.length > MAX_USER_KEY_BYTES && this.#plan.target.product === "Pika cluster";
   }
 
-  /** Refuses the expiries that Pika would accept, only to lose the expiry or the key. */
+  /**
+   * Throws `Refused` for an expiry that a Pika target cannot store. Pika would accept the command, and then lose the expiry or
+   * the key.
+   */
   #refuseUnkeptExpiry(leftMs: number, type: ValueType): void {
     const { target } = this.#plan;
     if (target.product === "Pika" && type === "stream") {

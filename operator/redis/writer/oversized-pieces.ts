@@ -18,7 +18,7 @@ export interface FailedWrite {
   readonly error: unknown;
 }
 
-/** In place of a batch's number, for a value that was sent in one command. */
+/** The value of `FailedWrite.batch` if the whole value was sent in one command. */
 export const WHOLE = -1;
 /** A command up to this size is never too large, because no server's limit can be set lower. */
 const SAFE_BYTES = 1024 * 1024;

@@ -21,11 +21,14 @@ import { workKeyOf } from "./work-keys.ts";
 
 /** Data that expires within this time may be missing when it is read back. */
 export const EXPIRY_MARGIN_MS = 2000;
-/** The work key of a run that is never resumed expires after this time. */
+/** The TTL of a work key. It cleans up after an import or restore that is interrupted and never resumed. */
 const WORK_KEY_SECONDS = 24 * 60 * 60;
 const BATCH_COMMANDS = 1000;
 const BATCH_BYTES = 512 * 1024;
-/** Each argument is an object in memory, so a batch of tiny elements needs a limit too. */
+/**
+ * The maximum number of arguments in a batch. Each argument is an object in memory, so BATCH_BYTES alone does not bound the
+ * memory of many tiny elements.
+ */
 const BATCH_ARGUMENTS = 32 * 1024;
 
 interface Placement {
@@ -46,7 +49,7 @@ interface GrowingValue {
 
 interface Check {
   readonly command: Command;
-  /** @param untilMs data that expires before this time may be missing. */
+  /** Whether the reply to `command` passes the check. Data that expires before `untilMs` is allowed to be missing. */
   readonly isRight: (reply: Reply, untilMs: number) => boolean;
 }
 
@@ -129,7 +132,10 @@ export class PieceWriter {
     if (elements.expiries) for (const command of this.#expiries.commandsFor(elements)) await this.add(command);
   }
 
-  /** Queues a command, and sends the batch if it is full. The caller must wait for that, and must not change the command. */
+  /**
+   * Queues a command. If the batch is then full, sends it and returns a promise, which the caller must await.
+   * The caller must not modify `command` afterwards.
+   */
   add(command: Command): Promise<unknown> | undefined {
     const batch = this.#batch;
     this.#isEmpty = false;

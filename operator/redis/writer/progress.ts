@@ -10,7 +10,7 @@ export interface ProgressSample {
   /** What `done` and `total` count. */
   readonly unit: "keys" | "bytes";
   readonly done: number;
-  /** 0 if it is unknown. */
+  /** The value that `done` will reach, or 0 if that is unknown. */
   readonly total: number;
   /** The bytes that were moved, if the unit is keys. */
   readonly bytes?: number;
@@ -18,7 +18,7 @@ export interface ProgressSample {
 }
 
 interface Measurement extends ProgressSample {
-  /** Undefined for the first sample of a phase. */
+  /** The current rates. Undefined for the first sample after `phase` changes. */
   readonly perSecond: { readonly done: number; readonly bytes: number } | undefined;
   readonly secondsLeft: number | undefined;
 }

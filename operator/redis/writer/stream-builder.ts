@@ -21,7 +21,7 @@ export interface SourceStream {
   /** The stream may change while it is read, so a second walk may find other entries. */
   readonly isLive: boolean;
   readonly lastId: StreamId;
-  /** Undefined if the source is older than Redis 7.0. */
+  /** The stream's `entries-added` and `max-deleted-entry-id`. Undefined if the source is older than Redis 7.0. */
   readonly counters: { readonly entriesAdded: bigint; readonly maxDeletedId: StreamId } | undefined;
   /** Whether the stream has idempotent producers (Redis 8), which no command can recreate. */
   readonly hasProducers: boolean;
@@ -75,7 +75,7 @@ const PAST_ALL_IDS = MAX_ID + 1n;
 const MAX_REMEMBERED_IDS = 100_000;
 const TEMPORARY_GROUP = "pika-import";
 
-/** @param onLoss called for each part of the stream that the target will lack. */
+/** Writes a stream with its entries and consumer groups. `onLoss` is called for each part of the stream that cannot be recreated. */
 export async function buildStream(
   writer: PieceWriter,
   stream: SourceStream,
@@ -104,7 +104,7 @@ export async function buildStream(
   const commands = new GroupCommands(into, writer.plan.target);
   const setId = (id: StreamId, entriesAdded: bigint) =>
     writer.add(commands.setLastId(id, { entriesAdded, maxDeletedId: deletedId }));
-  // This comes before the groups, because Redis 8 lowers a group's ENTRIESREAD to the stream's ENTRIESADDED.
+  // Set ENTRIESADDED before creating the groups, because Redis 8 caps a group's ENTRIESREAD at the stream's ENTRIESADDED.
   await setId(max(lastId, built.topId), max(added, BigInt(built.length + placeholderCount)));
   const counts: GroupCounts[] = [];
   for (const group of groups) counts.push(await addGroup(writer, commands, group));
@@ -122,7 +122,10 @@ export async function buildStream(
   if (groups.length > 0) await verifyGroups(writer, counts, { isLive: stream.isLive, onLoss });
 }
 
-/** Whether the target has the counters of Redis 7.0, and with them XTRIM MINID and XGROUP CREATECONSUMER. */
+/**
+ * Whether the target supports the stream counters of Redis 7.0, such as ENTRIESADDED.
+ * Such a target also supports XTRIM MINID and XGROUP CREATECONSUMER.
+ */
 export function takesCounters(target: ServerFacts): boolean {
   return target.product === "Pika cluster" || target.product === "Kvrocks" || isAtLeast(target, 7);
 }
@@ -155,7 +158,10 @@ export class GroupCommands {
     return ["XGROUP", "DESTROY", this.#key, group];
   }
 
-  /** On a server before 7.0, XREADGROUP creates the consumer. It reads nothing, because the consumer has no pending entries yet. */
+  /**
+   * Returns the command that creates a consumer. Before Redis 7.0, XREADGROUP is used, which creates it as a side effect.
+   * With the id 0, XREADGROUP reads only the consumer's pending entries, and there are none yet.
+   */
   createConsumer(group: Buffer, consumer: Buffer): Command {
     if (this.#isModern) return ["XGROUP", "CREATECONSUMER", this.#key, group, consumer];
     return ["XREADGROUP", "GROUP", group, consumer, "STREAMS", this.#key, 0];
@@ -204,7 +210,10 @@ async function removePlaceholders(writer: PieceWriter, stream: SourceStream, bui
   await walkIds(stream, (id, fields) => (fields || (trimmedCount > 0 && id < firstId) ? undefined : remove(id)));
 }
 
-/** Visits the entries and the pending ids without an entry, each once and by ascending id. */
+/**
+ * Calls `visit` once for each id that has an entry or is pending in a group, in ascending order.
+ * `fields` is undefined for a pending id whose entry no longer exists.
+ */
 async function walkIds(
   stream: SourceStream,
   visit: (id: StreamId, fields?: readonly Buffer[]) => Promise<unknown> | undefined,

@@ -12,7 +12,7 @@ import { findMasters, identify, type ServerFacts } from "../survey.ts";
 import { compareLogs, type LogReading, readLogs } from "../table-logs.ts";
 import { formatKeys } from "./progress.ts";
 
-/** From this share of its limit on, a cache is about to evict. */
+/** A target with an eviction policy counts as about to evict once it uses this fraction of its size limit. */
 const NEAR_SHARE = 0.9;
 /** The nodes of a cluster inform each other of their evictions within this time. */
 const REPORT_MS = 300;
@@ -42,7 +42,7 @@ function fieldOf(info: string, name: string): string | undefined {
   return new RegExp(`^${name}:(.*?)\\r?$`, "m").exec(info)?.[1];
 }
 
-/** @param info the text of INFO with the section `memory`. Undefined where it shows no limit. */
+/** Parses the size limit, the usage and the eviction policy from the text of INFO memory. Returns undefined if there is no limit. */
 export function parseRoom(info: string): TargetRoom | undefined {
   const maxBytes = Number(fieldOf(info, "maxmemory") ?? 0);
   if (!(maxBytes > 0)) return undefined;
@@ -81,7 +81,10 @@ export class RoomWatch {
     this.#clock = clock;
   }
 
-  /** @param isResumed an earlier run has copied keys, so earlier evictions count. */
+  /**
+   * Reads the target's eviction counts as the baseline for `findLosses`. For a resumed import into a nearly full target, the
+   * baseline is 0, because earlier evictions may have removed keys that were already copied.
+   */
   async begin(isResumed: boolean): Promise<void> {
     this.#facts = await unlessRefused(identify(this.#server));
     this.#before = await this.#read();
@@ -113,7 +116,7 @@ export class RoomWatch {
     ];
   }
 
-  /** The error, with its cause in plain words if the import gave up on a full target. */
+  /** If the import gave up because the target is full, returns an error that says so. Otherwise returns `error` unchanged. */
   async explain(error: unknown): Promise<unknown> {
     if (codeOf(error) !== "GaveUp" || !errorReplyOf((error as Error).cause).startsWith("OOM")) return error;
     const views = await this.#read().catch((): Views => new Map());

@@ -24,7 +24,7 @@ const MAX_SEARCHED_KEY_BYTES = 1024;
 
 let tagsBySlot: Int32Array | undefined;
 
-/** For each slot, a number whose digits hash to it. */
+/** Returns a hash tag for each Redis hash slot: a number whose decimal text hashes to that slot. */
 function findTags(): Int32Array {
   const tags = new Int32Array(REDIS_SLOT_COUNT);
   for (let tag = 1, left = REDIS_SLOT_COUNT; left > 0; tag++) {
@@ -37,8 +37,8 @@ function findTags(): Int32Array {
 }
 
 /**
- * @param ranges the target's ranges, if it is a Range table.
- * @param salt a different salt gives the same key a different work key.
+ * Returns the work key for `key`. `ranges` are the target's ranges, if it is a Range table.
+ * A different `salt` gives a different work key.
  */
 export function workKeyOf(key: Buffer, ranges: KeyRanges | undefined, salt = ""): WorkKey {
   tagsBySlot ??= findTags();
@@ -70,14 +70,14 @@ function digestOf(key: Buffer, salt: string): string {
   return hash("sha256", salt === "" ? key : Buffer.concat([Buffer.from(salt), key]), "base64url");
 }
 
-/** @param name a key as latin1. */
+/** Whether the key is a work key. `name` is the key decoded as latin1. */
 export function isWorkKey(name: string): boolean {
   return WORK_KEY.test(name);
 }
 
 /**
- * Finds a prefix such that all keys with that prefix lie in the range: `firstKey`, plus enough zero bytes to stay below `endKey`.
- * Returns undefined if `endKey` is `firstKey` plus only zero bytes. Such a range holds just one key for each of those bytes.
+ * Returns a prefix whose keys all lie in the range. It is `firstKey` followed by enough zero bytes to stay below `endKey`.
+ * Returns undefined if `endKey` is `firstKey` followed only by n zero bytes. Such a range holds only n keys, so no prefix fits.
  */
 function findPrefixWithin({ firstKey, endKey }: KeyRange): Buffer | undefined {
   const isExtended = endKey?.subarray(0, firstKey.length).equals(firstKey);
