@@ -294,7 +294,7 @@ export async function runProgram(signal: AbortSignal, environment: NodeJS.Proces
     await main(signal, environment);
     process.exitCode ??= 0;
   } catch (error) {
-    // The node failed to stop, and its pending operations would keep the process alive.
+    // Force the exit if a node failed to stop, because its pending operations would keep the process alive.
     if (codeOf(error) === "NotStopped") process.exit(1);
     const usageCode = exitCodeOf(error);
     if (usageCode !== undefined && !signal.aborted) process.exitCode = usageCode === 0 ? 0 : USAGE_ERROR;

@@ -71,8 +71,8 @@ const PLACES: Readonly<Record<string, readonly [section: string, key: string]>> 
 };
 
 /**
- * Options that are reserved for the operator although it does not set them: the configuration file, the WAL directory and member
- * discovery.
+ * Options that users may not set, although the operator does not set them either: the configuration file, the WAL directory and
+ * member discovery.
  */
 const OWN = /^(config-file|wal-dir|discovery(-.*)?)$/;
 /** Options that etcd accepts only as flags, and not in its configuration file. */

@@ -52,8 +52,8 @@ export async function runEtcdMember(
 }
 
 /**
- * Merges settings into etcd's configuration file, including its existing sections.
- * Etcd starts only after this process has exited successfully.
+ * Merges settings into etcd's configuration file, and keeps the existing keys of nested sections.
+ * The file is safe to rewrite, because etcd starts only after this process has exited successfully.
  */
 function addSettings(file: string, added: EnvironmentSettings["settings"]): void {
   const configuration = JSON.parse(readFileSync(file, "utf8")) as Record<string, unknown>;

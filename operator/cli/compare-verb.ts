@@ -19,7 +19,7 @@ import { addVerb } from "./verb-groups.ts";
 export interface CompareOptions {
   readonly source: GivenEnd | Address;
   readonly target: GivenEnd | Address;
-  /** How many keys of each database are drawn from each side. Undefined for all. */
+  /** How many keys to sample from each database of the source and of the target. If undefined, all keys are compared. */
   readonly sampleSize: number | undefined;
   readonly expiryToleranceMs: number;
   /** How long to keep rechecking a key that differs, before it is reported as a difference. */

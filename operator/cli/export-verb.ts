@@ -19,7 +19,7 @@ export interface ExportOptions {
   readonly source: GivenEnd | Address;
   readonly path: string;
   readonly skipsFunctions?: boolean;
-  /** How long the source may be down. */
+  /** How long to retry while the source is down. */
   readonly patienceSeconds: number;
 }
 

@@ -26,9 +26,9 @@ export interface ImportOptions {
 }
 
 export interface FollowOptions extends Omit<ImportOptions, "isReplacing"> {
-  /** Whether the import may begin with a target that has keys, and delete those that the source lacks. */
+  /** Whether the target may already have keys. The import then deletes the target's keys that the source lacks. */
   readonly deletesExtra: boolean;
-  /** The value of `--overwrite`: the target's name, by which the user confirms an overwrite that looks like a mistake. */
+  /** The value of `--overwrite`. If the import looks like a mistake, the user must confirm it by passing the target's name here. */
   readonly overwritten?: string | undefined;
   /** If set, the names of changed keys come from this archive and not from the source server. */
   readonly archive?: FeedArchive | undefined;
@@ -162,7 +162,7 @@ export function addImport(program: Command, deps: ImportVerbDeps, table?: TableE
   const importOptions = command.options.filter(({ long }) => long !== "--state-file");
   table?.addOptions(command);
   command.action(async (source: string, target: string | undefined, flags: ImportFlags) => {
-    // `finish` is no subcommand, because an RDB file may have that name.
+    // Recognize `import finish` by its missing target. A real subcommand would prevent importing an RDB file named `finish`.
     if (target === undefined) {
       if (source !== "finish") command.error(`error: missing required argument '${targetName}'`);
       return await finish(command, importOptions, deps);

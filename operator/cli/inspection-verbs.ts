@@ -19,7 +19,7 @@ export interface ConsoleOptions {
 export interface InspectionDeps extends ClusterVerbDeps {
   readonly version: string;
   readonly stdio: Stdio;
-  /** Serves until the signal aborts. */
+  /** Runs the web console until the signal aborts. */
   readonly runConsole: (options: ConsoleOptions, deps: ClusterVerbDeps & { managers: ManagerClient }) => Promise<void>;
 }
 

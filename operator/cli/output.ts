@@ -45,7 +45,7 @@ export class Output {
     this.#drawStatus();
   }
 
-  /** Rows under headings, columns aligned, two spaces between them. Control characters are escaped. */
+  /** Prints a table with aligned columns, two spaces apart. Control characters are escaped. */
   table(headings: readonly string[], cells: readonly (readonly string[])[]): void {
     const rows = cells.map((row) => row.map(escapeControls));
     const widths = headings.map((heading, column) =>

@@ -1,4 +1,4 @@
-/** The one word for a node's state, in findings, `pika status` and the console. Pure. */
+/** Summarizes a node's state in one word, which findings, `pika status` and the console all use. Pure. */
 
 import type { NodeReply } from "../../node/meta/api/manager-api.ts";
 

@@ -13,8 +13,9 @@ import { SCOPE_FLAGS } from "./kube-scope.ts";
 const LOCAL_FLAGS = ["--data-dir", "--manager", "--url"];
 
 /**
- * Whether a command bypasses Kubernetes. `explicit`: its verb or arguments require that.
- * `ifRunning`: only if a local cluster runs from the working directory.
+ * Whether a `kubectl pika` command runs as plain `pika`, without Kubernetes.
+ * - `explicit`: yes, because of its verb or of arguments such as `--data-dir`.
+ * - `ifRunning`: only if a local cluster is running in the working directory.
  */
 export type LocalUse = "no" | "explicit" | "ifRunning";
 

@@ -80,8 +80,8 @@ class ContainerLog implements LogSource {
 
   async *read(options: LogRead): AsyncGenerator<RawLine> {
     const { status } = this;
-    // Read a crashed container's log first, since it matters most. While the container waits for its restart, the kubelet serves
-    // that log without `--previous`.
+    // If the container has restarted, first read the log of its previous instance, which explains a crash.
+    // This is not needed while it still waits for its restart, because the kubelet then serves that log without `--previous`.
     const hasPrevious = status.lastState?.terminated !== undefined && status.state?.waiting === undefined;
     if (hasPrevious && this.#begun !== instanceOf(status)) {
       try {

@@ -44,7 +44,7 @@ function isRunning(pod: Pod): boolean {
   return pod.status?.containerStatuses?.some(({ name, state }) => name === roleOf(pod) && state?.running) ?? false;
 }
 
-/** From this feature level on, every node knows `--allow-none`. */
+/** The feature level from which every node supports `pika lost-writes --allow-none`. */
 const ALLOW_NONE_LEVEL = 6;
 /**
  * Matches the error that `pika lost-writes` prints without `--allow-none` if the node has no lost writes.

@@ -132,8 +132,8 @@ export class PortRelay {
       upstream.unpipe(client).resume().end().unref();
       if (isAnswered) forward.answeredCount--;
       if (isAnswered || forward.answeredCount > 0 || this.#forward !== current) return;
-      // No connection has had a reply, so replace the port-forward. kubectl does not notice when the pod's machine stops
-      // responding.
+      // Neither this connection nor any open one has had a reply, so the pod's machine may be down.
+      // kubectl does not notice that, so kill the port-forward. The next connection starts a new one.
       this.#failedPod = forward.pod;
       this.#forward = undefined;
       forward.process.kill();

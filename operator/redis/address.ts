@@ -83,7 +83,8 @@ export function readAddress(side: Side, given: GivenEnd | Address): Address {
   const inFile = read(given.passwordFile, `--${side}-password-file`);
   const passwordFile = inFile && new PasswordFile(given.passwordFile as string, inFile);
   const chosen = passwordFile?.read() ?? (password || (given.passwordVariable ?? ""));
-  // redis-cli reads `redis://word@host` as a password. Refuse that form, because we would print the word as a user name.
+  // Refuse `redis://word@host` if no password is given. redis-cli takes `word` as the password, so the user may mean that.
+  // We would take it as a user name, and print it in messages.
   if (user !== "" && chosen === "") {
     const forms = "redis://:PASSWORD@host for a password alone, or redis://TABLE:any@host for a table without one";
     throw invalid(`the ${side} has a user and no password: write ${forms}`);

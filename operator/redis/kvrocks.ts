@@ -19,8 +19,8 @@ interface Page<Cursor> {
 }
 
 /**
- * Scans one page of keys. Our cursor is "0" at the start and at the end, and otherwise `x<Kvrocks cursor in hex>-<last key in
- * hex>`.
+ * Scans one page of keys. `from` and the returned cursor are "0" at the start and end of the scan.
+ * In between, they have the form `x<Kvrocks cursor in hex>-<last key in hex>`.
  * Keys up to that last key are dropped, so nothing is copied twice if Kvrocks silently restarts the scan.
  */
 export async function scanKvrocks(

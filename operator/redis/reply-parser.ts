@@ -66,7 +66,7 @@ export interface ReplyReceiver<Part> {
 
 const LINE_TYPES = "+-,(#";
 const BULK_TYPES = "$=!";
-/** A number of this many digits is below 2^53. */
+/** An integer with up to this many digits is below 2^53, so a JavaScript number holds it exactly. */
 const EXACT_DIGITS = 15;
 const LF = 10;
 const CR = 13;

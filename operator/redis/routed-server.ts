@@ -21,7 +21,7 @@ export type Result = Reply | OperatingError;
 /** The size limit for replies. XINFO STREAM returns two entries, and each may be as large as the largest command. */
 export const REPLY_BYTES = 2 * 1024 * 1024 * 1024;
 const WAIT_MS = 2000;
-/** After a WAIT has timed out, the table is taken to have no followers for this long. */
+/** After a WAIT has timed out, later writes skip WAIT for this long, because the table seems to have no followers. */
 const NO_WAIT_MS = 60_000;
 /** The leaders are read again after this time, because they can change without causing an error. */
 const SURVEY_MS = 15_000;
@@ -44,7 +44,7 @@ export function repliesOf(results: Result[]): Reply[] {
 }
 
 export class RoutedServer extends Server {
-  /** Whether each new connection sends PKRESTORE BEGIN, which lets it use a table that is closed for a restore. */
+  /** Whether each new connection sends PKRESTORE BEGIN, which closes the table to other clients and admits this one. */
   isGated = false;
   /** WAIT is skipped until this time on the monotonic clock. Infinity if the table has only one node. */
   noWaitUntilMs = 0;
@@ -295,8 +295,8 @@ export class Lane {
 }
 
 /**
- * A node's key in maps. It includes the node id, to distinguish the URL's address, which may be a load balancer, from a node that
- * announces the same address.
+ * Returns a node's key for maps. It includes the node id, because the address in the user's URL may be a load balancer.
+ * That address has no id, and so stays distinct from a node that announces the same address.
  */
 function nameOf({ host, port, id = "" }: ClusterNode): string {
   return `${host}:${port} ${id}`;

@@ -217,7 +217,11 @@ export async function countLastingKeys(server: Server, facts: ServerFacts): Prom
   return count;
 }
 
-/** Scans each database, for a server whose INFO keyspace is stale. Nothing else may use `server` meanwhile. */
+/**
+ * Finds the non-empty databases with SCAN, for a server whose INFO keyspace is stale.
+ * Each maps to 0, which means an unknown count.
+ * Nothing else may use `server` meanwhile, because this changes its selected database.
+ */
 async function probeDatabases(server: Server, maxCount: number): Promise<ReadonlyMap<number, number>> {
   const counts = new Map<number, number>();
   let database = 0;

@@ -13,7 +13,7 @@ import type { ArchivedEnd } from "./archive-queries.ts";
 type LogEnds = LogEndsReply["ends"];
 
 export interface GapSources {
-  /** Undefined if the cluster is too old to report positions. */
+  /** Reads the last log position of each slot's leader. Returns undefined if the cluster is too old to report them. */
   readonly readLogEnds: () => Promise<LogEnds | undefined>;
   readonly readArchivedEnd: () => Promise<ArchivedEnd | undefined>;
 }

@@ -20,7 +20,7 @@ export const ARCHIVER = "archiver";
 const FINAL_RESTORE_CODES = [0, 2];
 
 export interface BackupProcess extends ProcessSpec {
-  /** PEM text for the file `caFileOf(name)`; "" for none. */
+  /** The CA certificates of the archive's store, as PEM, or "" if there are none. The process reads them from `caFileOf(name)`. */
   readonly ca: string;
 }
 

@@ -36,7 +36,7 @@ interface Progress {
 const POLL_MS = 250;
 /** `--wait` ends when the managers or the archiver have been failing for this long. */
 const FAILING_TIMEOUT_MS = 60_000;
-/** Without `--wait`: the timeout for recording the backup's moment. It is long enough for a failover. */
+/** Without `--wait`: how long to wait for the manager to fix the backup's point in time. It is long enough for a failover. */
 const RECORD_MS = 30_000;
 /** Without `--wait`: how long a healthy archiver gets to store the backup, or to find that the name is taken. */
 const STORE_MS = 10_000;
@@ -123,7 +123,7 @@ async function follow(
     await delay(clock, POLL_MS, signal);
     try {
       const found = (await source.backups()).backups.find((one) => one.id === id);
-      // Do not resend a lost request, because the backup would get a later moment.
+      // Fail if the manager no longer has the request. Sending it again would back up a later moment than the user asked for.
       if (found === undefined)
         throw new OperatingError(
           "BackupFailed",

@@ -12,7 +12,7 @@ import { ARCHIVER, caFileOf } from "./backup-processes.ts";
 /** The cluster that writes the archive. */
 interface LocalOwner {
   readonly name: string;
-  /** Undefined if no node has run yet. */
+  /** The cluster id. Undefined if no node has run yet. */
   readonly id: string | undefined;
   readonly state: StateDirectory;
   readonly heldNames: readonly string[];
@@ -20,7 +20,10 @@ interface LocalOwner {
 
 const GIVE_URL = "name the archive with --url";
 
-/** @throws OperatingError `MissingOption` if no local archive matches, `WhichCluster` if several clusters do. */
+/**
+ * Returns the archive settings of the local cluster named `cluster`, or by default of the only cluster in `dataDir`.
+ * @throws OperatingError `MissingOption` if there is no such archive, or `WhichCluster` if there are several clusters.
+ */
 export function findLocalArchive(
   dataDir: string,
   cluster: string | undefined,

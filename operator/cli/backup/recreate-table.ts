@@ -50,8 +50,8 @@ interface Source extends Pick<ObservedRecreation, "restore" | "wanted" | "previe
 }
 
 /**
- * How long to wait for the archive to catch up. It covers a restart of the archiver, and the interval between an idle table's log
- * objects.
+ * How long to wait for the archive to catch up. It is long enough for the archiver to restart, and for its next log upload of an
+ * idle table.
  */
 const ARCHIVING_WAIT_MS = 60_000;
 /** How long to wait for the archiver to store the last log entries of a table that was just removed from the backup. */

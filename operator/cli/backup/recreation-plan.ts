@@ -91,7 +91,10 @@ function findBlocker(observed: ObservedRecreation): StepPlan["blocker"] {
   return excess?.isCertain ? `${refusal} ${excess.sizes}: ${excess.remedy}` : undefined;
 }
 
-/** Returns a warning if the size estimate is too close to the quota to be sure that the data fits, as with a full cache. */
+/**
+ * Returns a warning if the estimated size exceeds the quota only slightly, so that the data may still fit.
+ * This happens, for example, when a full cache is restored.
+ */
 function findQuotaRisk(observed: ObservedRecreation): string | undefined {
   const excess = findQuotaExcess(observed);
   if (excess === undefined || excess.isCertain) return undefined;
@@ -115,8 +118,8 @@ function findQuotaExcess({ wanted, preview }: ObservedRecreation): QuotaExcess |
 }
 
 /**
- * Detects a promoted table whose manifest still has the old `replicaOf`.
- * The table may follow its old source again only after a manifest without `replicaOf` has been applied.
+ * Returns a message if the table was already promoted, but its manifest still has the old `replicaOf`.
+ * To follow the old source again, the user must first apply a manifest without `replicaOf`.
  */
 function findSpentPromotion(
   { name, spec, standby }: ObservedRecreation["table"],

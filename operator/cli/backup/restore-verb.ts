@@ -31,7 +31,7 @@ export interface RestoreRequest extends ArchiveLocation {
   readonly backup: string;
   /** The clock that `time` refers to. If absent, the table's clock and the store's clock must agree. */
   readonly clock?: "table" | "store" | undefined;
-  /** Defaults to "keep". */
+  /** How the restore treats the expiries of keys. Defaults to "keep". */
   readonly expiries?: ExpiryMode | undefined;
   /**
    * Glob patterns for the keys to restore. If `match` or `database` is set, the restore is partial:
@@ -41,7 +41,7 @@ export interface RestoreRequest extends ArchiveLocation {
   readonly database?: number | undefined;
   /** Whether a restore with `match` or `database` overwrites existing keys in the target. */
   readonly replace?: boolean | undefined;
-  /** Restore nothing, and open a target whose restore has ended with missing keys. The archive is not read. */
+  /** Only opens the target to clients, after an earlier restore ended with missing keys. Nothing is read from the archive. */
   readonly acceptMissing?: boolean | undefined;
   readonly dryRun: boolean;
   /** Do nothing if a restore into the target has finished before. */
@@ -206,7 +206,10 @@ function addPattern(pattern: string, previous: readonly string[] = []): readonly
   return [...previous, pattern];
 }
 
-/** Validates `--time` but returns it unparsed, because a resumed restore compares a relative time such as "10m ago" in that form. */
+/**
+ * Validates `--time`, and returns the original text. A resumed restore compares that text with the first attempt's, because a
+ * relative time such as "10m ago" would parse differently each time.
+ */
 function checkTime(text: string): string {
   parseTimeOption(text);
   return text;

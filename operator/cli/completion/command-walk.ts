@@ -8,7 +8,7 @@ export interface CommandWalk {
   /** The command's path, such as `["backup", "list"]`. */
   readonly path: readonly string[];
   readonly operands: readonly string[];
-  /** The known options that were given, by their long names; "" for one without a value. */
+  /** The value of each recognized option on the command line, by long name. An option without a value maps to "". */
   readonly values: ReadonlyMap<string, string>;
   /** The given options in command-line order, including repetitions. */
   readonly given: readonly (readonly [flag: string, value: string])[];

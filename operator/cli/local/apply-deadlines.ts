@@ -7,7 +7,7 @@ export interface Progress {
   readonly text: string;
   /** Describes an outage or a rebuild of the metadata store, if that is what `apply` waits for. */
   readonly fault?: string;
-  /** The wait is part of a conversion to another engine, and may take hours. */
+  /** Whether `apply` is waiting for a conversion to another storage engine, which may take hours. */
   readonly isConverting?: boolean;
 }
 
@@ -19,7 +19,7 @@ export const STALLED_MS = 60_000;
 const MANAGER_START_MS = 10_000;
 /** The timeout for an unavailable metadata store. It replaces STALLED_MS, because the user may have to start the store. */
 export const STORE_DEADLINE_MS = 600_000;
-/** A node that is restarted for its engine may need this long before and after the conversion itself. */
+/** The time allowed for a node to restart before a storage engine conversion, and again to catch up afterwards. */
 const RESTART_MS = 600_000;
 /** The time that each table adds to the overall deadline, for storing it and placing its slots. */
 const TABLE_MS = 1000;
@@ -36,7 +36,10 @@ const TRANSIENT_CODES = new Set([
 ]);
 export const STARTING = "waiting for the manager";
 
-/** The overall deadline of a plan with this many tables. Only copies of replicas and conversions extend it. */
+/**
+ * Returns the overall timeout for applying a plan with `tableCount` tables.
+ * It is extended only while replicas are copied or storage engines are converted.
+ */
 export function longestApplyMs(tableCount: number): number {
   return STORE_DEADLINE_MS + TABLE_MS * tableCount;
 }

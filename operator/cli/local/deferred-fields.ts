@@ -12,7 +12,7 @@ import { makeFinding } from "../../diagnosis/finding.ts";
 import { type FieldLevel, readLevelRefusal, withStoredField } from "../../manager/core/field-levels.ts";
 
 export interface DeferredField extends FieldLevel {
-  /** Absent for a field of the cluster. */
+  /** The table whose spec has the field. Absent for a field of the cluster's spec. */
   readonly table?: string | undefined;
   /** What happened to the spec's other fields, which were not deferred. */
   readonly rest: "applied" | "unchanged" | "notCreated";

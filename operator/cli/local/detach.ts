@@ -26,7 +26,10 @@ export interface DetachDeps {
 const GRACE_MS = 30_000;
 const POLL_MS = 50;
 
-/** @throws OperatingError with the background process's error message if it fails to start. */
+/**
+ * Starts `pika up` in the background, and waits until the cluster is ready.
+ * @throws OperatingError with the background process's error message if it fails to start.
+ */
 export async function startDetached(options: UpOptions, deps: DetachDeps): Promise<void> {
   const files = readFiles(options.files);
   const plan = planFiles(files, options, deps.nodeOptions);

@@ -70,7 +70,10 @@ export class LocalCluster {
   readonly #engines = new LocalEngines();
   /** Whether each node's process was started with client certificates required. */
   readonly #checksClients = new Map<string, boolean>();
-  /** The manager's generation before this process applied its first plan. Each plan's generation is added to it. */
+  /**
+   * The generation that the manager had stored before this process applied its first plan.
+   * Plan generations start at 1 in each process, so this offset is added to them before they are sent.
+   */
   #baseGeneration: number | undefined;
 
   constructor(deps: LocalClusterDeps) {
@@ -124,7 +127,8 @@ export class LocalCluster {
     const { unpromoted } = first;
     const tableCount = withoutDeferredTables(plan, deferred).tables.length;
     let status = await this.#untilReady(deadlines, plan, tableCount);
-    // Check the held quotas again, because a cluster that has just started did not know its tables' sizes before.
+    // Recheck the quotas that wait for confirmation. Right after a start, a quota may have waited only because its table's size
+    // was not known yet.
     const tables = plan.tables.filter(({ name }) => first.holds.has(name));
     const { holds } = tables.length > 0 ? await this.#tables.put(deadlines, { tables, owner, generation }) : first;
     if (await this.#awaitModeChanges(deadlines, plan)) status = await this.#untilReady(deadlines, plan, tableCount);
@@ -185,9 +189,9 @@ export class LocalCluster {
   }
 
   /**
-   * Restarts the nodes when client certificates are turned on or off, because that is a startup flag.
-   * Each batch waits until the cluster is ready.
-   * @returns the status after the last restart; undefined if there was none.
+   * Restarts the nodes in batches if client certificates were turned on or off, because that setting is a startup flag.
+   * After each batch, it waits until the cluster is ready.
+   * @returns the status after the last restart; undefined if no node was restarted.
    */
   async #changeClientChecks(deadlines: ApplyDeadlines, plan: LocalPlan): Promise<StatusReply | undefined> {
     let status: StatusReply | undefined;
@@ -305,8 +309,9 @@ export class LocalCluster {
   }
 
   /**
-   * Checks for pending work that the move summary omits. No move is planned to a node that its peers cannot reach yet, and the
-   * hand-overs that gather a `Together` table's leaders do not count as moves.
+   * Returns false if work is pending that the move summary does not show. There are two cases:
+   * - A node is not yet reachable by its peers, so no moves to it are planned yet.
+   * - The leaders of a `Together` table are still being handed over to one node. Hand-overs do not count as moves.
    */
   async #isInPlace(plan: LocalPlan, { isBalanced }: MoveSummary): Promise<boolean> {
     const members = await findMembers(plan, this.#deps);

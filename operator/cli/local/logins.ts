@@ -18,7 +18,7 @@ export interface LocalPasswords {
 }
 
 export interface LocalLogin {
-  /** `<table>_<user>`. */
+  /** The login name, of the form `<table>_<user>`. */
   readonly name: string;
   readonly password: string;
   readonly connectionSecret?: string;

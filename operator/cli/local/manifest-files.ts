@@ -6,7 +6,7 @@ import type { ManifestFile } from "../../api/v1alpha1/manifest.ts";
 
 const STANDARD_INPUT = 0;
 
-/** @param names paths, or - for standard input. @throws OperatingError `CannotRead` that names the file. */
+/** Reads manifest files. The name `-` means standard input. @throws OperatingError `CannotRead` that names the file. */
 export function readFiles(names: readonly string[]): ManifestFile[] {
   return names.map((name) => ({
     name,

@@ -60,7 +60,7 @@ export interface LocalTable extends ReturnType<typeof tablePlacementOf>, KeyLayo
   readonly name: string;
   readonly replicas: number;
   readonly minInSyncReplicas?: number | undefined;
-  /** Absent: Asynchronous. */
+  /** Absent for an asynchronous table. */
   readonly consistency?: "Consistent";
   readonly clientRouting: ClientRouting;
   readonly connectionSecret?: string;
@@ -84,10 +84,10 @@ export interface LocalPlan {
   /** The address that all processes listen on, without brackets. */
   readonly host: string;
   readonly nodes: readonly LocalNode[];
-  /** Members beyond the wanted number. They run until their replicas have moved. */
+  /** The nodes that a scale-in removes. They keep running until their replicas have moved. */
   readonly leaving: readonly LocalNode[];
   readonly onScaleIn: "Retain" | "Delete";
-  /** Absent: each node keeps its engine. */
+  /** The storage engine for all nodes. If absent, each node keeps its current engine. */
   readonly engine?: StorageEngine | undefined;
   /** The most nodes that restart together for a change. Absent: 1. */
   readonly maxUnavailable?: number | undefined;
@@ -99,7 +99,7 @@ export interface LocalPlan {
   readonly heldLevel: ReturnType<typeof heldLevelOf>;
   readonly failover: ReturnType<typeof failoverOf>;
   readonly placement: ReturnType<typeof clusterPlacementOf>;
-  /** Absent where clients have no TLS. */
+  /** The TLS settings for client connections. Absent if TLS is disabled. */
   readonly tls?: LocalTls;
   readonly clientCertificates?: ClientCertificateFiles;
   readonly backup?: LocalBackup;

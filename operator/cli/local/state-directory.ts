@@ -159,7 +159,7 @@ export class StateDirectory {
     return join(this.path, "logs", `${process}.log`);
   }
 
-  /** Data directory of one process: `node-0`. */
+  /** Returns the data directory of a process, such as `node-0`. */
   dataOf(process: string): string {
     return join(this.path, process);
   }
@@ -189,8 +189,8 @@ export class StateDirectory {
   }
 
   /**
-   * Atomically saves the manifests as one file for the supervisor. They are separated by YAML's end marker "...", after which
-   * anything that can start a file is valid.
+   * Atomically saves the manifests as one file for the supervisor. The files are joined with YAML's document end marker "...",
+   * because any valid YAML file can follow that marker.
    */
   writeManifest(files: readonly { readonly text: string }[]): void {
     this.replace(this.manifestFile, files.map(({ text }) => text).join("\n...\n"));

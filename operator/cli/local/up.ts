@@ -237,7 +237,10 @@ class UpRun {
     }
   }
 
-  /** Reconciles the replicators. This runs in every phase, because a promotion must not wait for the rest of the manifests. */
+  /**
+   * Reconciles the replicators. This runs even while manifests are being applied or have failed, so that they cannot delay a
+   * promotion.
+   */
   async #followStandbys(): Promise<void> {
     // Errors are ignored here, because the status line reports an unreachable manager.
     if (this.#standbys.isBusy) await this.#standbys.reconcile().catch(() => undefined);
@@ -316,7 +319,7 @@ class UpRun {
       await this.#backups.settle(plan, noteMoves, signal);
       await this.#standbys.settle(noteMoves, signal);
       this.#applyPromoted();
-      // Refresh the notes, which still say that the restored tables and standbys are closed.
+      // Fetch the notes again. The earlier ones still say that the restored tables and standbys are closed.
       if (this.#restoring.length > 0 || hasStandbys) ({ notes } = await this.#cluster.settle(plan, noteMoves, signal));
       this.#restoring = [];
       noteMoves(undefined, notes);
@@ -371,8 +374,8 @@ class UpRun {
       const wait = (this.#restoring.length > 0 || this.#standbys.isBusy) && this.#moves ? ` · ${this.#moves.text}` : "";
       const backup = status.backup ? ` · backup ${status.backup.health}` : "";
       this.#deps.output.status(`${describeProgress(status)}${backup}${wait}`);
-      // Resend the held backups, because a newly elected manager prunes nothing until it has the list.
-      // A refusal shows in the backup status.
+      // Resend the list of held backups, because after a manager election, nothing is pruned until the new leader has that list.
+      // Errors are ignored here, because a refusal shows in the backup status.
       if (status.backup) await this.#backups.hold(this.#plan).catch(() => undefined);
       if (await this.#hasReleasedHold()) {
         this.#deps.output.line("a quota that waited would now evict at most half of its table: applying it");

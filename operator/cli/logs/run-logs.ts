@@ -43,7 +43,10 @@ const MAX_BATCH_LINES = 10_000;
 const BATCH_MS = 250;
 const BATCHES_PER_LISTING = 8;
 
-/** Returns whether every log could be read. @throws OperatingError if no log matches, or a permission is missing. */
+/**
+ * Runs `pika logs`, and returns whether every log could be read.
+ * @throws OperatingError if no log matches, or a permission is missing.
+ */
 export async function runLogs(cluster: Logs, options: LogOptions, deps: LogDeps): Promise<boolean> {
   const all = await cluster.listLogs();
   const unknown = options.names.find((name) => !all.some((source) => isNamed(source, name)));

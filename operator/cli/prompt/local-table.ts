@@ -13,7 +13,10 @@ import { readFiles } from "../local/manifest-files.ts";
 import type { StateDirectory } from "../local/state-directory.ts";
 import { ANY_PASSWORD, chooseLogin, chooseTls } from "./table-login.ts";
 
-/** @throws OperatingError if the cluster is not running, or has no such table or user. */
+/**
+ * Returns the address and login for a table of a local cluster.
+ * @throws OperatingError if the cluster is not running, or if the table or user does not exist.
+ */
 export function openLocalTable(state: StateDirectory, login: TableLogin): TableAccess {
   const record = state.readRecord();
   const isUp = (index: number) => record?.children.some((child) => child.name === `node-${index}` && isRunning(child));

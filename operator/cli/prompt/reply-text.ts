@@ -9,7 +9,7 @@ type Aggregate = Extract<ShownReply, { items: unknown }>;
 const EMPTY = { array: "array", set: "set", map: "hash", push: "push" } as const;
 const MARKS = { array: ")", set: "~", map: "#", push: ")" } as const;
 
-/** Commands whose string is a report for people, and is printed without quotes. */
+/** Matches commands such as INFO, whose reply is human-readable text and is printed without quotes. */
 const REPORTS =
   /^(info|lolwut|client (list|info)|(pk)?cluster (nodes|info)|memory (doctor|malloc-stats)|latency (doctor|graph))( |$)/;
 

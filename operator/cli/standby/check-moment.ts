@@ -18,7 +18,7 @@ export interface MomentChecker {
 interface Question {
   readonly table: string;
   readonly moment: PromotionMoment;
-  /** Whether to wait for a backup or a time that the archive may still get. */
+  /** Whether to keep waiting if the archive does not have the requested backup or time yet. */
   readonly waits: boolean;
 }
 

@@ -26,8 +26,8 @@ interface PromoteOptions {
   readonly table: string;
   readonly promotion: Promotion;
   /**
-   * Whether --backup, --time or --latest was given. If not, an earlier request's moment is kept, so rerunning the command just to
-   * wait cannot advance the standby past a bad write.
+   * Whether --backup, --time or --latest was given. If not, the moment of an earlier promotion request is kept.
+   * That moment may have been chosen to exclude a bad write, and rerunning `pika promote` just to wait must not change it.
    */
   readonly hasMoment: boolean;
   /** If absent, the expiry mode of an earlier request is kept. */

@@ -27,7 +27,7 @@ function keepPromotion(wanted: StandbySpec, known: KnownTable | undefined): Stan
   return wanted.promote === undefined && stored ? { ...wanted, promote: stored } : wanted;
 }
 
-/** Whether the table has fields that are put only after its promotion. */
+/** Whether the table is an unpromoted standby with `consistency` or `quota.maxBytes`. Those fields apply only after the promotion. */
 export function waitsForPromotion(table: LocalTable, known: KnownTable | undefined): boolean {
   if (table.standby === undefined || known?.standby?.state === "Promoted") return false;
   return table.consistency !== undefined || table.features?.quota?.maxBytes !== undefined;

@@ -34,7 +34,7 @@ export interface StatusSource {
 
 export interface StatusOptions {
   readonly isJson: boolean;
-  /** How the commands in remedies are written. */
+  /** The program and the cluster-selecting flags for the commands that remedies suggest. */
   readonly target: CommandTarget;
   /** Findings about the cluster's processes or pods, which the managers cannot see. */
   readonly processFindings?: readonly Finding[];

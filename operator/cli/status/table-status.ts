@@ -42,7 +42,7 @@ export type TableStatusSource = Pick<
 interface TableDetails {
   readonly traffic: Traffic;
   readonly slots: SlotsReply;
-  /** Absent with the read-only token. */
+  /** The table's hottest and largest keys. Undefined with the read-only token, which may not see them. */
   readonly keys: KeysReply | undefined;
   readonly slowCommands: SlowCommandsReply;
 }

@@ -14,7 +14,10 @@ export interface StepDeps {
 }
 
 const MAX_TRIES = 10;
-/** The retry timeout. It covers a manager election plus the new manager's wait for a dead node, or a hand-over that times out. */
+/**
+ * How long a manual operation is retried. It is long enough for a new manager to be elected and to give up on a dead node.
+ * It also exceeds the timeout of a hand-over.
+ */
 export const STEP_TIMEOUT_MS = 20_000;
 export const POLL_MS = 100;
 const TRANSIENT_CODES = ["EpochChanged", "ManagerSettling", "NoLeader"];

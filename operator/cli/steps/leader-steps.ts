@@ -13,7 +13,7 @@ export type LeaderStepSource = Pick<ManagerClient, "status" | "node" | "failOver
 
 interface FailoverOptions {
   readonly target: Parameters<ManagerClient["failOver"]>[0];
-  /** The name or id of a node. */
+  /** The name or id of the node that should become the leader. */
   readonly to?: string | undefined;
   readonly acceptsDataLoss: boolean;
 }

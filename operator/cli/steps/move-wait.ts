@@ -26,8 +26,8 @@ export function describeMoves(moves: MoveSummary): string {
 }
 
 /**
- * Detects that moves are stalled: there are blockers, and either all other moves have finished or nothing has progressed for a
- * while.
+ * Detects stalled moves. Blocked moves count as stalled once all other moves have finished, or after STALL_MS without progress.
+ * If the only blockers are nodes that are down, it always waits STALL_MS.
  */
 export class MoveStall {
   readonly #clock: Clock;

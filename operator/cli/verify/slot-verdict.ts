@@ -10,7 +10,7 @@ export interface SlotVerdict {
   readonly slot: number;
   /** The outcome for the slot. `read` means that the table has only one replica, which was read without an error. */
   readonly result: "equal" | "read" | "different" | "damaged" | "notCompared";
-  /** The log index at which the replicas were hashed, or null if the leader named none. */
+  /** The log index at which the replicas were hashed, or null if the leader did not report its log position. */
   readonly index: number | null;
   readonly replicas: readonly ReplicaResult[];
   /** The nodes whose hash differs from the majority's. Empty unless more than half of the hashed replicas agree. */

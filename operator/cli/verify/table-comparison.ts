@@ -26,7 +26,7 @@ export interface VerifySource extends StepSender {
 
 export interface VerifyTarget {
   readonly table: string;
-  /** Undefined: all slots. */
+  /** The slot to compare, or undefined for all slots. */
   readonly slot: number | undefined;
 }
 

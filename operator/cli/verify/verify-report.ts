@@ -16,7 +16,7 @@ const LABELS: Readonly<Record<SlotVerdict["result"], string>> = {
 
 export interface VerifyReport {
   readonly table: string;
-  /** Whether the exit code is 0. */
+  /** Whether every slot passed. `pika verify` then exits with 0. */
   readonly isVerified: boolean;
   /** The number of keys in the slots that were read, counting one replica of each. */
   readonly keyCount: number;

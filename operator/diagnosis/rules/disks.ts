@@ -78,7 +78,8 @@ export function findDiskFaults({ nodes, tables, previous }: RuleInput): Finding[
 function reasonOf({ disk, roomBytes, diskBytes }: NodeLoad, previous: string | undefined): DiskReason | undefined {
   if (disk !== undefined) return REASON_OF_STATE.get(disk.state);
   if (roomBytes === undefined) return undefined;
-  // The node or its manager runs 0.2.0, which reports only `roomBytes`, so derive the state and apply the hysteresis here.
+  // Version 0.2.0 of a node or manager reports no disk state, so derive the state from `roomBytes`.
+  // The thresholds are higher after a previous finding, so that the finding does not flap.
   const lowBytes = lowRoomBytes(diskBytes, 0);
   if (roomBytes <= (previous === "DiskFull" ? lowBytes / 10 : 0)) return "DiskFull";
   return roomBytes < (previous === undefined ? 1 : 1.5) * lowBytes ? "DiskSpaceLow" : undefined;
@@ -118,8 +119,8 @@ function nameLargestTable(nodes: readonly Member[], tables: readonly TableFacts[
 }
 
 /**
- * Reports running nodes with damaged data. Such a node has the only copy of some slot, because a damaged node stops at once if
- * other replicas can replace it.
+ * Reports running nodes with damaged data. A damaged node keeps running only if it has the only copy of some slot.
+ * Otherwise it stops at once, so that other replicas can replace it.
  */
 export function findDamage({ nodes }: RuleInput): Finding[] {
   return nodes.flatMap(({ name, isAlive, load }) => {

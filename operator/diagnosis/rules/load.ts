@@ -11,7 +11,10 @@ const FULL_PERCENT = 80;
 /** A finding clears only when the load falls this many percentage points below the threshold, so that it does not flap. */
 const RELIEF_PERCENT = 10;
 const STEP_PERCENT = 5;
-/** A table with less than this share of its node's data is not blamed for a filling disk. The binlog alone takes gigabytes. */
+/**
+ * A table is blamed for a filling disk only if it makes up at least this fraction of the node's disk usage.
+ * A disk can fill up even with a small table, because the binlog alone takes gigabytes.
+ */
 const LEAST_SHARE = 0.1;
 
 export function findCrowding(input: RuleInput): Finding[] {

@@ -10,7 +10,10 @@ import { type Lane, REPLY_BYTES, type Result } from "../routed-server.ts";
 import type { Server } from "../server.ts";
 
 export interface Channel {
-  /** Whether `reads` run after a follower has the writes. If not, the caller must look for lost keys later. */
+  /**
+   * Whether `send` waits until a follower has the writes before it runs the reads.
+   * If not, the caller must check later for keys that a failover has lost.
+   */
   readonly isConfirming: boolean;
   /**
    * Sends `writes` and then `reads` to the node that has `key`, and returns a result for each command.

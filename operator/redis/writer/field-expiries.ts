@@ -21,7 +21,7 @@ const CLOCK_MARGIN_MS = 10_000;
 /** The longest time that copying a hash is assumed to take. Fields with a later expiry cannot expire during the copy. */
 const LONGEST_COPY_MS = 24 * 60 * 60 * 1000;
 const MAX_WITNESS_BYTES = 1024;
-/** The reply size allowed for each field. It exceeds the size that the parser counts for an integer. */
+/** The size limit of an HPEXPIRETIME reply, per field. It exceeds what the reply parser counts for one integer. */
 const REPLY_BYTES_A_FIELD = 1024;
 const WITNESSES_A_CALL = 1000;
 

@@ -56,7 +56,10 @@ export interface KeyWriterDeps {
   readonly clock: Pick<Clock, "wallMs" | "monotonicMs">;
   /** Called with the size of the data that the target has taken. */
   readonly onSent: (sizeBytes: number) => void;
-  /** A caller that creates a new writer for each attempt passes this, so that the record of failed large writes survives. */
+  /**
+   * Tracks large writes that have failed. A caller that creates a new writer for each attempt must pass the same tracker each
+   * time.
+   */
   readonly oversized?: OversizedPieces;
 }
 
@@ -142,7 +145,7 @@ export class KeyWriter {
     return outcomes;
   }
 
-  /** Writes one DUMP payload with RESTORE. Returns undefined if the caller must write the value in pieces instead. */
+  /** Writes one DUMP payload with RESTORE. Returns undefined if the caller must fall back to a copy by type, as in `writePieces`. */
   async restore(task: KeyTask, payload: Buffer, expiry: Expiry): Promise<CopyOutcome | undefined> {
     const { key, isReplacing } = task;
     if (this.#needsPieces(key)) return undefined;
@@ -158,7 +161,7 @@ export class KeyWriter {
 
   /**
    * Builds the RESTORE command for a caller that pipelines many values itself. Pass the command's result to `conclude`.
-   * Returns "gone" if the value has expired, or undefined if it must be written in pieces instead.
+   * Returns "gone" if the value has expired, or undefined if it is too large for one command.
    */
   prepare({ key, isReplacing }: KeyTask, payload: Buffer, expiry: Expiry): Command | "gone" | undefined {
     return this.#needsPieces(key)

@@ -188,7 +188,7 @@ export class PieceWriter {
     const send = async (writes: Command[], reads?: Command[]) =>
       repliesOf(await this.#channel.send(into, writes, reads));
     const checks = this.#listChecks();
-    // The length is read first, because a short expiry may delete the key.
+    // Read the length before setting the expiry, because a short expiry may delete the key at once.
     const ending = [this.#toLengthCommand(), this.#toExpiryCommand(leftMs, atMs)];
     const reads = leftMs === undefined ? [] : [["PTTL", into]];
     const replies = await send([...checks.map(({ command }) => command), ...ending], reads);

@@ -12,7 +12,7 @@ export interface ProgressSample {
   readonly done: number;
   /** The value that `done` will reach, or 0 if that is unknown. */
   readonly total: number;
-  /** The bytes that were moved, if the unit is keys. */
+  /** The number of bytes copied so far. Used only if `unit` is "keys". */
   readonly bytes?: number;
   readonly details?: readonly string[];
 }

@@ -18,7 +18,7 @@ import { quote } from "./progress.ts";
 export type Pages<Item> = AsyncIterable<Iterable<Item>> | Iterable<Iterable<Item>>;
 
 export interface SourceStream {
-  /** The stream may change while it is read, so a second walk may find other entries. */
+  /** Whether the stream can change while it is read. If so, two calls of `entries` may return different entries. */
   readonly isLive: boolean;
   readonly lastId: StreamId;
   /** The stream's `entries-added` and `max-deleted-entry-id`. Undefined if the source is older than Redis 7.0. */
@@ -275,8 +275,10 @@ async function verifyGroups(
   const byName = new Map(rows.map((row) => [(row.get("name") as Buffer).toString("latin1"), row]));
   for (const { name, consumers, pending, released } of groups) {
     const row = byName.get(name.toString("latin1"));
-    // The target may have more consumers, because XCLAIM creates unlisted ones.
-    // It may have fewer pending entries, because XCLAIM ignores an id that a live source deleted and that got no placeholder.
+    // The counts may differ in two ways. The target may have more consumers, because XCLAIM creates any that the source did not
+    // list.
+    // It may have fewer pending entries if the source deleted entries during the copy, because XCLAIM ignores an id that has
+    // neither an entry nor a placeholder.
     const lostCount = pending - Number(row?.get("pending"));
     if (!(Number(row?.get("consumers")) >= consumers) || (lostCount !== 0 && !isLive)) throw lostPieces();
     const of = `of the ${pending} pending entries of group ${quote(name)}`;

@@ -63,8 +63,8 @@ export function describeEvictionRisk(room: TargetRoom | undefined): string | und
 }
 
 /**
- * Watches the target of one import. It has connections of its own, since those of a failed import are closed.
- * Each master of a Redis Cluster has its own limit.
+ * Detects whether an import's target evicts keys or is full. Each master of a Redis Cluster is checked against its own limit.
+ * It uses separate connections, because it is still needed after a failed import has closed its own.
  */
 export class RoomWatch {
   /** Set once `findLosses` could have missed evictions, because the target has hidden or reset its count of them. */

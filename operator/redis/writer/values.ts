@@ -31,8 +31,9 @@ export interface Elements extends ReadonlyArray<Buffer> {
 }
 
 /**
- * When a key expires; undefined for never. A time on this process's monotonic clock is sent as the remaining time, so the
- * clocks of source and target need not agree. A time since 1970 is sent as it is, if the target supports that.
+ * When a key expires; undefined for never.
+ * `monotonicMs` is on this process's clock. It is sent as a TTL, so the clocks of source and target need not agree.
+ * `wallMs` is a Unix time. It is sent as an absolute time if the target supports that.
  */
 export type Expiry = { readonly monotonicMs: number } | { readonly wallMs: number } | undefined;
 
@@ -41,7 +42,10 @@ export interface TargetPlan {
   readonly target: ServerFacts;
   readonly canRestore: boolean;
   readonly canRename: boolean;
-  /** True if no client reads the target, and a resumed run replaces every partial key. Large values then need no work key. */
+  /**
+   * If true, large values are built under their final key, without a work key.
+   * Set it only if no client can read the target, and if resuming the copy overwrites every partial key.
+   */
   readonly isClosed?: boolean;
   /** The temporary key in which a large value is built, if the caller chooses it. */
   readonly workKey?: Buffer;
