@@ -144,6 +144,10 @@ export class NodeStore implements DiskStore {
     if (this.#deps.mayCompact?.() !== false) await this.compactUnchecked(range);
   }
 
+  async flushMemtable(): Promise<void> {
+    if (this.#deps.mayCompact?.() !== false) await this.#current.flushMemtable?.().catch(this.#rethrow);
+  }
+
   /** For a caller that has checked the free space itself. */
   compactUnchecked(range: StoreRange): Promise<void> {
     return this.#current.compact(range).catch(this.#rethrow);

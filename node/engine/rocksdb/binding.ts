@@ -46,6 +46,7 @@ export interface NativeDatabase extends NativeReader {
   getDBIntProperty(name: string): number | undefined;
   getDBProperty(name: string): string | undefined;
   estimateCount(gte: Buffer, lt: Buffer): { readonly count: number };
+  flush(resolve: Resolve, reject: Reject): void;
   syncWal(resolve: Resolve, reject: Reject): void;
   readonly compact: (...args: [Resolve, Reject, gte?: Buffer, lte?: Buffer, isForced?: boolean]) => void;
   /** Iterators take their bounds from the key buffer. They put each entry into these buffers, and its two lengths into the state. */

@@ -30,6 +30,10 @@ export class Compactor {
     }
   }
 
+  flushMemtable(): Promise<void> {
+    return new Promise((resolve, reject) => (this.#isStopped ? resolve() : this.#database.flush(resolve, reject)));
+  }
+
   /** Closing the database cancels the compaction that is running. */
   stop(): void {
     this.#isStopped = true;

@@ -157,6 +157,10 @@ export class DatabaseHost {
     return this.#opened.compactor.compact({ gte: bufferOf(gte), lt: bufferOf(lt) });
   }
 
+  flushMemtable(): Promise<void> {
+    return this.#opened.compactor.flushMemtable();
+  }
+
   compactAll(isForced: boolean): Promise<void> {
     return this.#opened.compactor.compactAll(isForced);
   }

@@ -239,6 +239,11 @@ export class RocksStore implements DiskStore {
     if (refusal === undefined) await this.#convert("compacting", thread.call("compact", [toSent(range)]));
   }
 
+  async flushMemtable(): Promise<void> {
+    const { thread, refusal } = this.#opened();
+    if (refusal === undefined) await this.#convert("flushing", thread.call("flushMemtable", []));
+  }
+
   /** See Compactor. */
   async compactAll(isForced: boolean): Promise<void> {
     const { thread, refusal } = this.#opened();

@@ -114,4 +114,6 @@ export interface Store {
   readRanges(reads: readonly RangeRead[]): Promise<readonly RangeSlice[]>;
   /** Gives the disk back what deleted keys of the range still take. */
   compact(range: StoreRange): Promise<void>;
+  /** Ends the current SST file, so that later writes go into another one. Only RocksDB offers this. */
+  flushMemtable?(): Promise<void>;
 }

@@ -9,6 +9,7 @@
 
 import { assert } from "../../base/assert.ts";
 import { Pace } from "../../base/time/pace.ts";
+import { COMPACT_FROM_BYTES } from "../../engine/cleanup/garbage.ts";
 import { generationDataRange, generationRange, slotKey } from "../../engine/format/key-codec.ts";
 import { decodeSlotRecord, type SlotRecord } from "../../engine/format/slot-record.ts";
 import type { StoreSnapshot } from "../../engine/store/store.ts";
@@ -62,6 +63,7 @@ export class EngineSlotCopies implements SlotCopies {
     const isResumable = this.#canResume();
     const kept = engine.incoming.take(shard);
     const generation = kept ?? (await engine.incoming.create(isResumable ? shard : undefined));
+    await separateFiles(shard, this.#deps);
     const write = engine.flusher.write.bind(engine.flusher);
     const copy = new IncomingCopy(generation, kept !== undefined, {
       store,
@@ -141,6 +143,16 @@ export class EngineSlotCopies implements SlotCopies {
   }
 }
 
+/**
+ * Keeps a copy out of the SST files that hold its mark and its slot's record. The key range of such a file would cover the slot's old
+ * data, so a compaction would rewrite both generations, and double the disk space that they take.
+ */
+async function separateFiles({ table, slot }: SlotShard, { engine, store }: SlotCopiesDeps): Promise<void> {
+  if ((engine.slot(table, slot)?.sizeBytes ?? 0) < COMPACT_FROM_BYTES) return;
+  // RocksDB keeps the error of a failed flush, and the next write reports it.
+  await store.flushMemtable?.().catch(() => undefined);
+}
+
 class EngineSnapshotSink implements SnapshotSink {
   readonly #deps: SlotCopiesDeps;
   readonly #shard: SlotShard;
@@ -177,6 +189,7 @@ class EngineSnapshotSink implements SnapshotSink {
   async commit(): Promise<void> {
     assert(!this.#isEnded, "a snapshot is committed once");
     await this.#copy.finish();
+    await separateFiles(this.#shard, this.#deps);
     this.#isEnded = true;
     const shard = this.#shard;
     const { position, nowMs, keyCount, expiringCount, sizeBytes, termEnds, databases } = this.#state;

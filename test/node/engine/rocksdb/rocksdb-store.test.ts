@@ -164,3 +164,13 @@ test("damage that a compaction meets stops writes, and closing the database keep
   await store.open();
   expect([0, 1].map((i) => store.getSync(keyOf(i))?.length)).toEqual([1, 500]);
 });
+
+test("keys that are written after flushMemtable go into another SST file", async () => {
+  const location = newLocation();
+  const store = await opened(location);
+  for (const count of [1, 2]) {
+    await putAll(store, entries(count, 1, 10));
+    await store.flushMemtable();
+    expect(filesIn(location, /\.sst$/)).toHaveLength(count);
+  }
+});
