@@ -14,9 +14,12 @@ test.each([
   ["etcd.example.com:2379", "etcd.example.com:2380", true],
   ["10.1.2.3:2379", "10.0.0.0/8", false],
   ["10.1.2.3:2379", "*", false],
-])("the etcd at %s with NO_PROXY=%j may use the proxy: %s", (address, noProxy, expected) => {
-  expect(mayUseProxy(address, { isManaged: false, noProxy })).toBe(expected);
-});
+])(
+  "an external etcd is proxied unless it is on loopback or matches NO_PROXY (%s, NO_PROXY=%j, proxied: %s)",
+  (address, noProxy, expected) => {
+    expect(mayUseProxy(address, { isManaged: false, noProxy })).toBe(expected);
+  },
+);
 
 test("a managed etcd is never reached through a proxy", () => {
   expect(mayUseProxy("demo-etcd-0.demo-etcd.team.svc:2379", { isManaged: true, noProxy: "" })).toBe(false);

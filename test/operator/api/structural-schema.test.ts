@@ -32,7 +32,7 @@ describe("toStructuralSchema", () => {
     });
   });
 
-  test("converts a union to int-or-string, an enum, or a string with the larger maxLength", () => {
+  test("converts a union to a single type: int-or-string, an enum or a string", () => {
     expect(fieldOf(z.union([z.int(), z.string().max(9)]))).toEqual({ "x-kubernetes-int-or-string": true });
     expect(fieldOf(z.union([z.literal(1), z.literal(3)]).default(3))).toEqual({
       type: "integer",

@@ -35,7 +35,7 @@ async function run(line: string, table?: TableEnd) {
   return seen;
 }
 
-test("compare passes its flags on, and exits with 3 unless the sides are equal", async () => {
+test("compare parses its flags into options, and exits with 3 if source and target differ", async () => {
   expect(await run("compare redis://a redis://b")).toMatchObject({
     exitCode: 3,
     options: { target: { url: "redis://b", passwordVariable: "to" }, expiryToleranceMs: 2000, settleMs: 3000 },

@@ -9,7 +9,7 @@ function setUp(isTty: boolean) {
 }
 
 describe("Output", () => {
-  test("on a terminal the status line is written over and lines go above it", () => {
+  test("on a terminal, the status line is redrawn in place and other output is printed above it", () => {
     const { output, text } = setUp(true);
     output.status("starting a long way");
     output.line("note");

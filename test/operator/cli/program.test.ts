@@ -87,7 +87,7 @@ describe("status of a cluster that is not local", () => {
     return { ...(access && { access }), failure };
   }
 
-  test("connects with the secret over HTTP, and adds certificates or just a CA over HTTPS", async () => {
+  test("connects with only the secret file over HTTP, and adds --inner-tls-dir or --ca-file over HTTPS", async () => {
     expect((await run(["--manager", "http://a:9230", ...SECRET])).access).toEqual({
       urls: ["http://a:9230"],
       secretFile: "/s",
@@ -151,7 +151,7 @@ describe("the exit code of status", () => {
   });
 });
 
-test("the help names a first command, and lists every verb under a group", () => {
+test("the help suggests `pika up` as the first command, and lists every subcommand under a group heading", () => {
   const program = createProgram({ version: "0", processes: [] } as unknown as Parameters<typeof createProgram>[0]);
   let text = "";
   program.configureOutput({ writeOut: (part) => (text += part) }).outputHelp();

@@ -12,22 +12,25 @@ test.each([
   ["Secret", ["ConfigMap", "Service"]],
   ["ConfigMap", ["Secret", "Service"]],
   ["Service", ["Secret", "ConfigMap", "StatefulSet"]],
-])("after the API server refuses a %s, only %j are applied", async (refused, kinds) => {
-  const apply = async (_: unknown, { resource }: { readonly resource: Resource }) => {
-    if (resource.kind === refused) throw new ApiError("exceeded quota", { status: 403, reason: "Forbidden" });
-    return { kind: "Applied" };
-  };
-  const children = RESOURCES.map((resource) => ({
-    resource,
-    object: { apiVersion: "v1", kind: resource.kind, metadata: { namespace: "team", name: "demo" } },
-  }));
-  const { written, blocker } = await applyInOrder(children, {
-    writer: { apply } as never,
-    caches: { children: new Map(RESOURCES.map(({ plural }) => [plural, new ObjectStore()])) } as never,
-    owner: { apiVersion: "pika.io/v1alpha1", kind: "PikaCluster", name: "demo", uid: "uid-1" },
-    ownerExists: async () => true,
-    signal: new AbortController().signal,
-  });
-  expect(written).toEqual(kinds.map((kind) => `${kind} team/demo`));
-  expect(blocker?.reason).toBe("Forbidden");
-});
+])(
+  "after the API server refuses a %s, the objects that do not depend on it are still applied: %j",
+  async (refused, kinds) => {
+    const apply = async (_: unknown, { resource }: { readonly resource: Resource }) => {
+      if (resource.kind === refused) throw new ApiError("exceeded quota", { status: 403, reason: "Forbidden" });
+      return { kind: "Applied" };
+    };
+    const children = RESOURCES.map((resource) => ({
+      resource,
+      object: { apiVersion: "v1", kind: resource.kind, metadata: { namespace: "team", name: "demo" } },
+    }));
+    const { written, blocker } = await applyInOrder(children, {
+      writer: { apply } as never,
+      caches: { children: new Map(RESOURCES.map(({ plural }) => [plural, new ObjectStore()])) } as never,
+      owner: { apiVersion: "pika.io/v1alpha1", kind: "PikaCluster", name: "demo", uid: "uid-1" },
+      ownerExists: async () => true,
+      signal: new AbortController().signal,
+    });
+    expect(written).toEqual(kinds.map((kind) => `${kind} team/demo`));
+    expect(blocker?.reason).toBe("Forbidden");
+  },
+);

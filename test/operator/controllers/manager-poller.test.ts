@@ -111,17 +111,20 @@ test.each<[string, Partial<Record<keyof ManagerPort, () => Promise<unknown>>>]>(
   ["its status says so", { status: async () => ({ isSettling: true, notes: ["just elected"] }) }],
   ["another one leads since its status", { tables: async () => [{}, { isSettling: true }] }],
   ["another one leads since its status, and there are no tables", { nodes: async () => [{ isSettling: true }] }],
-])("a newly elected manager that is still settling counts as a brief outage: %s", async (_, over) => {
-  const { clock, port, poller } = setUp();
-  const young = new Proxy(port, {
-    get: (target, name) => over[name as keyof ManagerPort] ?? Reflect.get(target, name),
-  });
-  const failure = await poller.poll(young, caller("a")).catch((error: unknown) => error);
-  expect(failure).toMatchObject({ code: "ManagerSettling" });
-  expect(poller.isBrief("team/demo", failure)).toBe(true);
-  await clock.advanceAsync(1000);
-  expect(await poller.poll(port, caller("a"))).toMatchObject({ nodes: [], tables: [] });
-});
+])(
+  "a poll that reaches a newly elected manager fails with ManagerSettling and counts as a brief outage (%s)",
+  async (_, over) => {
+    const { clock, port, poller } = setUp();
+    const young = new Proxy(port, {
+      get: (target, name) => over[name as keyof ManagerPort] ?? Reflect.get(target, name),
+    });
+    const failure = await poller.poll(young, caller("a")).catch((error: unknown) => error);
+    expect(failure).toMatchObject({ code: "ManagerSettling" });
+    expect(poller.isBrief("team/demo", failure)).toBe(true);
+    await clock.advanceAsync(1000);
+    expect(await poller.poll(port, caller("a"))).toMatchObject({ nodes: [], tables: [] });
+  },
+);
 
 test("a caller that wrote to a manager gets a poll that began after its write", async () => {
   const { clock, calls, port, poller } = setUp();
@@ -161,7 +164,7 @@ test("a poll also fetches the tables on each draining node that holds replicas",
   await clock.advanceAsync(1);
 });
 
-test("an invalidation forces a new poll for that caller, even if a poll is in flight", async () => {
+test("after invalidate, the caller gets a fresh poll instead of the one in flight", async () => {
   const { clock, calls, port, poller, hold, letGo } = setUp();
   hold();
   const first = poller.poll(port, caller("mine"));
@@ -207,7 +210,7 @@ async function rest(
 }
 const countIn = (calls: readonly string[]): number => calls.filter((name) => name === "status").length;
 
-test("an idle cluster and its tables share one poll every five seconds, whenever each started", async () => {
+test("an idle cluster and its tables share one poll every five seconds, even if they began polling at different times", async () => {
   const world = setUp();
   const askers = [0, 2100, 3300].map((afterMs, i) => ({ caller: caller(`object ${i}`), afterMs }));
   await rest(world, askers, 10_000);
@@ -236,7 +239,7 @@ test("with many clusters, polling slows down to 40 polls per second in total", a
   expect(world.poller.idleDelayMs("team/c-7")).toBeLessThanOrEqual(6000);
 });
 
-test("a different manager client is polled at once instead of sharing the last poll", async () => {
+test("a poll through another manager client object does not reuse the previous poll's result", async () => {
   const { calls, port, poller } = setUp();
   await poller.poll(port, caller("a"));
   const before = calls.length;

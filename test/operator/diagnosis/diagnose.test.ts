@@ -101,7 +101,7 @@ describe("over random clusters", () => {
       }
     }));
 
-  test("a node that does not serve gets one finding for that, and none for the consequences", () =>
+  test("a node that is down, busy or starting gets one finding for its state, and none for settings that it has not applied", () =>
     check(({ nodes }, findings) => {
       const REASON_OF = { down: "NodeDown", busy: "NodeBusy", starting: "NodeStarting" } as Record<string, string>;
       for (const node of nodes) {
@@ -146,7 +146,7 @@ describe("ranking", () => {
     ]);
   });
 
-  test("a blocked node is busy and not down, and its text does not change with the duration", () => {
+  test("a node with a blocked thread gets NodeBusy instead of NodeDown, and the duration is kept out of the finding's text", () => {
     const busy = { durationMs: 4000, command: "LTRIM", table: "orders" };
     expect(readFindings(snapshotOf({ nodes: [nodeReply(0, { isAlive: false, busy })] }))).toMatchObject([
       {
@@ -157,7 +157,7 @@ describe("ranking", () => {
     ]);
   });
 
-  test("a thousand findings of one reason push no other off the list", () => {
+  test("a thousand findings with the same reason are capped, so that findings with other reasons are still listed", () => {
     const tables = Array.from({ length: 1000 }, (_, i) =>
       tableReply(i + 1, { restore: { state: "restoring" }, replicas: 1 }),
     );
@@ -169,7 +169,7 @@ describe("ranking", () => {
 });
 
 describe("rules", () => {
-  test("more than 100 nodes are a warning, as soon as the spec asks for them and until they are gone", () => {
+  test("TooManyNodes is reported if more than 100 nodes are desired or registered", () => {
     const find = (desired: number, registered: number) =>
       readFindings(snapshotOf({}, { nodes: { desired, registered, alive: registered, ready: registered } })).filter(
         ({ reason }) => reason === "TooManyNodes",
@@ -210,7 +210,7 @@ describe("rules", () => {
     ]);
   });
 
-  test("clock findings merge a table's slots across its leaders, and ignore a node that is down", () => {
+  test("a table's slots whose time is in the future share one finding, even if different nodes lead them", () => {
     const nodes = [
       loaded(0, { slotsAhead: [{ table: "t", count: 1, slots: [10], aheadMs: 8000 }] }),
       loaded(1, { ...WRONG_CLOCK, slotsAhead: [{ table: "t", count: 1, slots: [2], aheadMs: 30_000 }] }),
@@ -223,7 +223,7 @@ describe("rules", () => {
     ]);
   });
 
-  test("a table's availability risk follows its current consistency mode, and a mode change names both modes", () => {
+  test("during a change of consistency, a table's availability findings use the mode in effect, not the one in the spec", () => {
     const spec = { ...tableReply(1).spec, consistency: "Consistent", minInSyncReplicas: 2 } as const;
     const findingsOf = (over: Partial<TableReply>) =>
       readTableFindings(snapshotOf(), tableReply(1, { spec, replicas: 3, ...over }));
@@ -235,7 +235,7 @@ describe("rules", () => {
     ]);
   });
 
-  test("RocksDB is recommended only where a node could convert, and a blocker is one line", () => {
+  test("RocksDB is recommended only if a node could convert to it, and a blocked conversion is reported as EngineBlocked", () => {
     const findingsOf = (storage: NodeLoad["storage"], featureLevel = 3) =>
       readFindings(snapshotOf({ nodes: [loaded(0, { storage })] }, { featureLevel }));
     expect(findingsOf({ engine: "LevelDB" })).toMatchObject([{ text: expect.stringContaining("1 of 1 nodes") }]);
@@ -245,7 +245,7 @@ describe("rules", () => {
     ]);
   });
 
-  test("a Together table gets DiskNearlyFull only for its own leader, and keeps the finding down to 70 %", () => {
+  test("a Together table gets DiskNearlyFull only for its leader's disk, and keeps the finding until usage falls below 70 %", () => {
     const table = tableReply(1, { isTogether: true, bytes: 5e9 });
     const textsAt = (percent: number, led: number, previous: Finding[] = []) => {
       const load = { diskBytes: percent * 1e8, roomBytes: (100 - percent) * 1e8, ...disk("Ok") };
@@ -275,7 +275,7 @@ describe("a manager before 0.4.0", () => {
   const notesOf = (findings: readonly Finding[]) =>
     findings.flatMap(({ reason, text }) => (reason === "ManagerNote" ? text : []));
 
-  test("has each note shown unchanged", () => {
+  test("reports plain notes, which become findings with the same text", () => {
     const notes = ["1 of 4 nodes is late: wait; or run `pika status`", "table t1: is odd"];
     const table = tableReply(1, { notes: ["is odd"] });
     const replies = snapshotOf({ tables: [table] }, { notes });
@@ -283,7 +283,7 @@ describe("a manager before 0.4.0", () => {
     expect(notesOf(readTableFindings(replies, table))).toEqual(["is odd"]);
   });
 
-  test("has a table's notes shown even if they were truncated from the cluster status", () => {
+  test("reports notes for a table, which become findings even if the cluster's truncated list of notes omits them", () => {
     const notes = Array.from({ length: 100 }, (_, i) => `note ${i}`);
     const replies = snapshotOf({ tables: [tableReply(1, { notes: ["is odd"] })] }, { notes });
     expect(notesOf(readFindings(replies))).toEqual([...notes, "table t1: is odd"]);
@@ -303,7 +303,7 @@ test.each([
   expect(renderCommands(text, { program, flags: ["-n", "a b"] })).toBe(rendered ?? text);
 });
 
-test("--manager is added only to commands that can select a cluster with it", () => {
+test("renderCommands adds --manager only to the suggested commands that accept it as their target", () => {
   const others = "`pika logs`, `pika cli t`, `pika backup list`, `pika backup verify`";
   expect(renderCommands(`\`pika status\`, ${others}`, { program: "pika", flags: ["--manager", "m"] })).toBe(
     `\`pika status --manager m\`, ${others}`,

@@ -17,7 +17,7 @@ function find(days: number, state = "Ok", previous: PreviousFinding[] = []) {
     .filter(({ reason }) => reason.startsWith("Disk"));
 }
 
-test("DiskFillingUp starts when a disk will be full within three days, and clears at four and a half days", () => {
+test("DiskFillingUp is raised if a disk will be full in under three days, and clears once the forecast reaches 4.5 days", () => {
   expect(find(3)).toEqual([]);
   const near = find(2);
   const figures = ["demo-nodes-0: 2 GiB of 4 GiB free, 1 GiB above the watermark, full in 2 days"];

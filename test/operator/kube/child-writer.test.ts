@@ -27,7 +27,7 @@ beforeEach(() => {
   writer = new ChildWriter(options, { client, reader: new ObjectReader({ client, clock: new VirtualClock() }), fence });
 });
 
-test("a child is created with its owner and hash, is cached at once, and causes no request while unchanged", async () => {
+test("a child object is created with its owner reference, and applying it again unchanged sends no request", async () => {
   expect(await writer.apply(intent({ k: "1" }), call())).toMatchObject({ kind: "Applied" });
   const stored = api.objects.get(PATH);
   expect(stored?.metadata.ownerReferences).toEqual([{ ...owner, controller: true, blockOwnerDeletion: true }]);
@@ -39,7 +39,7 @@ test("a child is created with its owner and hash, is cached at once, and causes 
   expect(api.requests).toEqual([]);
 });
 
-test("without watch permission, the writer reads the live object, so it reverts edits and spares foreign objects", async () => {
+test("without watch permission, the writer fetches the live object to detect manual edits and objects of other owners", async () => {
   await writer.apply(intent({ k: "1" }), call());
   store.forbid("no rights");
   api.put(PATH, { ...api.objects.get(PATH), data: { k: "edited" } });
@@ -62,7 +62,7 @@ test("a Secret that another operator created between the read and the write keep
   expect(api.objects.get(path)).toMatchObject({ data: { k: "theirs" } });
 });
 
-test("the hash does not depend on the order of fields", async () => {
+test("a desired object whose fields are only reordered counts as unchanged", async () => {
   await writer.apply(intent({ k: "1", l: "2" }), call());
   expect(await writer.apply(intent({ l: "2", k: "1" }), call())).toMatchObject({ kind: "Unchanged" });
 });

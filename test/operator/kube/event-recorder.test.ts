@@ -45,7 +45,7 @@ test("an event says what happened to which object", async () => {
   });
 });
 
-test("an event has the older fields, by which kubectl describe, Lens and k9s order events", async () => {
+test("an event has the legacy timestamp and count fields, which kubectl describe, Lens and k9s use to sort events", async () => {
   clock.advance(1500);
   recorder.record(eventInput("x"));
   await recorder.flush();
@@ -130,7 +130,7 @@ test("an event storm is bounded by the size of the send queue", async () => {
   expect(api.objects.size).toBeLessThanOrEqual(1001);
 });
 
-test("a long event message is truncated, and events of cluster-scoped objects go to the default namespace", async () => {
+test("an event for a cluster-scoped object is written to the default namespace, with its message cut to 1,024 characters", async () => {
   recorder.record({ ...eventInput("y".repeat(5000)), object: { metadata: { name: "n", uid: "u" } } });
   await recorder.flush();
   const [event] = [...api.objects.values()];

@@ -138,7 +138,7 @@ describe("connections", () => {
     expect(clock.pendingCount).toBe(0);
   });
 
-  test("a timeout closes the connection and the idle ones, and a read is retried on a new connection", async () => {
+  test("a read that times out is retried on a new connection", async () => {
     server.script = [answer(200), () => {}, answer(200, '{"a":1}')];
     await transport.send(get);
     expect(await settleWith(transport.send(get))).toMatchObject({ status: 200, body: '{"a":1}' });
@@ -227,7 +227,7 @@ describe("streams", () => {
     expect((await parts.next()).done).toBe(true);
   });
 
-  test("throw a refusal with its status, and ApiUnreachable if the headers do not arrive in time", async () => {
+  test("fail to open with the HTTP status of an error response, or with ApiUnreachable if no headers arrive in time", async () => {
     server.script = [answer(410, '{"reason":"Expired"}'), () => {}];
     await expect(transport.open({ ...get, verb: "watch" })).rejects.toMatchObject({ status: 410 });
     await expect(settleWith(transport.open({ ...get, verb: "watch" }))).rejects.toMatchObject({
@@ -242,7 +242,7 @@ describe("streams", () => {
     });
   });
 
-  test("throw if the connection breaks, and close the server's connection when they are closed", async () => {
+  test("throw if the connection breaks, and close their socket when the caller closes the stream", async () => {
     let isClosed = false;
     server.script = [
       (request, response) => response.writeHead(200).write("x", () => request.socket.destroy()),
@@ -261,7 +261,7 @@ describe("streams", () => {
   });
 });
 
-test("requests are counted by verb, resource and code, and as controller-runtime does", async () => {
+test("requests are counted in the operator's own metric, and in controller-runtime's rest_client_requests_total", async () => {
   server.script = [answer(200), answer(404), (request) => request.socket.destroy()];
   await transport.send(get);
   await transport.send(get).catch(() => {});

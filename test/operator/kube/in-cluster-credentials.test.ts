@@ -43,7 +43,7 @@ test("a refused token is read again at once", async () => {
   expect(await token()).toBe("Bearer two");
 });
 
-test("the last token is used while its file is unreadable, and without any token the error names the mount", async () => {
+test("an unreadable token file is an error only if no token was read before; otherwise the last token is reused", async () => {
   const { credentials, token } = setup();
   await expect(token()).rejects.toThrow(/cannot read the service account in .*is its token mounted/);
   write("one");

@@ -103,7 +103,7 @@ test("a list request carries the limit, continue token and selector, and can ask
   expect(sent[0]?.headers?.accept).toBe("application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1");
 });
 
-test("events are read from the stream; an ERROR is thrown with its code", async () => {
+test("a watch yields the events of its stream, and throws an ERROR event as an error with its status code", async () => {
   const added = { type: "ADDED", object };
   const lines = [added, { type: "ERROR", object: { code: 410, reason: "Expired", message: "old" } }];
   const { client, sent } = setup(lines.map((line) => `${JSON.stringify(line)}\n`).join(""));

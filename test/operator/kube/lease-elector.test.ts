@@ -69,7 +69,7 @@ beforeEach(() => {
 });
 afterEach(() => Promise.all(members.map(({ elector }) => elector.stop())));
 
-test("the first elector becomes leader and renews with one write per round and no further reads", async () => {
+test("a lone elector becomes leader, and renews its Lease without reading it again", async () => {
   const a = join("a");
   await a.elector.start();
   await pass(60_000);
@@ -115,7 +115,7 @@ describe("the standby elector", () => {
     expect(b.elector.isFresh).toBe(true);
   });
 
-  test("takes over at once if the leader's release aborted a renewal that the server had applied", async () => {
+  test("takes over promptly if the leader stops while a Lease renewal is still in flight", async () => {
     const gate = Promise.withResolvers<void>();
     const { length } = api.requests;
     api.gate = gate.promise;
@@ -156,7 +156,7 @@ describe("the standby elector", () => {
     expect(a.changes).toEqual([true]);
   });
 
-  test("competes again after an unknown holder in the Lease has made the leader step down", async () => {
+  test("competes with the old leader for a Lease that a third party took and let expire, and exactly one of them wins", async () => {
     const lease = api.objects.get(PATH) as Lease;
     api.put(PATH, { ...lease, spec: { ...lease.spec, holderIdentity: "stranger" } });
     await pass(2_500);

@@ -46,7 +46,7 @@ describe("a cached object", () => {
     expect(store.get("ns", "a")).toBeUndefined();
   });
 
-  test("can re-enter the selector with a newer version, which a late delete event does not remove", () => {
+  test("can be added again with a newer version after its removal, and then ignores a repeat of the old delete event", () => {
     const store = storeOf(object("a", 10));
     expect(store.remove(object("a", 12))).toBe(true);
     expect(store.put(object("a", 13))).toBe(true);
@@ -62,7 +62,7 @@ describe("a cached object", () => {
     expect(store.put(object("a", 14, { uid: "uid-second" }))).toBe(true);
   });
 
-  test("is replaced by an object with another UID, which the old object's late delete event does not remove", () => {
+  test("that was recreated with another UID is not removed by a late delete event for the old UID", () => {
     const store = storeOf(object("a", 10));
     const second = object("a", 15, { uid: "uid-second" });
     store.put(second);
@@ -70,7 +70,7 @@ describe("a cached object", () => {
     expect(store.get("ns", "a")).toEqual(second);
   });
 
-  test("stays deleted if the delete event of an earlier object of its name arrives after its own", () => {
+  test("stays deleted after a late delete event for an earlier object of the same name", () => {
     const store = storeOf();
     store.remove(object("a", 20, { uid: "uid-second" }));
     store.remove(object("a", 12));

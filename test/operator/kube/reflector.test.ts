@@ -43,7 +43,7 @@ async function startSynced(): Promise<void> {
 }
 
 describe("at the start", () => {
-  test("the list is streamed and followed by its events", async () => {
+  test("the reflector gets the initial list and all later events from one streaming request", async () => {
     server.put("a");
     await startSynced();
     server.put("b");
@@ -53,7 +53,7 @@ describe("at the start", () => {
     expect(server.calls).toEqual(["stream"]);
   });
 
-  test("where the server does not stream, pages are read", async () => {
+  test("the reflector falls back to a paged list if the server cannot stream lists", async () => {
     server.canStream = false;
     for (const name of ["a", "b", "c", "d", "e"]) server.put(name);
     await startSynced();
@@ -74,7 +74,7 @@ describe("at the start", () => {
     expect(server.calls.slice(0, 2)).toEqual(["stream", "list"]);
   });
 
-  test("where a streamed list never ends, pages are read", async () => {
+  test("the reflector falls back to a paged list if a streamed list goes silent before it completes", async () => {
     server.isMute = true;
     server.put("a");
     await reflector.start();
@@ -95,7 +95,7 @@ describe("at the start", () => {
   });
 });
 
-test("the cache of an optional kind settles without its CRD, and syncs once the CRD is installed", async () => {
+test("the cache of an optional kind stops waiting if the CRD is missing, and syncs once the CRD is installed", async () => {
   const deps = { source: server, store, clock, random: () => 0.5, logger: silentLogger };
   reflector = new Reflector(
     { name: "things", isOptional: true },
@@ -198,7 +198,7 @@ describe("a reflector without permission", () => {
 });
 
 describe("a watch", () => {
-  test("that ends is opened again where it was, without a list", async () => {
+  test("that ends is reopened from its last resourceVersion, without a relist", async () => {
     await startSynced();
     server.put("a");
     await advance(2000);

@@ -84,7 +84,7 @@ describe.runIf(hasEtcd())("three managers on one etcd", () => {
     expect(member.manager.isLeading).toBe(false);
   });
 
-  test("another manager takes over from a stopped leader, nodes follow it, and the epoch continues", async () => {
+  test("when the leading manager stops, another takes over at the same epoch, and the nodes switch to it", async () => {
     const members = await startThree();
     const client = play.client(managersOf(members));
     const leader = await waitForLeader(managersOf(members));
@@ -192,7 +192,7 @@ describe.runIf(hasEtcd())("three managers on one etcd", () => {
   });
 });
 
-test("a manager whose store is not there waits, and says that it is not ready", async () => {
+test("a manager that cannot reach etcd stays live, and fails its readiness probe with the connection error", async () => {
   const play = new Playground();
   try {
     const { manager } = await play.manager(play.etcd("http://127.0.0.1:1"));
@@ -319,7 +319,7 @@ describe("one election in virtual time", () => {
     await election.stop();
   });
 
-  test("a manager that still holds the leader key after an outage leads again without a write, as in a full store", async () => {
+  test("a manager that still holds the leader key after a store outage resumes leading, even if the store refuses writes", async () => {
     const { clock, store, election, tokens } = setUp(new VirtualClock());
     const grantLease = store.grantLease.bind(store);
     let isAway = false;

@@ -63,7 +63,7 @@ describe("the executor", () => {
     expect(state).toEqual(executor.state);
   });
 
-  test("commits all urgent mutations in one epoch, ahead of those that wait", async () => {
+  test("commits all urgent mutations together, ahead of the ordinary mutations in the queue", async () => {
     const { executor, seen } = await setUp();
     const urgent: Promise<ClusterState>[] = [];
     const first = executor.mutate((state) => {

@@ -40,7 +40,7 @@ describe("HeartbeatBook", () => {
     expect(book.positionOf(R1)).toEqual({ term: 2, index: 6, state: 0 });
   });
 
-  test("merges the positions from one process, and treats them as complete only after a full report", () => {
+  test("merges the log positions from a node's heartbeats, and treats them as complete only after a full heartbeat", () => {
     const book = new HeartbeatBook();
     expect(book.heartbeat(beat("a", false, [[R1, 1, 5, 0]]), 10)).toBe(false);
     expect(
@@ -76,7 +76,7 @@ describe("HeartbeatBook", () => {
     expect(book.positionOf(R2)).toEqual({ term: 2, index: 1, state: 2 });
   });
 
-  test("records a replica's catch-up once per node start, and only if it was first seen behind", () => {
+  test("records when a replica that started out behind first gets in sync, and ignores later catch-ups until the node restarts", () => {
     const book = new HeartbeatBook();
     const lastAfter = (nowMs: number, ...[start, isFull, state]: [string, boolean, ReplicaPosition[3]]) => {
       book.heartbeat(beat(start, isFull, [[R1, 1, 5, state]]), nowMs);
@@ -93,7 +93,7 @@ describe("HeartbeatBook", () => {
     expect(lastAfter(8, "c", true, inSync)).toBe(5);
   });
 
-  test("considers a lease vote valid slightly longer than its receiver does", () => {
+  test("adds a safety margin to the expiry of a lease vote that the manager has given", () => {
     const book = new HeartbeatBook();
     expect(book.grantedUntilMs(NODE)).toBe(Number.NEGATIVE_INFINITY);
     book.grant(NODE, 2000, 500);

@@ -139,7 +139,7 @@ test("a new manager waits a limited time for a dead node, counted from when it l
   session.close();
 });
 
-test("a settling manager does not judge a restart as safe, except for a node without replicas", async () => {
+test("until the nodes have reported to a new manager, it calls a restart safe only for a node without replicas", async () => {
   const { elect, ask, beat, whole } = setUp();
   await whole();
   const session = await elect();
@@ -170,7 +170,7 @@ test("the next restart waits up to a minute for peers to reach the node that has
   session.close();
 });
 
-test("the metrics of a settling manager report no leaderless slots and no missing nodes", async () => {
+test("a new manager's slot and node metrics are all zero until the nodes have sent heartbeats", async () => {
   const { elect, beat, whole } = setUp();
   await whole();
   const session = await elect();
@@ -243,7 +243,7 @@ test("a node that restarts with missing data is reported if no other node has th
   expect(await restart("8", older)).toEqual([]);
 });
 
-test("a new manager's first change accepts the epoch that its caller last saw", async () => {
+test("a request with the current expectedEpoch succeeds although a new manager's first change makes the epoch jump", async () => {
   const { clock, elect, ask, beat, whole } = setUp();
   // Numbers go by the time from then on: the first change of a session lifts them.
   clock.jumpWall(NUMBERS_BEGIN_MS - clock.wallMs() + 1e6);
@@ -278,7 +278,7 @@ test("after a power cut, a damaged node is not retired if its only other copies 
   expect((await answerRetire(ask(session), nodeIdOf(1), forced)).status).toBe(200);
 });
 
-test("the feature level rises after all support it and are healthy for ten minutes, then older nodes are refused", async () => {
+test("the feature level rises only after all nodes have supported the new level and stayed up for ten minutes", async () => {
   const { clock, store, elect, beat, whole } = setUp();
   await whole();
   const session = await elect({ managerLevels: [2, 3] });

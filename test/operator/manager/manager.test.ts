@@ -20,7 +20,7 @@ const play = new Playground();
 afterEach(() => play.stop());
 
 describe("one manager on the embedded store", () => {
-  test("tells a node the zone of its machine, at its registration or once that is known", async () => {
+  test("sends a node its machine's zone at registration, or later if the zone is not known yet", async () => {
     const { manager } = await play.manager(await play.embedded());
     await waitForLeader([manager]);
     const early = await play.node([manager.url], { machine: "m1" });
@@ -136,7 +136,7 @@ describe("one manager on the embedded store", () => {
     expect(metrics).toContain("pika_manager_led_slots_pause_seconds_count 1\n");
   });
 
-  test("says when a replica caught up with its leader", async () => {
+  test("reports in lastSyncMs when a node's replica caught up with its leader", async () => {
     const { manager } = await play.manager(await play.embedded());
     const client = play.client([manager]);
     await waitForLeader([manager]);
@@ -237,7 +237,7 @@ describe("one manager on the embedded store", () => {
     expect(await Promise.all([client.nodes(), client.tables()])).toEqual([[], []]);
   });
 
-  test("is reported as ManagerTooOld only if its version lacks the route", async () => {
+  test("has its NotFound reply turned into ManagerTooOld by the client only if its version predates the route", async () => {
     const { manager } = await play.manager(await play.embedded());
     await waitForLeader([manager]);
     const client = play.client([manager]);
@@ -356,7 +356,7 @@ describe("a manager that is configured with a cluster id", () => {
     expect((await inner.list("/pika/test/demo/")).entries.filter(({ key }) => key.includes("manager"))).toEqual([]);
   });
 
-  test("stops while it still waits for its store", async () => {
+  test("can be stopped cleanly while its store is still unreachable", async () => {
     const { store } = unreliable(await play.embedded());
     const { manager, fatal } = await play.manager(store, { clusterId: OURS });
     await manager.stop();

@@ -34,7 +34,7 @@ describe("the topology feed", () => {
     expect(feed.since(1)).toMatchObject({ kind: "delta", delta: { managers: [] } });
   });
 
-  test("sends the whole topology if the caller's epoch may belong to another history", () => {
+  test("sends the whole topology instead of a delta if the epochs have jumped since the caller's epoch", () => {
     const feed = new TopologyFeed(new SystemClock());
     const history = { epochs: [], tables: [], nextTable: 9 };
     feed.publish({ ...at(1), history });

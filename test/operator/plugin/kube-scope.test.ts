@@ -64,7 +64,7 @@ test.each([
   expect(printed).toContain(expected);
 });
 
-test("below feature level 4, backup create warns instead of waiting for a recorded backup time", async () => {
+test("below feature level 4, backup create returns without waiting for recordedTime, and warns about later writes", async () => {
   const script = join(directory, "kubectl");
   const older = readFileSync(script, "utf8").replace('"featureLevel":"4"', '"featureLevel":"3"');
   writeFileSync(script, older.replace("recordedTime", "size"));

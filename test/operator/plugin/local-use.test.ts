@@ -35,7 +35,7 @@ test.each([
   ["restart", "no"],
   ["status --help", "no"],
   ["--help", "no"],
-])("findLocalUse of `kubectl pika %s` is %s", (line, use) => {
+])("findLocalUse decides whether `kubectl pika %s` is meant to run without Kubernetes: %s", (line, use) => {
   expect(findLocalUse(line.split(" "), trees)).toBe(use);
 });
 
@@ -48,9 +48,12 @@ test.each([
   ["cli -n shop -- set --url up", /^$/],
   ["status up -n shop", /^$/],
   ["restore --table t", /^$/],
-])("kubectl pika %s: a mix of local and Kubernetes use is explained", (line, text) => {
-  expect(explainMixedUse(line.split(" "), trees) ?? "").toMatch(text);
-});
+])(
+  "`kubectl pika %s` gets an explanation only if it mixes Kubernetes flags with a local-only command or flag",
+  (line, text) => {
+    expect(explainMixedUse(line.split(" "), trees) ?? "").toMatch(text);
+  },
+);
 
 test("with -n, every pika subcommand either exists in the plugin or gets an explanatory error", () => {
   const listPaths = (command: Command): string[][] =>

@@ -15,15 +15,18 @@ test.each([
   [undefined, false],
   ["5", false],
   ["6", true],
-])("at feature level %s, lost-writes passes --allow-none: %s", async (featureLevel, isPassed) => {
-  const start = (args: readonly string[]) => {
-    expect(args.includes("--allow-none")).toBe(isPassed);
-    const result = isPassed ? { exitCode: 0, stderr: "" } : { exitCode: 1, stderr: MISSING };
-    return { stdout: Readable.from([]), ended: Promise.resolve(result) };
-  };
-  const link = { object: { status: { featureLevel } }, listPods: async () => [POD], kubectl: { start } };
-  const stderr = new PassThrough();
-  const options = { nodes: [], isJson: false };
-  expect(await runLostWrites(link as unknown as ClusterLink, options, { stderr } as unknown as Stdio)).toBe(true);
-  expect(String(stderr.read())).toBe("demo-nodes-0: no lost writes\n");
-});
+])(
+  "lost-writes passes --allow-none to the pod only from feature level 6 (level %s: %s)",
+  async (featureLevel, isPassed) => {
+    const start = (args: readonly string[]) => {
+      expect(args.includes("--allow-none")).toBe(isPassed);
+      const result = isPassed ? { exitCode: 0, stderr: "" } : { exitCode: 1, stderr: MISSING };
+      return { stdout: Readable.from([]), ended: Promise.resolve(result) };
+    };
+    const link = { object: { status: { featureLevel } }, listPods: async () => [POD], kubectl: { start } };
+    const stderr = new PassThrough();
+    const options = { nodes: [], isJson: false };
+    expect(await runLostWrites(link as unknown as ClusterLink, options, { stderr } as unknown as Stdio)).toBe(true);
+    expect(String(stderr.read())).toBe("demo-nodes-0: no lost writes\n");
+  },
+);

@@ -18,7 +18,7 @@ import { explainRefusal } from "../../../operator/redis/writer/field-expiries.ts
 const errorOf = (text: string) => toError(readAddress("target", { url: "redis://127.0.0.1" }), new ErrorReply(text));
 
 test.each([UNCOMMITTED_WRITE, UNCONFIRMED_WRITE, UNREPLICATED_WRITE, outcomeUnknownText("the link broke")])(
-  "the client may retry after: %s",
+  "an error reply about a write with an uncertain outcome is classified as Interrupted: %s",
   (text) => {
     expect(errorOf(text).code).toBe("Interrupted");
   },

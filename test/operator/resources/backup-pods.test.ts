@@ -62,7 +62,7 @@ test("an in-place restore gets --own-cluster-id from 0.5.0 on, unless the manife
   expect(others).toEqual([false, false, false, false]);
 });
 
-test("a restore gets its token from 0.5.0 on", () => {
+test("a restore Job gets PIKA_RESTORE_TOKEN only from version 0.5.0", () => {
   const table = { objectName: "copy", tableName: "orders", password: undefined, tls: undefined, token: "proof" };
   const hasToken = (version: string) => {
     const job = restoreJob(
@@ -86,7 +86,7 @@ test("a restore gets --time in a format that every version reads, and --expiries
   ]);
 });
 
-test("a replicator gets only known flags, reads its volume, and is not restarted for a delay or a promotion", () => {
+test("a replicator's Deployment points at the source's archive, and does not change when delaySeconds or promote is set", () => {
   const build = (more: object) => {
     const replicaOf = {
       url: "file:///pika",
@@ -107,7 +107,7 @@ test("a replicator gets only known flags, reads its volume, and is not restarted
   expect(build({ delaySeconds: 5, promote: {} })).toEqual(build({}));
 });
 
-test("NetworkPolicies admit replicators to the peer port and the managers only while there is a standby", () => {
+test("NetworkPolicies let replicators reach the managers and the nodes' peer port only while the cluster has a standby", () => {
   const admitted = (hasStandbys: boolean) => {
     const text = JSON.stringify(networkPolicies({ ...placeOf({}), hasStandbys } as unknown as ClusterBlueprint));
     return [...text.matchAll(/"port":(\d+)[^\]]*\],"from":\[[^\]]*"replicator"/g)].map(([, port]) => port);
@@ -140,7 +140,7 @@ test("a file URL maps to a directory on the claim, and $(VAR) in it is escaped",
   expect(podOf(deployment).volumes).toContainEqual({ name: "archive", persistentVolumeClaim: { claimName: "nfs" } });
 });
 
-test("the archiver pulls its image as the nodes do, takes the user's template, and stops with the cluster", () => {
+test("the archiver's Deployment uses backup.podTemplate and the nodes' imagePullSecrets, and has no pod during a suspension", () => {
   const env = [
     { name: "HTTPS_PROXY", value: "p" },
     { name: "AWS_ACCESS_KEY_ID", value: "x" },
@@ -157,7 +157,7 @@ test("the archiver pulls its image as the nodes do, takes the user's template, a
   expect(names).toEqual(["POD_NAME", "AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN", "HTTPS_PROXY"]);
 });
 
-test("a restore is a client of its table, and mounts no Secret of the cluster but the CA", () => {
+test("a restore Job logs in like any client, and mounts only the table's password and the CA certificate from Secrets", () => {
   const access = { password: { name: "own", key: "k" }, tls: { caKey: "ca.crt", serverName: "demo" } };
   const job = jobOf({ backup: S3 }, { table: "old", backup: "nightly" }, access);
   expect(argsOf(job)).toMatch(
@@ -170,7 +170,7 @@ test("a restore is a client of its table, and mounts no Secret of the cluster bu
   expect(argsOf(jobOf({ backup: S3 }, {}))).toMatch(/^restore redis:\/\/orders:any@.* --table orders /);
 });
 
-test("a restore pod inherits the archiver's template except sidecars and resources, and colocates for a shared volume", () => {
+test("a restore pod inherits backup.podTemplate, except for its sidecars and resources", () => {
   const podTemplate = { sidecars: [{ name: "s" }], resources: { limits: { memory: "64Mi" } }, priorityClassName: "p" };
   const backup = { url: "file:///", volumeClaimName: "rwo", podTemplate };
   const pod = podOf(jobOf({ backup }, { scratch: { size: "5Gi" } }));
@@ -220,12 +220,15 @@ test("a restore presents its client certificate", () => {
 test.each([
   ["ClusterIP", "demo.team.svc"],
   ["LoadBalancer", "demo-nodes.team.svc"],
-])("a restore uses a Service that announces internal addresses if the cluster's Service is a %s", (type, host) => {
-  const job = jobOf({ backup: S3, service: { type, announce: { type: "NodePort" } } }, {});
-  expect(argsOf(job)).toContain(`@${host}.cluster.local:6379 `);
-});
+])(
+  "a restore Job uses the cluster's Service if it is a ClusterIP, and otherwise the nodes' Service (type %s)",
+  (type, host) => {
+    const job = jobOf({ backup: S3, service: { type, announce: { type: "NodePort" } } }, {});
+    expect(argsOf(job)).toContain(`@${host}.cluster.local:6379 `);
+  },
+);
 
-test("the archiver and a restore get the addressing style and the proxy, and only the archiver the encryption", () => {
+test("the archiver and restore Jobs both get the S3 addressing style and proxy, but only the archiver gets the encryption flags", () => {
   const proxy = { name: "HTTPS_PROXY", valueFrom: { secretKeyRef: { name: "proxy", key: "url" } } };
   const serverSideEncryption = { algorithm: "aws:kms", kmsKeyID: "alias/k" };
   const backup = { ...S3, addressingStyle: "VirtualHost", serverSideEncryption, podTemplate: { env: [proxy] } };

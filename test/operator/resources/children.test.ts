@@ -90,7 +90,7 @@ describe("the objects of a cluster", () => {
     expect(text).not.toMatch(/https?_proxy/i);
   });
 
-  test("a node has a preStop sleep for Services to drop it, if the grace period is long enough", () => {
+  test("a node pod has a preStop sleep of five seconds, unless its termination grace period is too short for that", () => {
     const lifecycle = (podTemplate: object) => {
       const text = render(childrenOf(blueprintOf({ nodes: { podTemplate } })));
       return [...text.matchAll(/sleep:\s+seconds: (\d+)/g)].map(([, seconds]) => seconds);
@@ -128,7 +128,7 @@ describe("the objects of a cluster", () => {
     ]);
   });
 
-  test("a role's input hash changes only with the settings that its pods use", () => {
+  test("the hash that triggers a role's restart changes only with settings that the role's pods use", () => {
     const hashes = hashesOf(blueprintOf({}));
     expect(hashesOf(blueprintOf({ suspend: true, nodes: { replicas: 7 } }, { clusterDomain: "other" }))).toEqual(
       hashes,
@@ -160,7 +160,7 @@ test.each([
   ["PreferClose", ["PreferClose"]],
   ["PreferSameZone", ["PreferClose"]],
 ])(
-  "trafficDistribution %s gives only the client Service a value that Kubernetes 1.31 knows",
+  "trafficDistribution %s affects only the client Service, and is written in a form that Kubernetes 1.31 accepts",
   (trafficDistribution, shown) => {
     const specs = services(blueprintOf({ service: { trafficDistribution } })).map(({ object }) =>
       JSON.stringify(object),

@@ -21,7 +21,7 @@ function jobOf(restore: RestoreSpec, version = "0.4.0") {
   return restoreJob(placeOf(version), { ...table, restore, location: BACKUP, credentialsHash: "" }).spec;
 }
 
-test("the archiver outlasts the nodes' preStop hook, and is replaced without waiting for a dead machine", () => {
+test("the archiver's pod has a longer preStop sleep than the nodes, and is replaced quickly if its machine dies", () => {
   const containers = [{ lifecycle: { preStop: { sleep: { seconds: 10 } } } }];
   expect(deploymentOf("0.4.0")).toMatchObject({
     strategy: { type: "RollingUpdate", rollingUpdate: { maxSurge: 0, maxUnavailable: 1 } },

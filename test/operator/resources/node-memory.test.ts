@@ -23,9 +23,12 @@ test.each([
   ["processors", { requests: { cpu: "1" } }, { requests: { cpu: "1", memory: "768Mi" }, limits: { memory: "768Mi" } }],
   ["a limit", { limits: { memory: "2Gi" } }, { limits: { memory: "2Gi" } }],
   ["a request", { requests: { memory: "1Gi" } }, { requests: { memory: "1Gi" } }],
-])("the derived memory is added only if the user's resources have none: the user sets %s", (_, user, resources) => {
-  expect(withMemory(user, 768 * MIB)).toEqual(resources);
-});
+])(
+  "a node's default memory request and limit apply only if the user sets neither (the user sets %s)",
+  (_, user, resources) => {
+    expect(withMemory(user, 768 * MIB)).toEqual(resources);
+  },
+);
 
 test("I/O threads add to a node's memory only if ioThreads is positive", () => {
   const sizes = [{}, { ioThreads: -1 }, { ioThreads: 0 }, { ioThreads: 2 }, { ioThreads: "4" }].map(

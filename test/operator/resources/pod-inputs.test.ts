@@ -144,24 +144,27 @@ const CLUSTERS: readonly Yesterday[] = [
   },
 ];
 
-test.each(CLUSTERS)("$what: the input hashes are unchanged, so no pod restarts", ({ spec, over = {}, hashes }) => {
-  const blueprint: ClusterBlueprint = {
-    namespace: "team",
-    name: "demo",
-    spec: clusterSpec.parse(spec),
-    clusterId: "0123456789abcdef0123456789abcdef",
-    isBootstrapped: true,
-    version: "0.1.0",
-    image: "localhost/pika:0.1.0",
-    etcdImage: "localhost/etcd:test",
-    clusterDomain: "cluster.local",
-    etcdCas: ["a1"],
-    hasEtcdCertificate: true,
-    nodeFlags: {},
-    ...over,
-  };
-  const now = Object.fromEntries(
-    (["etcd", "manager", "node"] as const).map((role) => [role, inputHash(blueprint, role)]),
-  );
-  expect(now).toEqual(hashes);
-});
+test.each(CLUSTERS)(
+  "$what: the hashes of the pods' settings match their pinned values, so an operator upgrade restarts no pod",
+  ({ spec, over = {}, hashes }) => {
+    const blueprint: ClusterBlueprint = {
+      namespace: "team",
+      name: "demo",
+      spec: clusterSpec.parse(spec),
+      clusterId: "0123456789abcdef0123456789abcdef",
+      isBootstrapped: true,
+      version: "0.1.0",
+      image: "localhost/pika:0.1.0",
+      etcdImage: "localhost/etcd:test",
+      clusterDomain: "cluster.local",
+      etcdCas: ["a1"],
+      hasEtcdCertificate: true,
+      nodeFlags: {},
+      ...over,
+    };
+    const now = Object.fromEntries(
+      (["etcd", "manager", "node"] as const).map((role) => [role, inputHash(blueprint, role)]),
+    );
+    expect(now).toEqual(hashes);
+  },
+);

@@ -10,7 +10,7 @@ const cache = {
   lastError: "no answer",
 };
 
-test("a cache counts as hung only after HANG_MS without any activity, not because of a server error", () => {
+test("a cache counts as hung only after its watch has shown no activity for HANG_MS", () => {
   expect(findHanging([cache], 1000 + HANG_MS)).toEqual([]);
   expect(findHanging([cache], 1001 + HANG_MS)).toEqual(["pods: the watch has made no progress for 600 s"]);
 });

@@ -74,11 +74,14 @@ test.each([
   [{ schedule: "0 0/6 * * *" }, 'schedule "0 0/6 * * *"'],
   [{ addressingStyle: "Path" }, "addressingStyle"],
   [{ serverSideEncryption: { algorithm: "AES256" } }, "serverSideEncryption"],
-] as const)("in the backup settings %j, version 0.3.0 would refuse %s", (backup, setting) => {
-  expect(findNewStoreSetting(backup)).toBe(setting);
-});
+] as const)(
+  "findNewStoreSetting(%j) returns the backup setting that version 0.3.0 does not support: %s",
+  (backup, setting) => {
+    expect(findNewStoreSetting(backup)).toBe(setting);
+  },
+);
 
-test("proxy variables, and no others, are taken from the nodes' env only if there is no spec.backup", () => {
+test("findProxyVariables returns the proxy variables of the nodes' env, but nothing if spec.backup is set", () => {
   const proxy = { name: "https_proxy", value: "p" };
   const nodes = { podTemplate: { env: [proxy, { name: "NODE_OPTIONS", value: "x" }] } };
   expect(findProxyVariables({ nodes })).toEqual([proxy]);

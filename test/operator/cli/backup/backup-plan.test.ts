@@ -13,7 +13,7 @@ const BUCKET = clusterText(
 );
 const KEYS = { AWS_ACCESS_KEY_ID: "id", AWS_SECRET_ACCESS_KEY: "key\n", ca: "-----BEGIN CERTIFICATE-----" };
 
-test("a Secret's credentials replace all of the environment's, also for a restore from the cluster's archive", () => {
+test("S3 credentials from a Secret override all AWS credential variables, both for the backup and for a restore from it", () => {
   const { backup, tables } = planOf(BUCKET, secretText("s3", KEYS), tableText("t", "restore: {}"));
   expect(backup?.store.variables).toStrictEqual({
     AWS_ACCESS_KEY_ID: "id",
@@ -37,7 +37,7 @@ test("a restore with its own URL inherits no settings from the cluster's archive
   });
 });
 
-test("a PikaBackup keeps its id as long as its name and tables stay", () => {
+test("a local PikaBackup's id is derived from its name and its set of tables", () => {
   const idOf = (...backup: Parameters<typeof namedBackupText>) =>
     planOf(FILES, namedBackupText(...backup)).backup?.held[0]?.id;
   expect(idOf("a", "tables: [x, y]")).toBe(idOf("a", "tables: [y, x]"));
@@ -73,6 +73,6 @@ test.each([
     [FILES, namedBackupText("a").replace("demo", "other")],
     /spec.clusterRef.name: is not the PikaCluster in these files/,
   ],
-])("a manifest that cannot work is refused with its field (%#)", (texts, problem) => {
+])("a manifest with invalid backup or restore settings is refused with the cause (case %#)", (texts, problem) => {
   expect(() => planOf(...texts)).toThrow(problem);
 });

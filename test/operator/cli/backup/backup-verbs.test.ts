@@ -43,7 +43,7 @@ async function run(line: string): Promise<Record<string, unknown>> {
   return seen;
 }
 
-test("without --url the archive and its credentials are those of the stopped local cluster", async () => {
+test("without --url, backup commands take the archive and its credentials from the local cluster, even if it is stopped", async () => {
   const backup = "backup: {url: s3://b/p, endpoint: http://127.0.0.1:1, region: r, credentialsSecretRef: {name: s}}";
   keep("demo", clusterText(backup) + secretText("s", { AWS_ACCESS_KEY_ID: "id", AWS_SECRET_ACCESS_KEY: "key" }));
   expect(await run("backup list --region other -o json")).toMatchObject({

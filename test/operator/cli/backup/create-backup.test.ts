@@ -102,7 +102,7 @@ test("backup create does not resend a request that was deleted in the meantime",
   expect(await create(HEALTHY, (ms) => (ms > 0 ? undefined : RECORDED))).toContain("backup b was deleted");
 });
 
-test("backup create reports a backup time long after the request, and omitted tables", async () => {
+test("backup create prints a note if the backup was taken long after the request, or if it omits tables", async () => {
   const late = { ...READY, recordedMs: 40_000, omittedTables: ["clone"] };
   expect(await create(HEALTHY, () => late, { featureLevel: 4 })).toMatch(/40.0 s after its request\n.*restored: clone/);
   expect(await create(HEALTHY, () => ({ ...READY, ...RECORDED }), { featureLevel: 4 })).not.toContain("note");

@@ -103,7 +103,7 @@ test("the archiver is stopped after the nodes", async () => {
   expect(stopped).toEqual(["node-0", "archiver"]);
 });
 
-test("a restore is retried after a transient failure, but after a permanent failure only by the next apply", async () => {
+test("a restore is retried automatically after a transient failure, but needs another `pika apply` after a permanent one", async () => {
   const { backups, state, clock, launched, known } = setUp();
   const plan = planOf(FILES, CLONE);
   expect(await backups.runRestores(plan)).toEqual(["clone"]);
@@ -158,7 +158,7 @@ test("the list of held backups is sent when it changes, and again to a new manag
   expect(await backups.hold(planOf(FILES))).toEqual([]);
 });
 
-test("`apply --wait` waits for restores and then for held backups, and a failed backup blocks it", async () => {
+test("`apply --wait` waits first for restores and then for PikaBackups, and reports a failed backup as a blocker", async () => {
   const { backups, clock, known } = setUp();
   const told: unknown[] = [];
   const settled = backups.settle(

@@ -31,14 +31,14 @@ function judge(changes: Changes): string | undefined {
   return judgePlan(plan(changes))?.evidence;
 }
 
-test("another cluster's table is restored in place only if the manifest chooses that cluster", () => {
+test("an in-place restore from another cluster's backup is refused unless the manifest gives that cluster's id or archive URL", () => {
   expect(judge({})).toBeUndefined();
   expect(judge({ preview: STAGING })).toBe("table orders belongs to cluster bb, and this is cluster aa");
   expect(judge({ preview: STAGING, restore: { ...RESTORE, clusterId: "bb" } })).toBeUndefined();
   expect(judge({ preview: STAGING, restore: { ...RESTORE, hasOwnUrl: true } })).toBeUndefined();
 });
 
-test("a promoted table is not filled from its old source by a manifest that was never updated", () => {
+test("recreating a promoted table is refused if the manifest still has the replicaOf from before the promotion", () => {
   const stale = { ...PROMOTED, spec: { ...TABLE.spec, replicaOf: REPLICA_OF } };
   expect(judge({ table: PROMOTED, replicaOf: { ...REPLICA_OF, promote: {} } })).toMatch(/was promoted/);
   expect(judge({ table: stale, replicaOf: REPLICA_OF })).toMatch(/was promoted/);
@@ -51,7 +51,7 @@ test.each<[string, Changes, VictimArchive, RegExp]>([
   ["was created again outside the backup", {}, NEVER, /spec.backup.tables/],
   ["is filled from another table", { restore: { ...RESTORE, table: "carts" } }, LEFT, /500 entries/],
   ["has a stalled archiver", {}, { ...LEFT, isArchived: true }, /pika status/],
-])("unarchived writes of a table that %s need --overwrite", (_, changes, archive, text) => {
+])("recreating a table with unarchived writes needs --overwrite if the table %s", (_, changes, archive, text) => {
   expect(() => refuseMistake(plan(changes, archive))).toThrow(text);
   expect(() => refuseMistake(plan(changes, archive), "orders")).not.toThrow();
   expect(judgePlan(plan(changes, { ...archive, gap: undefined }))).toBeUndefined();
@@ -64,12 +64,15 @@ test.each<[string, Changes, VictimArchive]>([
   ["lost slots", { table: { ...TABLE, slots: { ...SLOTS, lost: 1 } } }, LEFT],
   ["an unfinished restore", { table: { ...TABLE, restore: { state: "restoring" } } }, NEVER],
   ["a copy that was never archived", { restore: { ...RESTORE, table: "carts" } }, NEVER],
-])("unarchived writes only cause a warning with %s", (_, changes, archive) => {
-  expect(judgePlan(plan(changes, archive))).toBeUndefined();
-  expect(plan(changes, archive).problems).toEqual([expect.stringContaining("500 entries")]);
-});
+])(
+  "recreating a table with unarchived writes warns instead of requiring --overwrite in the case of %s",
+  (_, changes, archive) => {
+    expect(judgePlan(plan(changes, archive))).toBeUndefined();
+    expect(plan(changes, archive).problems).toEqual([expect.stringContaining("500 entries")]);
+  },
+);
 
-test("even --overwrite does not delete a table whose replacement could not be opened", () => {
+test("even with --overwrite, a table is not recreated if the quota or the feature level is too low for the new table", () => {
   const withQuota = (maxBytes: number) => plan({ wanted: { ...tableSpec(), quota: { maxBytes } } }, LEFT);
   expect(() => refuseMistake(withQuota(6_900_000), "orders")).toThrow(/quota.maxBytes.*at least 8Mi/);
   expect(() => refuseMistake(withQuota(8_000_000), "orders")).not.toThrow();
@@ -82,7 +85,7 @@ test.each([
   [7_999_999, [expect.stringContaining("quota.maxBytes")]],
   [8_000_000, []],
 ])(
-  "a restore estimated at 8 MB is allowed with a quota of %i bytes, because the data may still fit",
+  "a restore estimated at 8 MB is allowed with a quota of %i bytes, and warns if the quota is below the estimate",
   (maxBytes, problems) => {
     const step = plan({ wanted: { ...tableSpec(), quota: { maxBytes } } });
     expect(judgePlan(step)).toBeUndefined();

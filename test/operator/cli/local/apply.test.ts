@@ -78,7 +78,7 @@ test("if the supervisor was killed, apply lists the surviving processes and how 
 test.each([
   [true, "applied"],
   [false, "NotReady"],
-])("with waits=%s, an apply that copies replicas for twelve minutes ends as %s", async (waits, end) => {
+])("apply outlasts twelve minutes of replica copying only with --wait (wait: %s, result: %s)", async (waits, end) => {
   const script = "process.on('SIGHUP', () => {}); console.log(); setInterval(() => {}, 1e9)";
   const child = spawn(process.execPath, ["-e", script, "bin/pika.ts"], { stdio: ["ignore", "pipe", "ignore"] });
   children.push(child);

@@ -125,7 +125,7 @@ test("a switch to RocksDB is deferred until feature level 3", async () => {
   expect(cluster.starts).toEqual(["node-0 auto", "node-1 auto"]);
 });
 
-test("a node that crashes before its turn keeps its engine, and a superseded conversion is cancelled", async () => {
+test("during an engine conversion, a node that crashes before it is due to convert restarts with its old engine", async () => {
   const cluster = new ScriptedCluster();
   await cluster.apply();
   const first = new AbortController();

@@ -95,7 +95,7 @@ async function run<T>(clock: VirtualClock, promise: Promise<T>, stepMs = 100): P
 }
 
 describe("LocalCluster", () => {
-  test("continues from the generation that an earlier supervisor sent to the manager", async () => {
+  test("sends a generation above the one that the manager has stored from an earlier run", async () => {
     const { applied, calls, clock } = setUp({ cluster: async () => ({ generation: 20 }) });
     await run(clock, applied);
     expect(calls[0]).toMatch(/^cluster 27 /);
@@ -137,7 +137,7 @@ describe("LocalCluster", () => {
     expect(tries).toBe(5);
   });
 
-  test("says why the manager cannot accept anything yet", async () => {
+  test("shows the manager's StoreUnavailable error as progress while it retries", async () => {
     let tries = 0;
     const { applied, clock, progress } = setUp({
       putCluster: async () => {
@@ -148,7 +148,7 @@ describe("LocalCluster", () => {
     expect(progress).toContain("etcd at x does not answer");
   });
 
-  test("waits through an etcd outage of minutes, and then restarts its usual timeout", async () => {
+  test("does not count a five-minute etcd outage against its timeout", async () => {
     const away = new OperatingError("StoreUnavailable", "etcd at x does not answer");
     const clock = new VirtualClock();
     const startMs = clock.monotonicMs();
@@ -190,16 +190,19 @@ describe("LocalCluster", () => {
   test.each([
     [2000, false],
     [15_000, true],
-  ])("a manager that answers after %i ms is reported as failing: %s", async (startMs, isReported) => {
-    const clock = new VirtualClock();
-    const answersMs = clock.monotonicMs() + startMs;
-    const putCluster = async () => {
-      if (clock.monotonicMs() < answersMs) throw new OperatingError("ManagerUnavailable", "no manager answered");
-    };
-    const { applied, progress } = setUp({ putCluster }, clock);
-    await run(clock, applied);
-    expect(progress.includes("no manager answered")).toBe(isReported);
-  });
+  ])(
+    "reports an unresponsive manager only after a grace period (first answer after %i ms, reported: %s)",
+    async (startMs, isReported) => {
+      const clock = new VirtualClock();
+      const answersMs = clock.monotonicMs() + startMs;
+      const putCluster = async () => {
+        if (clock.monotonicMs() < answersMs) throw new OperatingError("ManagerUnavailable", "no manager answered");
+      };
+      const { applied, progress } = setUp({ putCluster }, clock);
+      await run(clock, applied);
+      expect(progress.includes("no manager answered")).toBe(isReported);
+    },
+  );
 
   test("fails at once if the manager refuses a table", async () => {
     const { applied, clock } = setUp({
@@ -210,12 +213,12 @@ describe("LocalCluster", () => {
     await expect(run(clock, applied)).rejects.toThrow("slots cannot change");
   });
 
-  test("says what is missing when the deadline passes", async () => {
+  test("fails with a readiness summary if the cluster is not ready after 60 s", async () => {
     const { applied, clock } = setUp({ status: async () => statusOf(false) });
     await expect(run(clock, applied)).rejects.toThrow("not ready after 60 s: nodes 1/1 ready");
   });
 
-  test("is not done while a table changes its mode", async () => {
+  test("keeps waiting while a table is changing its consistency mode", async () => {
     const spec = { consistency: "Asynchronous", clientRouting: "Forward", slots: 4, replicas: 1 } as const;
     const table = {
       ...SIZE,
@@ -233,61 +236,67 @@ describe("LocalCluster", () => {
   test.each([
     [40, [undefined, 20], []],
     [41, [undefined, undefined], ["orders"]],
-  ])("rechecks a new quota once a starting cluster reports %i bytes", async (bytes, limits, waiting) => {
-    const features = { quota: { maxBytes: 20, evictionPolicy: "allkeys-lru" } } as const;
-    const spec = { consistency: "Asynchronous", clientRouting: "Forward", slots: 4, replicas: 1 } as const;
-    const table = { ...SIZE, name: "orders", owner: "", generation: 1, spec: { ...spec, passwordHashes: [] } };
-    const sent: (number | undefined)[] = [];
-    const { applied, clock } = setUp(
-      {
-        tables: async () => [sent.length === 0 ? { ...table, isSettling: true } : { ...table, bytes }],
-        putTable: async (_, request) => sent.push(request.spec.quota?.maxBytes),
-      },
-      new VirtualClock(),
-      plan.tables.map((each) => ({ ...each, features })),
-    );
-    const { holds } = await run(clock, applied);
-    expect([sent, [...holds.keys()]]).toEqual([limits, waiting]);
-  });
+  ])(
+    "defers the decision on a new evicting quota until the starting cluster reports the table's size (%i bytes)",
+    async (bytes, limits, waiting) => {
+      const features = { quota: { maxBytes: 20, evictionPolicy: "allkeys-lru" } } as const;
+      const spec = { consistency: "Asynchronous", clientRouting: "Forward", slots: 4, replicas: 1 } as const;
+      const table = { ...SIZE, name: "orders", owner: "", generation: 1, spec: { ...spec, passwordHashes: [] } };
+      const sent: (number | undefined)[] = [];
+      const { applied, clock } = setUp(
+        {
+          tables: async () => [sent.length === 0 ? { ...table, isSettling: true } : { ...table, bytes }],
+          putTable: async (_, request) => sent.push(request.spec.quota?.maxBytes),
+        },
+        new VirtualClock(),
+        plan.tables.map((each) => ({ ...each, features })),
+      );
+      const { holds } = await run(clock, applied);
+      expect([sent, [...holds.keys()]]).toEqual([limits, waiting]);
+    },
+  );
 
   test.each([
     ["lacks the table", 20, undefined],
     ["has a lower limit", 2000, { maxBytes: 20, evictionPolicy: "volatile-lru" } as const],
-  ])("does not check a quota against restored metadata that %s", async (_, maxBytes, restored) => {
-    const inForce = { maxBytes: 2000, evictionPolicy: "allkeys-lru" } as const;
-    const spec = { consistency: "Asynchronous", clientRouting: "Forward", slots: 4, replicas: 1 } as const;
-    const tableWith = (quota: TableQuota) => ({
-      ...SIZE,
-      name: "orders",
-      owner: "",
-      generation: 0,
-      bytes: 1000,
-      spec: { ...spec, passwordHashes: [], quota },
-    });
-    const clock = new VirtualClock();
-    // The manager gives up waiting for the node, which then comes late and reports its topology.
-    const status = async (): Promise<StatusReply> => {
-      const phase = Math.floor(clock.monotonicMs() / 5000);
-      const reply = statusOf(phase > 2);
-      const nodes = { ...reply.nodes, alive: phase < 2 ? 0 : 1 };
-      return { ...reply, nodes, isSettling: phase === 0 || phase === 2 };
-    };
-    const sent: unknown[] = [];
-    const { applied } = setUp(
-      {
-        status,
-        tables: async () => {
-          if ((await status()).isReady) return [tableWith(inForce)];
-          return restored ? [{ ...tableWith(restored), slots: { ...SIZE.slots, withLeader: 0 } }] : [];
+  ])(
+    "waits for the nodes before it checks a quota, if the manager's restored metadata %s",
+    async (_, maxBytes, restored) => {
+      const inForce = { maxBytes: 2000, evictionPolicy: "allkeys-lru" } as const;
+      const spec = { consistency: "Asynchronous", clientRouting: "Forward", slots: 4, replicas: 1 } as const;
+      const tableWith = (quota: TableQuota) => ({
+        ...SIZE,
+        name: "orders",
+        owner: "",
+        generation: 0,
+        bytes: 1000,
+        spec: { ...spec, passwordHashes: [], quota },
+      });
+      const clock = new VirtualClock();
+      // The manager gives up waiting for the node, which then comes late and reports its topology.
+      const status = async (): Promise<StatusReply> => {
+        const phase = Math.floor(clock.monotonicMs() / 5000);
+        const reply = statusOf(phase > 2);
+        const nodes = { ...reply.nodes, alive: phase < 2 ? 0 : 1 };
+        return { ...reply, nodes, isSettling: phase === 0 || phase === 2 };
+      };
+      const sent: unknown[] = [];
+      const { applied } = setUp(
+        {
+          status,
+          tables: async () => {
+            if ((await status()).isReady) return [tableWith(inForce)];
+            return restored ? [{ ...tableWith(restored), slots: { ...SIZE.slots, withLeader: 0 } }] : [];
+          },
+          putTable: async (_, request) => sent.push(request.spec.quota),
         },
-        putTable: async (_, request) => sent.push(request.spec.quota),
-      },
-      clock,
-      plan.tables.map((each) => ({ ...each, features: { quota: { ...inForce, maxBytes } } })),
-    );
-    await run(clock, applied);
-    expect(sent[0]).toEqual(inForce);
-  });
+        clock,
+        plan.tables.map((each) => ({ ...each, features: { quota: { ...inForce, maxBytes } } })),
+      );
+      await run(clock, applied);
+      expect(sent[0]).toEqual(inForce);
+    },
+  );
 
   test("sends only the tables that differ from the manager's", async () => {
     const ways = { consistency: "Asynchronous", clientRouting: "Forward" } as const;
@@ -325,7 +334,7 @@ describe("LocalCluster", () => {
     expect([put, most]).toEqual([tables.map(({ name }) => name), atOnce]);
   });
 
-  test("does not time out while there is progress, and reports the progress", async () => {
+  test("does not time out while more slots keep getting leaders, and reports their count", async () => {
     const clock = new VirtualClock();
     const startMs = clock.monotonicMs();
     const status = async () => {

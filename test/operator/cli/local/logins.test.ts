@@ -45,7 +45,7 @@ test.each([
   expect(() => plan(EXAMPLE.replace(right, wrong))).toThrow(message);
 });
 
-test("a user gets a connection Secret and a printed login command, unless it waits for the feature level", () => {
+test("a declared user gets a connection Secret and a printed login command, unless the feature level is too low for users", () => {
   const dataDir = mkdtempSync(join(tmpdir(), "local-logins-"));
   onTestFinished(() => rmSync(dataDir, { recursive: true }));
   const state = new StateDirectory(dataDir, "shop");

@@ -158,7 +158,7 @@ describe("planLocalCluster", () => {
   });
 });
 
-test("failover and minInSyncReplicas are planned, or refused if the replicas or the feature level are too low", () => {
+test("the local plan includes failover and minInSyncReplicas, but refuses the latter with one replica or at feature level 1", () => {
   const careful = table("{clusterRef: {name: demo}, minInSyncReplicas: 1}");
   expect(plan(cluster("{nodes: {}, failover: {mode: Manual}}") + careful)).toMatchObject({
     failover: { failover: { mode: "Manual", detectionSeconds: 2 } },
@@ -185,7 +185,7 @@ test("placement and leaders are planned, and refused at feature level 1", () => 
 test.each([
   ["", 2, 2],
   ["1", 4, 0],
-])("in a scale-in from four nodes to two at feature level %j, %i stay and %i leave", (level, stay, leave) => {
+])("a scale-in from four nodes to two with featureLevel %j keeps %i nodes and removes %i", (level, stay, leave) => {
   const manifest = readManifest([{ name: "f", text: cluster(`{nodes: {replicas: 2}, featureLevel: '${level}'}`) }]);
   const result = planLocalCluster(manifest, { ...options, countMembers: () => 4 });
   expect(result.ok && [result.plan.nodes.length, result.plan.leaving.length]).toEqual([stay, leave]);

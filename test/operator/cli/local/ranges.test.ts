@@ -21,7 +21,7 @@ test("a Range table has ordered keys and one slot per range, regardless of spec.
   ]);
 });
 
-test("orderedKeys: false is the same as none, at any feature level", () => {
+test("orderedKeys: false is treated as an omitted field, so it is accepted at feature level 2", () => {
   const text = EXAMPLE.replace(/---\n# Three.*/s, "").replace("  nodes:", "  featureLevel: '2'\n  nodes:");
   expect(plan(text.replace("orderedKeys: true", "orderedKeys: false")).tables[0]).not.toHaveProperty("orderedKeys");
 });

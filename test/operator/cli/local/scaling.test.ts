@@ -43,7 +43,7 @@ test.each([
     [ACTIVE, { ...ACTIVE, name: "x-nodes-1" }],
     ["stop node-1"],
   ],
-])("a local scale-in takes the expected steps: %s", async (_what, members, steps) => {
+])("a scale-in of a local cluster %s", async (_what, members, steps) => {
   expect(await stepsOf(members)).toEqual(steps);
 });
 

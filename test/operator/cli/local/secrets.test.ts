@@ -64,7 +64,7 @@ test("local connection Secrets are written as directories and kept in sync with 
   expect(readFileSync(join(state.bindingsDirectory, "one/uri"), "utf8")).toBe("redis://t:any@127.0.0.1:9221");
 });
 
-test("an invalid certificate, a path as connectionSecret, and a shared connectionSecret are refused", () => {
+test("a local manifest is refused if its certificate is not PEM, or if a connectionSecret name is a path or is used twice", () => {
   const tls = { mode: "Required", secretRef: { name: "cert" } };
   expect(() => plan(tls, secret({ "tls.crt": "x" }))).toThrow(
     /spec\.tls\.secretRef: in the Secret cert tls\.crt is not PEM/,

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { LocalCluster } from "../../../../operator/cli/local/local-cluster.ts";
 import { VirtualClock } from "../../../support/clocks/virtual-clock.ts";
 
-test("settle waits for moves to a node that was still joining when the manager last planned", async () => {
+test("LocalCluster.settle keeps waiting if moves are needed but the manager has not started them yet", async () => {
   const clock = new VirtualClock();
   const moves = { running: 0, pending: 0, bytes: 0, percent: 100, isBalanced: false, obstacles: [] };
   const manager = {

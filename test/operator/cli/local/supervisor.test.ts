@@ -66,7 +66,7 @@ describe("Supervisor", () => {
     await supervisor.stop();
   });
 
-  test("starts lower groups first and stops them last", async () => {
+  test("starts managers before nodes, and stops them after the nodes", async () => {
     const { supervisor, log } = setUp();
     supervisor.ensure([node, manager]);
     expect(supervisor.running().map(({ name }) => name)).toEqual(["manager-0", "node-0"]);

@@ -122,7 +122,7 @@ test("the cause of a process's exit is recorded for `pika status`", async () => 
   await ended;
 });
 
-test("on data of feature level 1, `pika up` serves, reports deferred fields, and applies them once the level rises", async () => {
+test("`pika up` defers table fields that need a higher feature level, and applies them once the level rises", async () => {
   let stored = planState(withTable(clusterWith([""]), "old", { slots: 4, replicas: 1 }), planContext());
   const table = (name: string) =>
     `\n---\n{apiVersion: pika.io/v1alpha1, kind: PikaTable, metadata: {name: ${name}}, ` +
@@ -176,7 +176,7 @@ test("on data of feature level 1, `pika up` serves, reports deferred fields, and
   await ended;
 });
 
-test("a quota that would empty a table is deferred with a notice, and applied once the table is small", async () => {
+test("a quota that would evict nearly all of a table is deferred with a notice, and is applied once the table has shrunk", async () => {
   const manifest =
     `${MANIFEST}\n---\n{apiVersion: pika.io/v1alpha1, kind: PikaTable, ` +
     "metadata: {name: t, annotations: {pika.io/confirm-eviction: 20Mi}}, " +

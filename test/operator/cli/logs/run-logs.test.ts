@@ -86,7 +86,7 @@ test("a broken log stream does not hide the other logs, but a missing permission
   await expect(print(SOURCES, { names: ["node-7"] })).rejects.toThrow("no log of node-7: there are node-0, etcd-10");
 });
 
-test("buffered lines, followed logs and line length are all bounded", async () => {
+test("`pika logs` limits the lines that it buffers, the number of logs that it follows, and the length of a line", async () => {
   const empty = Array.from({ length: MAX_HELD_LINES / 100 - 1 }, (_, index) => source(`node-${index}`, []));
   const { out, err } = await print([
     ...empty,

@@ -23,7 +23,7 @@ const { wire } = fc.letrec<{ wire: string }>((tie) => ({
   ),
 }));
 
-test("replies are the same in whatever pieces they arrive, and no control character reaches a terminal", () => {
+test("random replies parse the same however their bytes are chunked, and are formatted without control characters", () => {
   const property = fc.property(fc.array(wire, { maxLength: 4 }), fc.integer({ min: 1, max: 9 }), (replies, size) => {
     const bytes = Buffer.from(replies.join(""), "latin1");
     const reader = new ReplyReader();

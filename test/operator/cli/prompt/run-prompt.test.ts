@@ -72,7 +72,7 @@ test("a script stops at a line whose quotes are not closed", async () => {
   expect(seen[0]).toHaveLength(2);
 });
 
-test("the prompt reconnects to the same table and database without repeating a command, and Ctrl-C ends a wait", async () => {
+test("after a lost connection or Ctrl-C, the prompt reconnects to the same table and database without resending the command", async () => {
   const { seen, stdin, ended, text } = await open(true);
   await waitFor(() => text().includes("demo/orders> "));
   stdin.write("select 3\rcrash\rblpop\r");

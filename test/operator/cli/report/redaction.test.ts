@@ -41,7 +41,7 @@ test.each([
   if (line.includes("kept")) expect(redactLogLine(line)).toContain("kept");
 });
 
-test("the error of a failed command is redacted whatever the line's message says", () => {
+test("a failed command's error is redacted from a log line, regardless of the line's `msg` field", () => {
   const lines: string[] = [];
   const error = (fields: LogFields): void => void lines.push(JSON.stringify({ ...fields, msg: "any" }));
   failureText({ message: "PLANTED" }, { ...silentLogger, error });

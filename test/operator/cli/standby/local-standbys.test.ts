@@ -58,7 +58,7 @@ function setUp() {
   return { standbys, supervisor, clock, launched, world, said };
 }
 
-test("a replicator gets the store's credentials, and is restarted only for another store or a new table", async () => {
+test("a local replicator restarts only if its archive credentials change or its table is recreated", async () => {
   const { standbys, supervisor, launched, world } = setUp();
   const steps = [
     [planWith(), 1],
@@ -99,7 +99,7 @@ test.each([
   expect(said()).toMatch(text);
 });
 
-test("`apply --wait` reports a standby's initial copy, and only a persistent problem blocks it", async () => {
+test("`apply --wait` shows the progress of a standby's initial copy, and reports a problem as a blocker only if it persists", async () => {
   const { standbys, clock, world } = setUp();
   const told: unknown[] = [];
   const settled = standbys.settle((wait) => told.push(wait), new AbortController().signal);
@@ -130,6 +130,6 @@ test.each([
   ['featureLevel: "3"', "{url: s3://b}", /spec.replicaOf: not supported/],
   ["backup: {url: s3://b}", "{url: s3://b}", /spec.replicaOf: .*the standby itself/],
   ["", "{url: s3://b, credentialsSecretRef: {name: s}}", /spec.replicaOf.credentialsSecretRef: there is no Secret s/],
-])("a cluster with {%s} refuses replicaOf: %s", (cluster, replicaOf, problem) => {
+])("a local cluster with the spec {%s} refuses a table whose replicaOf is %s", (cluster, replicaOf, problem) => {
   expect(() => planOf(clusterText(cluster), tableText("copy", `replicaOf: ${replicaOf}`))).toThrow(problem);
 });

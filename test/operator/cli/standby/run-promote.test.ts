@@ -51,7 +51,7 @@ function setUp({ promote, owner = "local/demo" }: { promote?: Promotion; owner?:
   return { table, answers, node, clock, run, said: () => lines.join("") };
 }
 
-test("promote warns about the old primary, shows problems, and returns only once the nodes have opened the table", async () => {
+test("promote returns only once the nodes know that the table accepts writes, and prints problems while it waits", async () => {
   const { table, node, clock, run, said } = setUp();
   const running = run({ backup: "switch" });
   await clock.advanceAsync(500);
@@ -77,7 +77,7 @@ test("a promotion that may lack data is reported as incomplete, even when the co
   expect(await run({ backup: "other" })).toMatch(/promoted by another request/);
 });
 
-test("promote stops waiting on a persistent problem, and a rerun keeps the target time unless it gives another", async () => {
+test("rerunning a stuck promote keeps the earlier target time, unless the rerun specifies a new target", async () => {
   const { table, clock, run } = setUp({ promote: { timeMs: 900 } });
   table.standby = { state: "Promoting", problem: { reason: "PromotionPassed", message: "it has later writes" } };
   for (const [hasMoment, promote] of [
@@ -91,7 +91,7 @@ test("promote stops waiting on a persistent problem, and a rerun keeps the targe
   }
 });
 
-test("promote sends no request without confirmation, for a future time, or for a table that the operator owns", async () => {
+test("promote sends no request if the user does not confirm, the target time is in the future, or the operator owns the table", async () => {
   const { table, clock, run } = setUp();
   expect(await run({}, { typed: "yes\n" })).toMatch(/not confirmed/);
   expect(await run({ timeMs: clock.wallMs() + 3_600_000 })).toMatch(/is in the future/);
@@ -106,16 +106,19 @@ test.each([
   ["PromotionPassed", 0],
   ["TimeOutsideWindow", 0],
   ["BackupNotFound", 46_000],
-])("promote sends no request if the check of its target reports %s", async (reason, waitMs) => {
-  const { table, answers, clock, run } = setUp();
-  answers.check = { isAnswered: true, problem: { reason, message: "it cannot be reached" } };
-  const running = run({ backup: "swtich" });
-  await clock.advanceAsync(waitMs);
-  expect(await running).toBe("table copy cannot be promoted: it cannot be reached\nNothing was changed.");
-  expect(table.spec.replicaOf.promote).toBeUndefined();
-});
+])(
+  "promote changes nothing if its preliminary check of the target time or backup reports %s",
+  async (reason, waitMs) => {
+    const { table, answers, clock, run } = setUp();
+    answers.check = { isAnswered: true, problem: { reason, message: "it cannot be reached" } };
+    const running = run({ backup: "swtich" });
+    await clock.advanceAsync(waitMs);
+    expect(await running).toBe("table copy cannot be promoted: it cannot be reached\nNothing was changed.");
+    expect(table.spec.replicaOf.promote).toBeUndefined();
+  },
+);
 
-test("promote sends its request once the named backup appears, or if no replicator answers the check", async () => {
+test("promote waits for the named backup before it sends its request, but proceeds if no replicator is there to check the backup", async () => {
   for (const problem of [{ reason: "BackupNotFound", message: "no such backup yet" }, undefined]) {
     const { table, answers, clock, run, said } = setUp();
     answers.check = { isAnswered: problem !== undefined, problem };
@@ -129,7 +132,7 @@ test("promote sends its request once the named backup appears, or if no replicat
   }
 });
 
-test("promote --expiries needs feature level 5 and persists across reruns, and expired keys are reported", async () => {
+test("promote --expiries needs feature level 5, and a rerun without the flag keeps the earlier value", async () => {
   const { table, answers, clock, run, said } = setUp({ promote: { timeMs: 900, expiries: "drop" } });
   answers.featureLevel = 4;
   expect(await run({}, { expiries: "shift" })).toMatch(/^--expiries needs feature level 5/);

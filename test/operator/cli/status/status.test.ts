@@ -75,7 +75,7 @@ test("status shows a blocked node as busy, with the table and command", async ()
   expect(text).not.toContain("n is down");
 });
 
-test("status shows a node's rate of executed commands, or of client commands for an older node", async () => {
+test("status shows a node's executedPerSecond, and falls back to opsPerSecond if the node does not report it", async () => {
   const load = { opsPerSecond: 7, connectedClients: 0, memoryBytes: 0, diskBytes: 0, tables: [] };
   const rateOf = async (node: Partial<NodeReply>) => (await print({}, node, {})).find(([name]) => name === "n")?.[6];
   expect(await rateOf({ load: { ...load, executedPerSecond: 900 } })).toBe("900");
@@ -142,7 +142,7 @@ test("status shows machines and colocated replicas only if nodes report a machin
   expect((await print({}, {}, {})).flat()).not.toContain("MACHINE");
 });
 
-test("status shows each node's engine and blocker, and recommends RocksDB only at level 3 if no engine is set", async () => {
+test("status shows each node's storage engine, and recommends RocksDB from feature level 3 unless the spec chooses an engine", async () => {
   const text = async (featureLevel: number, storage?: object): Promise<string> => {
     const load = { opsPerSecond: 0, connectedClients: 0, memoryBytes: 9, diskBytes: 9, tables: [], storage };
     return (await print({ featureLevel }, { load }, {})).join("\n");

@@ -37,6 +37,9 @@ test.each<[object, object | undefined, string[]]>([
     {},
     [recreated(1), "3 slots without a leader are unchanged: a node may still have their data"],
   ],
-])("accept-loss reports what it did to %j", async (before, after, lines) => {
-  expect(await run(before, after)).toEqual(lines);
-});
+])(
+  "accept-loss prints how many slots it recovered or left unchanged, given the slot counts %j",
+  async (before, after, lines) => {
+    expect(await run(before, after)).toEqual(lines);
+  },
+);

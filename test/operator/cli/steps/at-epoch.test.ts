@@ -6,11 +6,14 @@ test.each([
   ["EpochChanged", 3, 3],
   ["EpochChanged", 99, "refused at 10"],
   ["NodeAlive", 3, "refused at 1"],
-])("atEpoch with a request that is refused with %s until epoch %i ends with %s", async (code, until, end) => {
-  let epoch = 0;
-  const step = atEpoch({ status: async () => ({ epoch: ++epoch }) }, async (at) => {
-    if (at < until) throw new OperatingError(code, `refused at ${at}`);
-    return at;
-  });
-  expect(await step.catch((error) => error.message)).toBe(end);
-});
+])(
+  "atEpoch retries only EpochChanged, for up to ten attempts (error %s until epoch %i, result: %s)",
+  async (code, until, end) => {
+    let epoch = 0;
+    const step = atEpoch({ status: async () => ({ epoch: ++epoch }) }, async (at) => {
+      if (at < until) throw new OperatingError(code, `refused at ${at}`);
+      return at;
+    });
+    expect(await step.catch((error) => error.message)).toBe(end);
+  },
+);

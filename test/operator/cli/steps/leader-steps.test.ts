@@ -43,7 +43,7 @@ test("failover retries with the newest epoch", async () => {
   expect(said).toEqual({ text: "slot t/3 got a new leader\n", error: "" });
 });
 
-test("failover succeeds once the lost majorities are replaced, and reports the other slots", async () => {
+test("failover --accept-data-loss succeeds once no slot lacks a majority, and warns of slots that got no new leader", async () => {
   const reply = { moved: 9, left: 2, reason: "why", majorities: { replaced: 8, left: 0 } };
   expect(await run("failover a --accept-data-loss", reply)).toMatchObject({
     text:

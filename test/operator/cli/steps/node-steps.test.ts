@@ -29,7 +29,7 @@ function screen() {
   return { output, text: () => texts.join("") };
 }
 
-test("at feature level 1 drain says what stays on the node, by table", async () => {
+test("at feature level 1, where replicas cannot move, drain lists the replicas that stay on the node by table", async () => {
   const tables = [{ table: "orders", replicas: 21, leads: 10, only: 3 }];
   const { source: holder, asked } = source({ replicas: 21, leads: 10, tables });
   const { output, text } = screen();
@@ -63,7 +63,7 @@ test.each([
   [["drain", "n", "--cancel"], [["drain", "n", { expectedEpoch: 7, isDraining: false, owner: "cli" }]]],
   [["retire", "n"], [["retire", node.id, { expectedEpoch: 7, isForced: false }]]],
   [["retire", "n", "--force"], [["retire", node.id, { expectedEpoch: 7, isForced: true }]]],
-])("the command line %j sends the expected request to the managers", async (args, expected) => {
+])("the command line %j sends its drain or retire request with the current epoch", async (args, expected) => {
   const { source: answers, asked } = source();
   const { output } = screen();
   const targets: unknown[] = [];

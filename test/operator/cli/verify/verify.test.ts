@@ -165,7 +165,7 @@ test.each<[Partial<Machine>, string]>([
   expect(await verify()).toEqual({ isVerified: false, text: expect.stringContaining(`not compared: ${reason}`) });
 });
 
-test("verify sends no step to nodes whose feature level is too low", async () => {
+test("verify fails without sending the nodes any verification request if the feature level is too low", async () => {
   featureLevel = 2;
   beforeStep = () => expect.unreachable();
   expect(await verify()).toEqual({ isVerified: false, text: expect.stringContaining("runs 0.2.0 at feature level 2") });
@@ -179,7 +179,7 @@ test("verify reports a replica as damaged if a read fails", async () => {
   expect(await verify()).toEqual({ isVerified: false, text: expect.stringMatching(/^b .*damaged: a bad block/m) });
 });
 
-test("a role change unpauses the replica, and verify retries the slot", async () => {
+test("verify retries a slot if one of its replicas changes its role during the hashing", async () => {
   const jobs = new Set<string>();
   beforeStep = ({ name, node }, { job, action }) => {
     if (name !== "b" || action !== "hash" || jobs.add(job).size > 1) return;

@@ -20,22 +20,25 @@ test.each<[string, (store: ObjectStore) => void, object]>([
     },
     { declared: [], reason: "Forbidden" },
   ],
-])("the list of held backups is sent or withheld correctly while PikaBackups %s", async (_what, prepare, expected) => {
-  const backups = new ObjectStore();
-  prepare(backups);
-  const declared: (readonly BackupRequest[])[] = [];
-  const call = {
-    runtime: { isLeading: true },
-    caches: { backups, children: new Map(), pods: new ObjectStore() },
-    connect: () => ({ holdBackups: async (held: readonly BackupRequest[]) => declared.push(held) }),
-  };
-  const manager = { ...leads(3), backups: { backups: [], isHeldKnown: false } };
-  const facts = await ensureArchiver(
-    observe({ backup: { url: "s3://bucket" } }, { manager }),
-    call as unknown as ArchiverCall,
-  );
-  expect({ declared, reason: facts?.holdFault?.reason }).toEqual(expected);
-});
+])(
+  "the managers get the list of held backups only if the operator knows all PikaBackups (PikaBackups %s)",
+  async (_what, prepare, expected) => {
+    const backups = new ObjectStore();
+    prepare(backups);
+    const declared: (readonly BackupRequest[])[] = [];
+    const call = {
+      runtime: { isLeading: true },
+      caches: { backups, children: new Map(), pods: new ObjectStore() },
+      connect: () => ({ holdBackups: async (held: readonly BackupRequest[]) => declared.push(held) }),
+    };
+    const manager = { ...leads(3), backups: { backups: [], isHeldKnown: false } };
+    const facts = await ensureArchiver(
+      observe({ backup: { url: "s3://bucket" } }, { manager }),
+      call as unknown as ArchiverCall,
+    );
+    expect({ declared, reason: facts?.holdFault?.reason }).toEqual(expected);
+  },
+);
 
 test("an archiver of 0.3.0 is not given a flag that it lacks", async () => {
   const call = {

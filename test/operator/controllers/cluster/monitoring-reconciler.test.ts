@@ -71,7 +71,7 @@ function failApplies(status: number, isStored = false): void {
   };
 }
 
-test("no request is sent without spec.monitoring, and a dashboard alone sends none for Prometheus objects", async () => {
+test("no API request for Prometheus objects is sent if spec.monitoring is absent or enables only the dashboard", async () => {
   expect(await edit({ backup: BACKUP })).toBeUndefined();
   expect(api.requests).toEqual([]);
   expect(await edit({ monitoring: { dashboard: true } })).toMatchObject({ status: "True" });
@@ -159,7 +159,7 @@ test.each([
   [404, "DefinitionMissing"],
   [422, "InvalidSpec"],
 ])(
-  "HTTP %i is reported as %s, the dashboard is kept, and requests stop once the field is off",
+  "HTTP %i on applying a Prometheus object is reported as %s, and requests stop once the spec disables the object",
   async (status, reason) => {
     failApplies(status);
     expect(await edit({ monitoring: ALL })).toMatchObject({ status: "False", reason });

@@ -14,25 +14,28 @@ test.each([
     { auth: { adminSecretRef: { name: "mine", key: "password" } } },
     0,
   ],
-])("the observer reads the generated admin Secret only if it is in use: a password %s", async (_what, spec, count) => {
-  const asked: string[] = [];
-  const empty = { byIndex: () => [] };
-  const caches = {
-    pods: empty,
-    claims: empty,
-    tables: empty,
-    secrets: { read: async () => undefined },
-    children: new Map([[SECRETS.plural, empty]]),
-  };
-  const deps = {
-    caches: { of: () => caches },
-    reader: { read: async ({ name }: { readonly name: string }) => void asked.push(name) },
-    clock: new VirtualClock(),
-    clusterDomain: "cluster.local",
-  };
-  const observer = new ClusterObserver(deps as unknown as ClusterObserverDeps);
-  const observation = observe(spec);
-  await observer.observe(observation.live, observation.spec, new AbortController().signal);
-  expect(asked.filter((name) => name === secretNames.admin("demo"))).toHaveLength(count);
-  expect(asked).toContain(secretNames.cluster("demo"));
-});
+])(
+  "the observer reads the generated admin Secret only without auth.adminSecretRef (a password %s)",
+  async (_what, spec, count) => {
+    const asked: string[] = [];
+    const empty = { byIndex: () => [] };
+    const caches = {
+      pods: empty,
+      claims: empty,
+      tables: empty,
+      secrets: { read: async () => undefined },
+      children: new Map([[SECRETS.plural, empty]]),
+    };
+    const deps = {
+      caches: { of: () => caches },
+      reader: { read: async ({ name }: { readonly name: string }) => void asked.push(name) },
+      clock: new VirtualClock(),
+      clusterDomain: "cluster.local",
+    };
+    const observer = new ClusterObserver(deps as unknown as ClusterObserverDeps);
+    const observation = observe(spec);
+    await observer.observe(observation.live, observation.spec, new AbortController().signal);
+    expect(asked.filter((name) => name === secretNames.admin("demo"))).toHaveLength(count);
+    expect(asked).toContain(secretNames.cluster("demo"));
+  },
+);

@@ -58,13 +58,13 @@ test.each<[string, ProgressInput, { kind: string; isBrief?: boolean }, boolean]>
   ["its cluster was suspended, and one was just elected", progress({ reason: "Suspended" }), settling, false],
   ["one was just elected, many times", progress({}), { ...settling, isBrief: false }, false],
 ])(
-  "isPassing decides whether to keep the status through a brief manager outage when %s",
+  "isBriefOutage decides whether an object keeps its status while the managers are briefly unavailable (case: %s)",
   (_, input, manager, expected) => {
     expect(isBriefOutage(input, manager)).toBe(expected);
   },
 );
 
-test("a stalled object returns to Reconciling when a change of another object resolves its conflict", () => {
+test("an object that was Stalled with the reason Conflict returns to Reconciling once the conflict is gone, without an edit", () => {
   const stalled = (reason: string) => {
     const condition = { status: "True" as const, reason, message: "", observedGeneration: 2 };
     const before = [{ ...condition, type: "Stalled", lastTransitionTime: "2026-01-01T00:00:00Z" }];
@@ -92,7 +92,7 @@ test("a repeated NotSupported from a manager stays Stalled and does not restart 
   ]);
 });
 
-test("an edit restarts the progress deadline once", () => {
+test("the progress deadline restarts when the spec is edited, but not on later reconciles of the same generation", () => {
   let before: readonly Condition[] = [];
   const at = (seconds: number, generation: number) => {
     const input = { ...progress({}), before, generation, nowMs: seconds * 1000 };

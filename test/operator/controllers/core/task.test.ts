@@ -8,7 +8,7 @@ import {
   waitFor,
 } from "../../../../operator/controllers/core/task.ts";
 
-test("immediate retries are dropped after the API server refuses a request", () => {
+test("a task's request for an immediate retry is ignored if the API server refused a request in the same reconcile", () => {
   const outcomes = [
     { task: "secrets", result: retry("Creating", "certificates", 0) },
     { task: "nodes", result: waitFor("WaitingForNodes", "none") },
@@ -20,7 +20,7 @@ test("immediate retries are dropped after the API server refuses a request", () 
   expect(retriesOf(outcomes, fail("InvalidSpec", "a name"))).toEqual([1000]);
 });
 
-test("an invalid spec is reported first, then an error while applying, then the results of other tasks", () => {
+test("chooseBlocker ranks an invalid spec first, an API error from applying objects second, and other task results last", () => {
   const [wrong, quota, none] = [
     fail("InvalidSpec", "a name"),
     retry("Forbidden", "a quota"),

@@ -47,7 +47,7 @@ async function restart({ pods = [podOf("n0", TERMINATING), ...peers], managerErr
   return { calls, events, evictions: calls.filter((one) => one.startsWith("evict")) };
 }
 
-test("a batch restart closes the PodDisruptionBudget, then evicts the pods that the managers chose", async () => {
+test("a batch restart patches the PodDisruptionBudget and the pods that the managers chose, before it evicts those pods", async () => {
   expect(await restart({})).toMatchObject({
     calls: ["patch PodDisruptionBudget", "patch Pod", "patch Pod", "evict n1", "evict n2"],
     events: [

@@ -45,7 +45,7 @@ test.each([
   expect(await setUp(nodes).read()).toEqual(zones);
 });
 
-test("reads of Nodes and 403 responses are cached, and a new permission is noticed later", async () => {
+test("the result of reading a Node, even a 403, is cached until REREAD_MS has passed", async () => {
   const nodes: Record<string, string | number> = { old: "a", new: 403 };
   const { asked, clock, read } = setUp(nodes);
   await read();
@@ -64,8 +64,11 @@ test.each([
   ["a", ["the ExternalIP"]],
   [403, []],
   [500, undefined],
-])("a Node's external addresses reflect the result of reading it: %s", async (answer, addresses) => {
-  const { reader, read } = setUp({ new: answer });
-  await read();
-  expect(reader.externalAddresses().get("new")).toEqual(addresses);
-});
+])(
+  "a Node's external addresses are its ExternalIPs, empty after a 403, and unknown after a 500 (response: %s)",
+  async (answer, addresses) => {
+    const { reader, read } = setUp({ new: answer });
+    await read();
+    expect(reader.externalAddresses().get("new")).toEqual(addresses);
+  },
+);

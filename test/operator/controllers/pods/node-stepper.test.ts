@@ -63,7 +63,7 @@ test("each drain or retire request uses the node id and the previous request's e
   ]);
 });
 
-test("no drain or retire request is sent unless the operator holds a fresh Lease", async () => {
+test("an operator that does not lead, or loses its Lease midway, sends no further drain or retire request", async () => {
   const deposed = scene({ isLeading: () => false });
   await stepNodes(steps, deposed.call);
   expect(deposed.asked).toEqual([]);

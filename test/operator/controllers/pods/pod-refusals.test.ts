@@ -41,11 +41,14 @@ test.each<[string, Error | undefined, string | undefined]>([
     'pods "p" is forbidden: violates PodSecurity "restricted"',
   ],
   ["a quota", refuse(403, QUOTA), QUOTA],
-])("findRefusal interprets the dry run of a pod: %s", async (_, refusal, words) => {
-  expect(await findRefusal({ set, name: "demo-nodes-1" }, call(refusal))).toBe(words);
-});
+])(
+  "findRefusal returns a dry run's error only if the real pod would be rejected too (case: %s)",
+  async (_, refusal, words) => {
+    expect(await findRefusal({ set, name: "demo-nodes-1" }, call(refusal))).toBe(words);
+  },
+);
 
-test("a ResourceQuota that is full only because of the leaving pod is no blocker", async () => {
+test("a ResourceQuota does not block a restart if deleting the old pod frees enough quota for the new one", async () => {
   const leaving = { metadata: { namespace: "team", name: "demo-nodes-1", uid: "p" } };
   expect(await findRefusal({ set, name: "demo-nodes-1", leaving }, call(refuse(403, QUOTA)))).toBeUndefined();
 });

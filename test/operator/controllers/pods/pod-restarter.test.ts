@@ -67,7 +67,7 @@ async function renew(scene: Scene, isBroken = false) {
   return { evicted: evicted.length, reason, told: told.join() };
 }
 
-test("a node restarts if its slots have another replica, or with a warning if interruptions are allowed", async () => {
+test("a healthy node whose restart would interrupt slots is evicted only with allowInterruption, and with a warning", async () => {
   expect(await renew({ isSafe: true, allowInterruption: false })).toMatchObject({ evicted: 1, reason: undefined });
   expect(await renew({ isSafe: false, allowInterruption: false })).toMatchObject({
     evicted: 0,
@@ -90,13 +90,13 @@ test("no node restarts while no manager can say whether that is safe, even if in
   await expect(renew({ isSafe: true, allowInterruption: true, silence })).rejects.toThrow("who is that?");
 });
 
-test("no pod is evicted without the Lease, and a refusal by a PodDisruptionBudget is EvictionBlocked", async () => {
+test("only the leading operator evicts a pod, and it reports a PodDisruptionBudget's refusal as EvictionBlocked", async () => {
   expect(await renew({ isSafe: true, allowInterruption: true, isLeading: false })).toMatchObject({ evicted: 0 });
   const refusal = new ApiError("budget", { status: 429, reason: "TooManyRequests" });
   expect(await renew({ isSafe: true, allowInterruption: true, refusal })).toMatchObject({ reason: "EvictionBlocked" });
 });
 
-test("an eviction refused by the cluster's own budget is Updating, and any other refusal is EvictionBlocked", async () => {
+test("a refused eviction is reported as Updating if the cluster's own disruption budget refused it, and otherwise as EvictionBlocked", async () => {
   const judge = async (words: string, hasBudget: boolean): Promise<string | undefined> => {
     const refusal = new ApiError(words, { status: 429, reason: "TooManyRequests" });
     const { call } = open({ isSafe: true, allowInterruption: true, refusal });

@@ -108,7 +108,7 @@ describe("the plan", () => {
     ["a promoted table that is to follow again", FOLLOW, { known: store(PROMOTE, PROMOTED) }, "Immutable"],
     ["a standby that a PikaTable without replicaOf would adopt", {}, { known: store(FOLLOW, FOLLOWING) }, "Immutable"],
     ["other slots after the promotion", { slots: 4 }, { known: store(PROMOTE, PROMOTED) }, "Immutable"],
-  ])("sends nothing for %s", (_what, spec, scene, reason) => {
+  ])("reports a blocker and does not send the standby to the managers for %s", (_what, spec, scene, reason) => {
     expect(plan(spec, scene)).toMatchObject({ desired: undefined, blocker: { reason } });
   });
 
@@ -124,7 +124,7 @@ describe("the plan", () => {
   });
 });
 
-test("a standby is ready while it serves reads, and has its replicator until it is promoted", async () => {
+test("a standby becomes Ready once it follows its source, and its replicator Deployment is removed after the promotion", async () => {
   const reconciles = new Reconciles();
   const step = async (spec: object, known?: TableReply) =>
     `${await reconciles.next(spec, known ? { known } : {})}${reconciles.deployment ? " pod" : ""}`;
@@ -175,18 +175,21 @@ test("a suspension deletes the replicator", async () => {
 test.each([
   ["SecretNotFound", { url, credentialsSecretRef: { name: "lost" } }],
   ["WaitingForVolumes", { url: "file:///pika", volumeClaimName: "lost" }],
-])("with %s, a replicator is started only to promote a filled table, and only if none runs", async (reason, source) => {
-  const reconciles = new Reconciles();
-  const starts = async (replicaOf: object, standby: StandbyStatus): Promise<boolean> => {
-    expect(await reconciles.next({ replicaOf }, { known: store({ replicaOf }, standby) })).toContain(reason);
-    return reconciles.deployment !== undefined;
-  };
-  const promote = { ...source, promote: {} };
-  expect(await starts(promote, { state: "Promoting" })).toBe(false);
-  expect(await starts(source, FOLLOWING)).toBe(false);
-  reconciles.isRunning = true;
-  expect(await starts(promote, { state: "Promoting" })).toBe(false);
-  reconciles.isRunning = false;
-  expect(await starts(promote, { state: "Promoting" })).toBe(true);
-  expect(JSON.stringify(reconciles.deployment)).not.toContain("lost");
-});
+])(
+  "while a standby reports %s, a missing replicator is started only to promote a table whose initial copy is complete",
+  async (reason, source) => {
+    const reconciles = new Reconciles();
+    const starts = async (replicaOf: object, standby: StandbyStatus): Promise<boolean> => {
+      expect(await reconciles.next({ replicaOf }, { known: store({ replicaOf }, standby) })).toContain(reason);
+      return reconciles.deployment !== undefined;
+    };
+    const promote = { ...source, promote: {} };
+    expect(await starts(promote, { state: "Promoting" })).toBe(false);
+    expect(await starts(source, FOLLOWING)).toBe(false);
+    reconciles.isRunning = true;
+    expect(await starts(promote, { state: "Promoting" })).toBe(false);
+    reconciles.isRunning = false;
+    expect(await starts(promote, { state: "Promoting" })).toBe(true);
+    expect(JSON.stringify(reconciles.deployment)).not.toContain("lost");
+  },
+);

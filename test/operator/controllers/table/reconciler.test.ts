@@ -102,7 +102,7 @@ function scene({ metadata = {}, spec = {}, suspend = false, status }: Scene = {}
 }
 
 describe("a table that a manager refuses", () => {
-  test("writes its status before calling the manager, then reports the refusal and keeps retrying", async () => {
+  test("reports the refusal, is retried every ten seconds, and becomes Stalled after the progress deadline", async () => {
     const { world, told, events, step, said, clock } = scene();
     world.refusal = FULL;
     await step();
@@ -163,7 +163,7 @@ describe("a table that a manager refuses", () => {
   });
 });
 
-test("a changed quota and removed users are events once the managers accept them, and are not repeated", async () => {
+test("quota and user changes each emit one event, and only after the managers have accepted them", async () => {
   const it = scene();
   const base = { slots: 4, replicas: null, consistency: "Asynchronous", clientRouting: "Forward", passwordHashes: [] };
   const table = {

@@ -139,7 +139,7 @@ describe("two concurrent operators create only one CA", () => {
     expect(ours()).toBe("theirs");
   });
 
-  test("if the other operator writes the CA first after both have reserved the Secret", async () => {
+  test("if the other operator fills in the empty CA Secret just before this operator does", async () => {
     await once();
     expect(stored("demo-ca").data).toEqual({});
     beforeNext(theirs);
@@ -169,7 +169,7 @@ describe("after two thirds of their lifetime", () => {
     }
   });
 
-  test("CAs rotate: the new CA is staged and used a day later, and the old one is dropped once its certificates expire", async () => {
+  test("the CA is rotated: the new CA is trusted a day before it signs, and the old CA is trusted until its certificates expire", async () => {
     await settle();
     const old = textsOf(stored("demo-ca"))["ca.crt"];
     const caBundle = () => splitPem(texts("node")["ca.crt"] ?? "").length;

@@ -39,7 +39,7 @@ test.each([
   expect(await change(refusal)).toEqual({ changed: ["b"], reason: undefined });
 });
 
-test("a refused claim patch is reported while other claims are still patched, and a server error is thrown", async () => {
+test("a 4xx response to one claim patch is reported without stopping the other patches, but a 500 is thrown", async () => {
   // An admission webhook that sets no status code refuses with 400.
   for (const status of [400, 403, 422]) {
     expect(await change(refuse(status))).toEqual({ changed: ["b"], reason: "VolumeNotResized" });

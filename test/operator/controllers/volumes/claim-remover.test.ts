@@ -72,7 +72,7 @@ test.each([
   expect(await remove({ cluster: found })).toEqual({ asked: [], deleted: [], told: [] });
 });
 
-test("a claim that changed in the meantime is left for the next reconcile, and a server error is thrown", async () => {
+test("deleting a claim ignores a conflict or an already deleted claim, but throws a server error", async () => {
   const conflict = new ApiError("changed", { status: 409, reason: "Conflict" });
   expect((await remove({ refusal: conflict })).told).toEqual([]);
   expect((await remove({ isGone: true })).told).toEqual([]);

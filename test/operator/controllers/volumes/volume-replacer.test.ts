@@ -89,7 +89,7 @@ test.each<[string, Scene, string[]]>([
     ["delete persistentvolumeclaims"],
   ],
   ["a pending pod without a claim is created again", { hasClaim: false }, ["evict pods"]],
-])("replacing a lost volume makes the expected writes: %s", async (_, scene, writes) => {
+])("the volume of a lost machine is replaced: %s", async (_, scene, writes) => {
   expect((await run(scene)).writes).toEqual(writes);
 });
 

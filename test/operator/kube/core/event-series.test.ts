@@ -31,7 +31,7 @@ test("an event starts a new series after 30 minutes without repeats, or after it
   expect(series.judge("o", "k", 31 * MINUTE).kind).toBe("create");
 });
 
-test("each event topic has its own rate limit: a burst, then one event every five minutes", () => {
+test("new events are rate-limited separately for each topic, to an initial burst and then one every five minutes", () => {
   const series = new EventSeries();
   const created = (uid: string, nowMs: number, from: number) =>
     Array.from({ length: 100 }, (_, i) => series.judge(uid, `${uid}${from + i}`, nowMs)).filter(

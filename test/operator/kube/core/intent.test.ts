@@ -90,7 +90,7 @@ describe("a desired object is not satisfied", () => {
   });
 });
 
-test("no object differs from itself, and its canonical JSON does not depend on field order", () => {
+test("a random object has no difference from its clone, and its canonical JSON does not depend on field order", () => {
   const shuffled = (value: unknown): unknown =>
     typeof value !== "object" || value === null || Array.isArray(value)
       ? value

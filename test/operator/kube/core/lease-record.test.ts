@@ -17,7 +17,7 @@ test("a missing Lease is created, a free Lease is taken, and our own is renewed"
   expect(record.step(0)).toBe("renew");
 });
 
-test("another holder's Lease expires after its duration without a change, measured by the local clock", () => {
+test("another holder's Lease expires once the local clock has seen it unchanged for the lease duration", () => {
   const record = new LeaseRecord("me");
   record.observe(lease("other"), 1_000_000);
   record.observe(lease("other"), 1_010_000);
@@ -46,7 +46,7 @@ test("a recreated Lease counts as changed, even with the same resourceVersion", 
   expect(record.step(16_000)).toBe("wait");
 });
 
-test("a written Lease counts holder transitions, keeps acquireTime on renewal, and is free at once on release", () => {
+test("leaseToWrite keeps acquireTime on a renewal, increments leaseTransitions on a takeover, and clears the holder on a release", () => {
   const first = leaseToWrite(undefined, options, { wallMs: 0, isHeld: true });
   expect(first.spec).toEqual({
     holderIdentity: "me",

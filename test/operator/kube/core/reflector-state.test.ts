@@ -35,11 +35,14 @@ test("the reflector starts with a streamed list, and then watches from the list'
   expect(state.next(0, 0)).toEqual({ kind: "watch", resourceVersion: "100", delayMs: 0 });
 });
 
-test.each([400, 422, 500])("a server that does not stream lists (%d) is asked for pages at once", (status) => {
-  const state = new ReflectorState();
-  state.failed(failure(status), state.next(0, 0));
-  expect(state.next(0, 0)).toEqual({ kind: "list", isPaged: true, delayMs: 0 });
-});
+test.each([400, 422, 500])(
+  "if a streamed list fails with HTTP %d, the reflector falls back to a paged list at once",
+  (status) => {
+    const state = new ReflectorState();
+    state.failed(failure(status), state.next(0, 0));
+    expect(state.next(0, 0)).toEqual({ kind: "list", isPaged: true, delayMs: 0 });
+  },
+);
 
 test.each([401, 403, 404, 429, 503, 0])("status %d does not disable streamed lists", (status) => {
   const state = new ReflectorState();
@@ -127,7 +130,7 @@ test("the server's Retry-After delay is honoured once", () => {
 });
 
 describe("the resourceVersion of a list", () => {
-  test("is refused if it is older than the cache, but accepted as a rollback after MAX_STALE_LISTS refusals", () => {
+  test("is refused if it is older than the cache, until MAX_STALE_LISTS refusals suggest that the server was rolled back", () => {
     const state = watching();
     for (let i = 0; i < MAX_STALE_LISTS; i++) expect(state.judgeList("99")).toBe("refuse");
     expect(state.judgeList("99")).toBe("rollback");

@@ -11,7 +11,7 @@ const ready = (over: Partial<Condition> = {}): Condition => ({
 });
 
 describe("transition times", () => {
-  test("are kept while the status is the same, whatever else changed", () => {
+  test("are kept if a condition changes its reason but not its status", () => {
     const before = { conditions: [ready({ lastTransitionTime: "2020-01-01T00:00:00Z" })] };
     const next = withTransitionTimes(before, { conditions: [ready({ reason: "Better" })] }, NOW_MS);
     expect(next.conditions).toEqual([ready({ reason: "Better", lastTransitionTime: "2020-01-01T00:00:00Z" })]);
@@ -74,7 +74,10 @@ test.each([
   ["uid 123e4567-e89b-12d3-a456-426614174000", "uid deadbeef-cafe-4abc-8def-aaaaaaaaaaaa", true],
   ["at 10:11:12.5 from 10.0.0.1:51234", "at 10:11:13.75 from 10.0.0.1:40022", true],
   ["cannot evict demo-nodes-1", "cannot evict demo-nodes-2", false],
-])("statuses with the errors %j and %j count as equal: %s", (one, other, isSame) => {
-  const failed = (message: string) => ({ conditions: [ready({ status: "False", reason: "Failed", message })] });
-  expect(isSameStatus(failed(one), failed(other))).toBe(isSame);
-});
+])(
+  "error messages are compared without their request ids, times and ports (%j and %j, equal: %s)",
+  (one, other, isSame) => {
+    const failed = (message: string) => ({ conditions: [ready({ status: "False", reason: "Failed", message })] });
+    expect(isSameStatus(failed(one), failed(other))).toBe(isSame);
+  },
+);

@@ -15,7 +15,7 @@ const ask = ({ session, state, clock }: ScriptedNodes) => ({
 });
 const statusOf = (play: ScriptedNodes) => statusReplySchema.parse(answerStatus(ask(play)).body);
 
-test("a hand-over leaves the cluster ready, unless a follower stays behind", async () => {
+test("the cluster stays ready right after a hand-over, and counts the slot as under-replicated only if the old leader keeps lagging", async () => {
   const play = await ScriptedNodes.start(3, { slots: 1 });
   await play.post("/v1/nodes/demo-nodes-0/hand-over");
   play.node(0).followerState = REPLICA_CATCHING_UP;
@@ -28,7 +28,7 @@ test("a hand-over leaves the cluster ready, unless a follower stays behind", asy
   expect(play.session.shown.handedCount).toBe(1);
 });
 
-test("a node that restarts after its hand-over counts as under-replicated at once", async () => {
+test("a slot counts as under-replicated as soon as the node that handed it over restarts", async () => {
   const play = await ScriptedNodes.start(3, { slots: 1 });
   await play.post("/v1/nodes/demo-nodes-0/hand-over");
   await play.pass(100);
@@ -36,7 +36,7 @@ test("a node that restarts after its hand-over counts as under-replicated at onc
   expect(statusOf(play).slots.underReplicated).toBe(1);
 });
 
-test("a failover is reported for an hour, with the writes that the new leaders lack", async () => {
+test("a failover is listed as an incident for an hour, with the number of log entries that the new leaders lack", async () => {
   const play = await ScriptedNodes.start(3, {}, { failover: { mode: "Manual", detectionSeconds: 2 } });
   play.node(0).index += 2;
   await play.pass(50);
@@ -57,7 +57,7 @@ test("a failover is reported for an hour, with the writes that the new leaders l
   expect(statusOf(play).incidents).toEqual([]);
 });
 
-test("lost writes that a node reports slot by slot form one incident, also for the next manager", async () => {
+test("a node's growing count of lost writes is reported as one incident, even after a manager election", async () => {
   const play = await ScriptedNodes.start(3);
   const plane = {
     executors: {},
@@ -100,7 +100,7 @@ test.each([
   [2, "NoSpareFollower", 1],
   [3, undefined, undefined],
 ])(
-  "a table with minInSyncReplicas 1 and %i replicas reports in advance whether losing a node stops writes",
+  "a table with minInSyncReplicas 1 gets NoSpareFollower only if losing one node would stop writes (%i replicas)",
   async (replicas, reason, refusing) => {
     const play = await ScriptedNodes.start(replicas, { slots: 1, replicas, minInSyncReplicas: 1 });
     expect((answerTable(ask(play), "t").body as TableReply).findings?.[0]?.reason).toBe(reason);

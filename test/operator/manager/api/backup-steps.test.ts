@@ -56,7 +56,7 @@ test("an impossible backup request is refused with the reason", async () => {
   expect((await hold(old, [NIGHTLY])).body).toMatchObject(refusal("NotSupported", "needs feature level 3"));
 });
 
-test("a backup request fails only when no archiver works on it, and its name is then free again", async () => {
+test("a backup request fails only once every archiver has given up on it, and its name can then be reused", async () => {
   const cluster = await ScriptedBackup.start({});
   await create(cluster, NIGHTLY);
   await cluster.report({ backups: [{ ...NIGHTLY, state: "pending" }] });
@@ -108,7 +108,7 @@ test("retention is paused until the leading manager has received the list of hel
   expect(cluster.backups.backups).toEqual([]);
 });
 
-test("a held backup waits for its table, and held backups count towards MAX_NAMED_BACKUPS", async () => {
+test("held backups stay pending while their table does not exist, and count towards MAX_NAMED_BACKUPS", async () => {
   const cluster = await ScriptedBackup.start({});
   await hold(cluster, [{ ...NIGHTLY, tables: ["later"] }]);
   expect(cluster.backups.backups).toMatchObject([{ state: "pending", problem: { reason: "UnknownTable" } }]);

@@ -46,7 +46,7 @@ test("slots show roles, sizes from heartbeats, and the progress of a move", asyn
   expect(await play.get("/v1/tables/none/slots")).toMatchObject({ error: { code: "NotFound" } });
 });
 
-test("the slot map of 16,384 slots shares a few replica layouts, and uses only each leader's figures", async () => {
+test("the slot map of 16,384 slots stays under 400 kB, and takes each slot's key count from its leader", async () => {
   const play = await ScriptedNodes.start(3);
   const slots = Array.from({ length: 1024 }, () => play.slots).flat();
   const holders = [0, 1, 2].map((number) => ({ id: play.node(number).nodeId, name: `n${number}`, isUp: true }));

@@ -34,7 +34,7 @@ async function put(cluster: ScriptedBackup, name: string, fields: object): Promi
 }
 
 describe("a Range table", () => {
-  test("has a slot for each range, and is the same for the next manager", async () => {
+  test("has one slot for each range, and keeps its ranges after a manager election", async () => {
     const cluster = await ScriptedBackup.start();
     await put(cluster, "r", { slots: 0, distribution: "Range", splitKeys });
     await cluster.play.pass(1000);
@@ -84,7 +84,7 @@ describe("a Range table", () => {
     }
   });
 
-  test("fits one store transaction at maximum size, and the split keys of all tables share a limit", async () => {
+  test("with the largest split keys fits one store transaction, but is refused once all tables' split keys exceed 2 MiB", async () => {
     const cluster = await ScriptedBackup.start();
     await put(cluster, "r0", { splitKeys: LARGEST });
     const usersBytes = 2 * MAX_DECLARED_BYTES + 128 * 1024;
@@ -146,7 +146,7 @@ describe("the ordered index", () => {
     return cluster.table().orderedKeys;
   }
 
-  test("is ready only when every replica has confirmed it, and never holds up the table", async () => {
+  test("is ready only once every replica has built it, and the table stays ready during the build", async () => {
     const cluster = await ScriptedBackup.start();
     expect(cluster.table().orderedKeys).toBeUndefined();
     await put(cluster, "t", { orderedKeys: true });
@@ -224,11 +224,14 @@ test("restored metadata recovers the ranges and orderedKeys from the nodes", asy
 test.each([
   ["orderedKeys", { orderedKeys: true }],
   ["distribution", { splitKeys }],
-])("%s waits for feature level 3 in a cluster with data, and raises a new cluster to it", async (field, spec) => {
-  const old = new ScriptedBackup(await ScriptedNodes.start(1, { slots: 2 }));
-  expect(await put(old, "new", spec)).toMatchObject(refusal("NotSupported", `spec.${field}`, "level 3"));
-  expect(old.play.state.tables.size).toBe(1);
-  const fresh = new ScriptedBackup(await ScriptedNodes.withoutNodes({ nodes: 3 }));
-  await put(fresh, "new", spec);
-  expect([fresh.play.state.settings.featureLevel, fresh.table("new").orderedKeys?.isReady]).toEqual([3, false]);
-});
+])(
+  "spec.%s is refused below feature level 3 in an existing cluster, but raises a new cluster to level 3",
+  async (field, spec) => {
+    const old = new ScriptedBackup(await ScriptedNodes.start(1, { slots: 2 }));
+    expect(await put(old, "new", spec)).toMatchObject(refusal("NotSupported", `spec.${field}`, "level 3"));
+    expect(old.play.state.tables.size).toBe(1);
+    const fresh = new ScriptedBackup(await ScriptedNodes.withoutNodes({ nodes: 3 }));
+    await put(fresh, "new", spec);
+    expect([fresh.play.state.settings.featureLevel, fresh.table("new").orderedKeys?.isReady]).toEqual([3, false]);
+  },
+);

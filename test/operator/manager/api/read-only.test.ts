@@ -107,7 +107,7 @@ function listTextFields(schema: unknown): string[] {
   return [...own, ...Object.values(schema).flatMap(listTextFields)];
 }
 
-test("every field of a read-only reply whose name suggests a secret or a key is on the reviewed list", () => {
+test("replies to the read-only token have no field named like a secret or a key, apart from those listed in this test", () => {
   const found = READABLE.flatMap((route) => {
     const fields = listTextFields(z.toJSONSchema(route.reply, { unrepresentable: "any" }));
     const suspect = fields.filter((name) => /hash|passw|secret|token|credential|^arg|^value|keys?$/i.test(name));
@@ -139,7 +139,7 @@ test("read-only replies omit the arguments of slow commands, and unknown fields 
   expect([unknown.status, JSON.stringify(unknown)]).toEqual([500, expect.not.stringContaining("value")]);
 });
 
-test("with a read-only token, the console previews actions, cannot confirm them, and says why it shows no keys", async () => {
+test("with a read-only token, the console can preview an action but cannot confirm it", async () => {
   const served = await serveConsole(play.client([managers.leader], { secret: TOKEN }));
   play.defer(served.stop);
   const { client } = served;
@@ -153,14 +153,14 @@ test("with a read-only token, the console previews actions, cannot confirm them,
   await expect(client.confirm({ ...preview, confirmation: "any" })).rejects.toThrow(/^403.*with the cluster secret/);
 }, 30_000);
 
-test("a change refused to the read-only token names the permission needed for the cluster secret", async () => {
+test("when a change is refused for the read-only token, the error says why the client lacks the cluster secret", async () => {
   const options = { managers: [managers.leader.url], secret: TOKEN, caller: "test", readOnlyCause: "missing right: x" };
   const client = new ManagerClient(options, new SystemClock());
   play.defer(async () => client.close());
   await expect(client.cancelMoves()).rejects.toThrow(/does not allow POST \/v1\/moves\/cancel.*\nmissing right: x$/);
 });
 
-test("a manager before 0.4.0 is named as too old, and the next one is tried", async () => {
+test("a client with a read-only token skips a manager older than 0.4.0, or advises an upgrade if there is no other manager", async () => {
   // This is how 0.1.0 to 0.3.0 answer a proof that they do not know.
   const error = { code: "ProofWrong", message: "the request's proof does not match this cluster's secret" };
   const server = createServer((_, outgoing) => outgoing.writeHead(401).end(JSON.stringify({ error })));
@@ -171,7 +171,7 @@ test("a manager before 0.4.0 is named as too old, and the next one is tried", as
   expect((await play.client([old, managers.leader], { secret: TOKEN }).status()).tables.total).toBe(1);
 });
 
-test("the read-only token follows a secret rotation, and a token derived from a token is rejected", async () => {
+test("a read-only token is accepted only while the cluster secret from which it was derived is valid", async () => {
   const ask = (secret: string) => play.client([managers.leader], { secret }).cluster();
   await expect(ask(readOnlyTokenOf(TOKEN))).rejects.toThrow("does not accept this read-only token");
   secrets.push("next");

@@ -20,7 +20,7 @@ function silenceOnceOpen(cluster: ScriptedBackup): void {
   Object.defineProperty(cluster.play.node(1), "reachesManager", { get: () => cluster.sent().isRestoring === true });
 }
 
-test("spec.restore closes a new table until the restore ends, and never closes it again", async () => {
+test("spec.restore closes a new table to clients until the restore ends, and resending the spec does not close it again", async () => {
   const cluster = await ScriptedBackup.start({}, { restore: true });
   expect(cluster.sent().isRestoring).toBe(true);
   expect(cluster.sent()).not.toHaveProperty("isArchived");
@@ -53,7 +53,7 @@ test("a restore's progress report is sanitised to one line of text and a printab
   expect(cluster.table().restore?.progress?.problem).toEqual(problem);
 });
 
-test("a finished restore stays finished if older metadata is restored, or a node still reports it as restoring", async () => {
+test("a finished table restore is not undone by an older copy of the metadata or by a node's stale topology", async () => {
   const cluster = await ScriptedBackup.start(undefined, { restore: true });
   const closed = cluster.sent();
   const restoreMetadata = await cluster.play.copyMetadata();
@@ -106,7 +106,7 @@ test("a new cluster below feature level 3 does not place a table that is to be r
   expect(old.table().notes.join()).toContain("waits for feature level 3, which restore needs");
 });
 
-test("a restore's BEGIN checks the next heartbeats for an empty table, and ABORT undoes it", async () => {
+test("the restore step `begin` is refused unless the table is empty, and `abort` reopens the table", async () => {
   const cluster = await ScriptedBackup.start({});
   expect(await step(cluster, "end", PROGRESS)).toMatchObject(refusal("RestoreRefused", "has begun"));
   cluster.play.keysPerSlot = 3;
@@ -122,7 +122,7 @@ test("a restore's BEGIN checks the next heartbeats for an empty table, and ABORT
   expect(cluster.table().restore).toBeUndefined();
 });
 
-test("a silent node blocks a restore's BEGIN, and keeps its END from being reported as applied", async () => {
+test("while a node sends no heartbeats, the restore step `begin` is refused and `end` is reported as not yet applied", async () => {
   const cluster = await ScriptedBackup.start();
   cluster.play.node(1).reachesManager = false;
   expect(await step(cluster, "begin")).toMatchObject(refusal("ManagerSettling", "whether they have keys"));
@@ -142,7 +142,7 @@ test("a restored table opens with the key count that it has at the restore's END
   expect(cluster.table()).toMatchObject({ keys: 1000, restore: { state: "restored" } });
 });
 
-test("restore progress is shown, and a failure survives manager elections until the restore continues", async () => {
+test("a restore's failure survives a manager election, but its ordinary progress reports are not persisted", async () => {
   const cluster = await ScriptedBackup.start(undefined, { restore: true });
   const before = cluster.play.state;
   await step(cluster, "report", PROGRESS);

@@ -146,7 +146,7 @@ describe("bodies that break the schema", () => {
     ["POST", "/v1/nodes/x/retire", { expectedEpoch: 0 }, 404],
     ["POST", "/v1/tables/t/slots/1/move", {}, 400],
     ["POST", "/v1/tables/t/slots/1/failover", {}, 400],
-  ])("a bad %s %s gets the expected HTTP status and an error message", async (method, path, body, status) => {
+  ])("an invalid request %s %s gets an HTTP error status and an error message", async (method, path, body, status) => {
     const answer = await call(method, path, body);
     expect([answer.status, typeof answer.body.error?.message]).toEqual([status, "string"]);
   });

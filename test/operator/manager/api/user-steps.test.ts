@@ -94,7 +94,7 @@ describe.each(NEW_FIELDS)("the table field %j", (fields) => {
     ["a node of 0.2.0 has registered", {}, 2, 1],
     ["the level is held", { featureLevel: 2 }, undefined, 1],
   ])(
-    "is stored in a new cluster only if the feature level can rise to 3 with it: %s",
+    "is accepted by a new cluster only if the cluster can rise to feature level 3: %s",
     async (_, cluster, nodeLevel, level) => {
       const play = await ScriptedNodes.withoutNodes({ nodes: 3, ...cluster });
       if (nodeLevel) await play.session.register(registerRequest(0, { maxFeatureLevel: nodeLevel }));

@@ -10,7 +10,7 @@ const NEXT_RUN = "b".repeat(16);
 const DAMAGED = { reason: "ArchiveDamaged", message: "objects are gone" };
 const reasonsOf = ({ status }: ScriptedBackup) => status.findings?.map(({ reason }) => reason) ?? [];
 
-test("archive damage is a finding for a day, and an overdue archive check is a finding too", async () => {
+test("ArchiveDamaged is reported for a day after damage is found, and BackupCheckOverdue once a check misses its deadline", async () => {
   const cluster = await ScriptedBackup.start({});
   const metrics = new Metrics();
   observeBackup(metrics, () => cluster.play.session);
@@ -36,7 +36,7 @@ test("archive damage is a finding for a day, and an overdue archive check is a f
   );
 });
 
-test("a new archiver learns how far the archive reached, unless it has another URL", async () => {
+test("a new archiver is told up to which time its predecessor archived each table, unless the archive URL has changed", async () => {
   const cluster = await ScriptedBackup.start({});
   const { id, windows } = cluster.archived();
   expect(await cluster.report()).not.toHaveProperty("reported");
@@ -46,7 +46,7 @@ test("a new archiver learns how far the archive reached, unless it has another U
   expect(await cluster.report({ ...first, url: "s3://other" })).not.toHaveProperty("reported");
 });
 
-test("an earlier archiver's windows are hidden once a new archiver reports that they are gone", async () => {
+test("the status drops an earlier archiver's restorable windows once a new archiver reports the archive as damaged and empty", async () => {
   const cluster = await ScriptedBackup.start({});
   await cluster.report();
   await cluster.skip(1000);

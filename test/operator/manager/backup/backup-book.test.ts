@@ -52,7 +52,7 @@ test("below feature level 3 no table is archived, and the status reports Feature
   expect(await cluster.report()).not.toHaveProperty("wanted");
 });
 
-test("restored metadata that predates the backup neither stops archiving nor allows pruning", async () => {
+test("restoring metadata from before spec.backup was set neither stops archiving nor lets the archiver prune backups", async () => {
   const cluster = await ScriptedBackup.start();
   const restoreMetadata = await cluster.play.copyMetadata();
   await cluster.configure({});
@@ -62,7 +62,7 @@ test("restored metadata that predates the backup neither stops archiving nor all
   expect(await cluster.report()).not.toHaveProperty("wanted");
 });
 
-test("a backup starts, is healthy, falls behind and goes silent, and the cluster stays ready", async () => {
+test("backup health goes from starting to healthy to failing as the archiver reports and then stops, while the cluster stays ready", async () => {
   const cluster = await ScriptedBackup.start({});
   await cluster.skip(SILENT_MS);
   expect(healthOf(cluster)).toBe("starting WaitingForArchiver");
@@ -111,7 +111,7 @@ test("the backup is failing if the archiver never starts, or the spec names an u
   expect(healthOf(cluster)).toBe("failing ArchiverSilent");
 });
 
-test("neither a new manager nor a restart of the archiver raises an alarm", async () => {
+test("backup health does not turn to failing right after a manager election or an archiver restart", async () => {
   const cluster = await ScriptedBackup.start({});
   await cluster.report();
   await cluster.play.elect();
@@ -149,7 +149,7 @@ test("a resumed cluster, and a table that is archived again, catch up without an
   expect(healthOf(cluster)).toBe("healthy");
 });
 
-test("a bucket lock that outlasts the retention is a note, not a failure", async () => {
+test("the backup stays healthy, with a note, if the bucket locks objects for longer than the retention period", async () => {
   const cluster = await ScriptedBackup.start({});
   await cluster.report({ isRetentionLocked: true });
   expect(cluster.status.backup).toMatchObject({ health: "healthy", notes: [expect.stringContaining("bucket's lock")] });
@@ -173,7 +173,7 @@ test("with two archivers, backup health follows the working one, whichever repor
   expect(healthOf(cluster)).toBe("failing AccessDenied");
 });
 
-test("a gap in the archive is one incident and shortens the restorable window, but a new table does not", async () => {
+test("the restorable window starts after the last gap in the archive, and is not shortened by a newly created table", async () => {
   const cluster = await ScriptedBackup.start({});
   await cluster.putTable("u");
   const { nowMs } = cluster;
@@ -207,7 +207,7 @@ test("the backup metrics show the restorable window and the health", async () =>
   }
 });
 
-test("an archiver of 0.5.0 holds the feature level at 5, also while it is silent, until a newer one replaces it", async () => {
+test("a 0.5.0 archiver caps the feature level at 5 until a newer archiver reports, even if the old one has gone silent", async () => {
   const cluster = await ScriptedBackup.start({});
   const { backups } = cluster.play.session;
   await cluster.report({ maxFeatureLevel: undefined });

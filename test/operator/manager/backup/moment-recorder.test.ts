@@ -62,7 +62,7 @@ test("a backup's log positions are stored before the request is answered, and ke
   expect(await indexes()).toEqual([]);
 });
 
-test("no backup time is recorded while a slot's leader is unreachable, and the archiver may not choose one", async () => {
+test("a backup request stays pending without a recorded time until the leader of every slot is reachable", async () => {
   const { play, silent, wanted, indexes, write } = await start();
   silent.add(1);
   const reply = await play.post("/v1/backups", X);
@@ -76,7 +76,7 @@ test("no backup time is recorded while a slot's leader is unreachable, and the a
   expect(await indexes()).toEqual([20, 20]);
 });
 
-test("a backup's time is recorded only after the first base copy, and restoring tables are listed as omitted", async () => {
+test("a named backup waits for the first base copy, and omits tables that are being restored", async () => {
   const { cluster, play, indexes } = await start();
   await cluster.putTable("r", { restore: true });
   await cluster.report({ tables: [cluster.archived("t", { windows: [] })] });
@@ -86,7 +86,7 @@ test("a backup's time is recorded only after the first base copy, and restoring 
   expect(cluster.backups.backups).toMatchObject([{ timeMs: 8999, omittedTables: ["r"] }]);
 });
 
-test("a held backup keeps its original time even if the metadata has lost it", async () => {
+test("a held backup takes its original time from the list of held backups, even if the manager has recorded a new time", async () => {
   const { cluster, play, silent, wanted } = await start({ expectsHeld: true });
   silent.add(1);
   await answerHoldBackups(cluster.question, [X]);
@@ -111,7 +111,7 @@ test("deleting a backup request frees its name, but a held backup cannot be dele
   expect(await remove("kept")).toMatchObject({ error: { message: expect.stringContaining("held by a PikaBackup") } });
 });
 
-test("the positions of 4,096 busy slots take 32 KiB, and the metadata holds a bounded number of them", async () => {
+test("a backup's log positions take 32 KiB for 4,096 slots, and a backup is refused if the metadata has no room for them", async () => {
   const { cluster, play } = await start();
   const table = { ...cluster.sent(), slots: 4096 };
   const answerOf = (term: number) => ({

@@ -26,7 +26,7 @@ function offer(cluster: ScriptedBackup, over: Partial<SeedSource> = {}, name = "
   });
 }
 
-test("a restore target that takes its source's hash seed gets a new id and keeps all other fields", async () => {
+test("a table that is being restored can adopt its source's hash seed, which changes its table id but no other field", async () => {
   const cluster = await start({ passwordHashes: ["a".repeat(64)], leaders: "Together" });
   const before = cluster.play.state;
   const record = present(findTable(before, "clone"), "the table");
@@ -60,7 +60,7 @@ test.each<[string, Partial<TableSpec>, number?]>([
   expect(cluster.sent("clone")).toEqual(before);
 });
 
-test("a table does not take a new id and hash seed if a client began its restore, or the restore has ended", async () => {
+test("a table refuses its source's hash seed if its restore has ended, or was started by a client instead of by spec.restore", async () => {
   const cluster = await start({});
   const refused = {
     error: { code: "RestoreRefused", message: expect.stringContaining("does not wait for a restore") },

@@ -91,13 +91,16 @@ function watchEpochs(play: ScriptedNodes): { readonly faults: string[]; changeCo
 afterEach(() => vi.restoreAllMocks());
 
 describe("a consistent table", () => {
-  test.each(LAYOUTS)("is placed with three voters, and then causes no further epochs: %s", async (leaders) => {
-    const play = await start(3, { ...CONSISTENT, leaders });
-    const { epoch } = play.state;
-    await play.pass(STEADY_MS + 2000);
-    expect([marksOf(play), voterCounts(play), play.state.epoch, incidentsOf(play)]).toEqual([["on"], [3], epoch, []]);
-    expect(tableOf(play)).toMatchObject({ isReady: true, replicas: 3, notes: [], slots: { withLeader: 16 } });
-  });
+  test.each(LAYOUTS)(
+    "is placed with three voters, and the topology then stays unchanged (leaders: %s)",
+    async (leaders) => {
+      const play = await start(3, { ...CONSISTENT, leaders });
+      const { epoch } = play.state;
+      await play.pass(STEADY_MS + 2000);
+      expect([marksOf(play), voterCounts(play), play.state.epoch, incidentsOf(play)]).toEqual([["on"], [3], epoch, []]);
+      expect(tableOf(play)).toMatchObject({ isReady: true, replicas: 3, notes: [], slots: { withLeader: 16 } });
+    },
+  );
 
   test("waits indefinitely until there is a node for each replica", async () => {
     const play = await start(2);
@@ -119,7 +122,7 @@ describe("a consistent table", () => {
     ]);
   });
 
-  test("gets no leader, term or lease revocation from the manager, which only records elections", async () => {
+  test("elects its own leaders after a node fails, and the manager only records the result", async () => {
     const play = await start(3);
     const { slots } = play;
     play.elections.isElecting = false;
@@ -138,7 +141,7 @@ describe("a consistent table", () => {
     expect([play.leads.toSorted(), play.session.consensus.electionCount]).toEqual([[5, 5, 6], 6]);
   });
 
-  test.each(LAYOUTS)("hands over on request, and stays ready meanwhile: %s", async (leaders) => {
+  test.each(LAYOUTS)("stays ready while a requested hand-over moves its leaders (leaders: %s)", async (leaders) => {
     const play = await start(3, { ...CONSISTENT, leaders });
     const [count] = play.leads;
     play.check = () => expect(tableOf(play).isReady).toBe(true);
@@ -146,7 +149,7 @@ describe("a consistent table", () => {
     expect([play.leads[0], play.session.shown.handedCount, incidentsOf(play)]).toEqual([0, count, []]);
   });
 
-  test("gives up a hand-over without a new term", async () => {
+  test("keeps its leaders and terms when a hand-over times out", async () => {
     const play = await start(3);
     const { slots } = play;
     play.node(0).stepsDown = false;
@@ -155,7 +158,7 @@ describe("a consistent table", () => {
     expect(play.slots.slice(0, 6)).toEqual(slots.slice(0, 6));
   });
 
-  test("allows no restart and no retirement that takes the majority away", async () => {
+  test("blocks any node restart or retirement that would leave a slot without a majority of its voters", async () => {
     const play = await start(3);
     const isSafe = (number: number) => judgeRestart(play.state, nodeIdOf(number), play.session.shown).isSafe;
     expect([0, 1, 2].map(isSafe)).toEqual([true, true, true]);
@@ -169,7 +172,7 @@ describe("a consistent table", () => {
     });
   });
 
-  test("keeps the voters that nodes know when the metadata is restored", async () => {
+  test("recovers its voters from the nodes after an older copy of the metadata is restored", async () => {
     const play = await start(3, {});
     const putBack = await play.copyMetadata();
     await declare(play, CONSISTENT);
@@ -235,7 +238,7 @@ describe.each(LAYOUTS)("the voters of a table with leaders: %s", (leaders) => {
     expect([voterCounts(play), tableOf(play).isReady, seen.faults]).toEqual([[3], true, []]);
   });
 
-  test("are replaced after the loss of their majority only when a person accepts the loss", async () => {
+  test("are replaced after a lost majority only by a failover with --accept-data-loss", async () => {
     const play = await start(3, spec);
     setPulse(play, "gone", [0, 1]);
     await play.pass(10_000);
@@ -257,7 +260,7 @@ describe.each(LAYOUTS)("the voters of a table with leaders: %s", (leaders) => {
     expect([voterCounts(play), tableOf(play).isReady]).toEqual([[3], true]);
   });
 
-  test("are not replaced while other nodes still reach them and only the manager does not", async () => {
+  test("are not replaced if they are cut off from the manager but other nodes still reach them", async () => {
     const play = await start(3, spec);
     for (const number of [0, 1]) play.node(number).reachesManager = false;
     await play.pass(5000);
@@ -325,7 +328,7 @@ describe("a failover that accepts a loss", () => {
     });
   });
 
-  test("is a hand-over while no majority is missing", async () => {
+  test("performs an ordinary hand-over if every slot still has a majority", async () => {
     const play = await start(3);
     const reply = await failOver(play, 0, ACCEPTED);
     expect([reply, play.leads[0]]).toEqual([{ ...reply, moved: 6, left: 0, majorities: undefined }, 0]);
@@ -364,7 +367,7 @@ describe.each(LAYOUTS)("an election with leaders: %s", (leaders) => {
     expect([play.leads[0], kindsOf(play)]).toEqual([0, [kind]]);
   });
 
-  test("counts as a failover if the leader and the manager fail together, and later elections keep that incident", async () => {
+  test("is reported as a failover if the slot leader and the manager fail at the same time", async () => {
     const play = await start(3, { ...CONSISTENT, leaders });
     setPulse(play, "gone", [0]);
     await play.elect();
@@ -408,7 +411,7 @@ describe.each(LAYOUTS)("a change of the consistency mode with leaders: %s", (lea
     return all;
   }
 
-  test("adds the third replica before becoming consistent, removes it after reverting, and keeps the leaders", async () => {
+  test("adds a third replica before the table becomes consistent, and removes it only after the table is asynchronous again", async () => {
     const play = await start(3, { leaders });
     const before = play.slots.map(leaderNodeOf);
     const steps = trace(play);
@@ -423,7 +426,7 @@ describe.each(LAYOUTS)("a change of the consistency mode with leaders: %s", (lea
     expect([tableOf(play).isReady, incidentsOf(play)]).toEqual([true, []]);
   });
 
-  test("says what it waits for", async () => {
+  test("names the node whose replicas must be in sync before the change can proceed", async () => {
     const play = await start(3, { leaders, replicas: 3 });
     setPulse(play, "gone", [2]);
     await play.pass(3000);
@@ -435,7 +438,7 @@ describe.each(LAYOUTS)("a change of the consistency mode with leaders: %s", (lea
     ]);
   });
 
-  test("fails over a former leader that is down", async () => {
+  test("completes with a failover if a leader dies during the change", async () => {
     const play = await start(3, { leaders, replicas: 3 });
     await declare(play, { ...CONSISTENT, leaders });
     setPulse(play, "gone", [0]);
@@ -444,7 +447,7 @@ describe.each(LAYOUTS)("a change of the consistency mode with leaders: %s", (lea
     expect([voterCounts(play), play.isBarred(0)]).toEqual([[3], false]);
   });
 
-  test("waits for a manual failover of a dead former leader in mode Manual, without --accept-data-loss", async () => {
+  test("waits for a plain `pika failover` if a leader dies during the change and the failover mode is Manual", async () => {
     const play = await start(3, { leaders, replicas: 3 });
     const failover = { mode: "Manual", detectionSeconds: 2 } as const;
     await play.session.putCluster({ owner: "o", generation: 2, spec: { nodes: 3, adminPasswordHashes: [], failover } });

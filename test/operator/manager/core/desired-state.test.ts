@@ -18,7 +18,7 @@ const put = (over: object) =>
 const codeOf = (result: ReturnType<typeof put>) => (result.ok ? "ok" : `${result.fault.code} ${result.fault.path}`);
 
 describe("desired state", () => {
-  test("refuses an older generation from its owner, and a new owner must present the cluster id", () => {
+  test("refuses a request with an older generation, or from another owner that does not present the cluster id", () => {
     expect(codeOf(put({}))).toBe("ok");
     expect(codeOf(put({ generation: 1 }))).toBe("ok");
     expect(codeOf(put({ generation: 0 }))).toBe("GenerationTooOld generation");
@@ -45,7 +45,7 @@ describe("desired state", () => {
     expect(isSameState({ generation: 2 })).toBe(false);
   });
 
-  test("a table is refused if nodes would hold more replicas than they can report", () => {
+  test("a new table is refused if it would exceed the limit of replicas per node", () => {
     let grown = clusterWith(["", "", ""]);
     const create = (name: string, replicas: number) => {
       const spec = tableSpec({ slots: 16_384, replicas });
@@ -65,7 +65,7 @@ describe("desired state", () => {
     expect(codeOf(create("large", 3))).toBe("NotSupported spec.slots");
   });
 
-  test("a change of node options or passwords records its epoch, and repeating it changes nothing", () => {
+  test("configEpoch and credentialsEpoch advance only when the node options or the admin passwords change", () => {
     const spec = { nodes: 2, adminPasswordHashes: [] };
     const wish = (change: object, generation = 1) => ({ owner: "o", generation, spec: { ...spec, ...change } });
     const told = (from: typeof state, request: ReturnType<typeof wish>) => {
@@ -99,7 +99,7 @@ describe("desired state", () => {
     expect(next(tableSpec({ passwordHashes: ["a".repeat(64)] }), 3)?.credentialsEpoch).toBe(31);
   });
 
-  test("the slot count is immutable, and a consistent table cannot have two replicas", () => {
+  test("a table update is refused if it changes the slot count, or asks for a consistent table with two replicas", () => {
     expect(codeOf(put({ spec: tableSpec({ slots: 128 }) }))).toBe("Immutable spec.slots");
     expect(codeOf(put({ spec: tableSpec({ consistency: "Consistent", replicas: 2 }) }))).toBe(
       "NotSupported spec.replicas",
@@ -111,7 +111,7 @@ describe("desired state", () => {
     expect([code(1), code(2)]).toEqual(["NotSupported spec.minInSyncReplicas", "ok"]);
   });
 
-  test("a changed table keeps its id and seed, and takes passwords and routing at once", () => {
+  test("updating a table's passwords and clientRouting leaves its id, hash seed and other fields unchanged", () => {
     const before = findTable(state, "t");
     const passwordHashes = ["a".repeat(64), "b".repeat(64)];
     const result = put({ spec: tableSpec({ passwordHashes, clientRouting: "Redirect" }) });

@@ -66,20 +66,25 @@ test.each<[string, Partial<TableSpec>]>([
 test.each([
   [{ maxBytes: 9, maxConnections: 5 }, { quota: { maxBytes: 9 } }],
   [{ maxConnections: 5 }, {}],
-])("at level 3, `pika up` applies the rest of a spec with the quota %j", async (quota, applied) => {
-  let state = clusterAt(3);
-  const wanted = tableSpec({ clientRouting: "Redirect", priority: "High", quota });
-  const deferred = await putOrDefer(wanted, specOf(state), async (spec) => {
-    const result = put(state, spec);
-    if (!result.ok) {
-      const { code, message, path = null, neededLevel = null } = result.fault;
-      throw new OperatingError(code, message, { data: { path, neededLevel } });
-    }
-    state = result.state;
-  });
-  expect(deferred).toEqual(["priority", "quota.maxConnections"].map((field) => ({ field, level: 4, rest: "applied" })));
-  expect(specOf(state)).toEqual(tableSpec({ clientRouting: "Redirect", ...applied }));
-});
+])(
+  "at feature level 3, `pika up` defers priority and quota.maxConnections but applies the other fields (quota %j)",
+  async (quota, applied) => {
+    let state = clusterAt(3);
+    const wanted = tableSpec({ clientRouting: "Redirect", priority: "High", quota });
+    const deferred = await putOrDefer(wanted, specOf(state), async (spec) => {
+      const result = put(state, spec);
+      if (!result.ok) {
+        const { code, message, path = null, neededLevel = null } = result.fault;
+        throw new OperatingError(code, message, { data: { path, neededLevel } });
+      }
+      state = result.state;
+    });
+    expect(deferred).toEqual(
+      ["priority", "quota.maxConnections"].map((field) => ({ field, level: 4, rest: "applied" })),
+    );
+    expect(specOf(state)).toEqual(tableSpec({ clientRouting: "Redirect", ...applied }));
+  },
+);
 
 const FIELDS: Partial<TableSpec> = { priority: "High", quota: { maxConnections: 7 }, modules: ["json", "bloom"] };
 

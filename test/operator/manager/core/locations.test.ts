@@ -98,7 +98,7 @@ const tablesArbitrary = fc.tuple(wishArbitrary, wishArbitrary).map(([large, smal
   { ...small, slots: 2 },
 ]);
 
-test("a new table has the best placement, and needs no move", () => {
+test("a new table is spread over machines and zones as well as possible, so none of its replicas has to move", () => {
   fc.assert(
     fc.property(machinesArbitrary, tablesArbitrary, (machines, tables) => {
       const state = placed(machines, tables);
@@ -150,7 +150,7 @@ test("scaling from three to five nodes on three machines stays balanced, and no 
   expect(new Set(scoresOf(five).flat())).toEqual(new Set([1]));
 });
 
-test("a zone label never replaces a node's own zone, and does not count for placement.zones", () => {
+test("a machine's zone label is used only for a node without its own zone, and never satisfies placement.zones", () => {
   const zoned = onMachines(clusterWith(["x", ""]), ["a1", "b1"]);
   expect(usableNodes(zoned).map((node) => locate(zoned, node).zone)).toEqual(["x", "b"]);
   expect(placed(["a1", "b1"], [{ placement: { zones: ["a"] } }]).assignments.size).toBe(0);
@@ -182,7 +182,7 @@ test.each([
   [["a1", "a1", "a2"], 2, "WaitingForFeatureLevel", "from feature level 3 on"],
   [["a1", "a2", "b1"], 3, "SharedZone", "in one zone"],
 ])(
-  "replicas on the first two nodes of the machines %j at feature level %i are reported as %s",
+  "with nodes on the machines %j at feature level %i, colocated replicas are reported as %s",
   (machines, level, reason, text) => {
     const state = withLevel(onMachines(placed(["a1", "b1"], [{ slots: 4, replicas: 2 }]), machines), level);
     expect(describeSpread(state)?.colocations).toEqual([
@@ -222,7 +222,7 @@ test.each([
   [["a1", "a1"], 3, undefined, undefined],
   [["a1", "a1", "a1", "b1"], 5, "a1", "a"],
 ])(
-  "with nodes on %j and %i expected, the majority is on machine %s and in zone %s",
+  "a majority of nodes in one place is judged against the desired node count (machines %j, %i desired: machine %s, zone %s)",
   (machines, nodes, machine, zone) => {
     const start = placed(machines, [{}]);
     const put = putCluster(start, {

@@ -164,7 +164,7 @@ describe("repairing a table", () => {
     );
   });
 
-  test("replaces a lost node's replicas and leaders in a new term, and leaves a slot with no other replica leaderless", () => {
+  test("replaces a lost node's replicas and leaders, but leaves a slot leaderless if that node had its only replica", () => {
     fc.assert(
       fc.property(slotsArbitrary, zonesArbitrary, replicasArbitrary, fc.nat(), (count, zones, replicas, pick) => {
         const slots = place(count, zones, replicas);

@@ -51,7 +51,7 @@ describe("planning", () => {
     expect([...state.tables.values()][0]?.table.replicas).toBe(3);
   });
 
-  test("keeps second replicas while a draining node still leads slots, and drops them once it leads none", () => {
+  test("in a scale-in to one node, drops the second replicas only if no draining node leads a slot", () => {
     const toOne = (state: ClusterState) => {
       const spec = { nodes: 1, adminPasswordHashes: [] };
       const put = putCluster(state, { owner: "o", generation: 2, spec });
@@ -77,7 +77,7 @@ describe("planning", () => {
     );
   });
 
-  test("takes no replica away before those that stay are in sync", () => {
+  test("removes surplus replicas only once the remaining replicas are in sync", () => {
     const state = planState(withTable(clusterWith(["", "", ""]), "t", { slots: 8, replicas: 3 }), planContext());
     const [record] = state.tables.values();
     if (!record) throw new Error("there is a table");
@@ -164,7 +164,7 @@ describe("planning", () => {
     expect(slotsOf(planned).filter(({ leader }) => leader === -1)).toHaveLength(led.length * leaderlessShare);
   });
 
-  test("never empties a slot whose only replica is lost", () => {
+  test("leaves a slot whose only replica is lost without a leader, instead of giving it a new empty replica", () => {
     const state = planState(withTable(clusterWith(["", ""]), "t", { slots: 8, replicas: 1 }), planContext());
     const planned = planState(replaceNode(state, 0, 10), planContext());
     for (const [slot, after] of slotsOf(planned).entries()) {

@@ -18,12 +18,12 @@ const slotsOf = (from: ClusterState): readonly SlotAssignment[] => [...from.assi
 const leads = (slot: SlotAssignment | undefined, node: number) => slot?.replicas[slot.leader]?.node === nodeIdOf(node);
 
 describe("registration", () => {
-  test("changes nothing if it repeats the same start id", () => {
+  test("changes nothing if the node has already registered since its last start", () => {
     expect(raiseTerms(state, registerRequest(0))).toBe(state);
     expect(recordStart(state, registerRequest(0))).toBe(state);
   });
 
-  test("gives a restarted node higher terms than any assigned or reported, only for the slots that it leads", () => {
+  test("raises the terms of the slots that a restarted node leads, above every term assigned or reported so far", () => {
     const known = slotsOf(state).find((slot) => leads(slot, 0))?.replicas[0]?.id;
     if (known === undefined) throw new Error("node 0 leads something");
     const request = registerRequest(0, { startId: "6".repeat(32), replicas: [[known, 41, 0, 0]] });
@@ -38,7 +38,7 @@ describe("registration", () => {
     expect(raiseTerms(recordStart(raised, request), request).assignments).toBe(raised.assignments);
   });
 
-  test("gives a leader whose term is already used a term above the highest that it has seen, once", () => {
+  test("assigns a higher term if a leader reports that its term was already used, and ignores a repeat of that report", () => {
     const index = slotsOf(state).findIndex((slot) => leads(slot, 0));
     const slot = slotsOf(state)[index];
     const leader = slot?.replicas[slot.leader];

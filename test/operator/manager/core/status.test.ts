@@ -26,7 +26,7 @@ const ledBy = (node: number) =>
     .length;
 
 describe("status", () => {
-  test("counts leaders that lead in their term, and slots whose followers are not in sync", () => {
+  test("counts a slot as having a leader only if that leader is alive and reports that it leads in the current term", () => {
     expect(count(planContext())).toEqual({ total: 8, withLeader: 8, underReplicated: 0, lost: 0 });
     expect(count(planContext({ positionOf: () => undefined }))).toMatchObject({ withLeader: 0, underReplicated: 8 });
     expect(count(planContext({ position: { term: 0, index: 1, state: 0 } })).withLeader).toBe(0);
@@ -128,7 +128,7 @@ describe("restart safety", () => {
     for (const node of followers) expect(judgeRestart(state, node, { ...context, positionOf }).isSafe).toBe(false);
   });
 
-  test("a slot with one replica blocks its node's restart, and at most 100 blockers are listed", () => {
+  test("each slot whose only replica is on a node blocks that node's restart, and the reply lists at most 100 such slots", () => {
     const single = planState(withTable(clusterWith([""]), "t", { slots: 256, replicas: 1 }), planContext());
     const answer = judgeRestart(single, nodeIdOf(0), planContext());
     expect(answer.blockerCount).toBe(256);

@@ -5,7 +5,7 @@ import { nodeIdOf } from "../../../support/topology-arbitrary.ts";
 const NODE = nodeIdOf(1);
 const at = (startId: string, nowMs: number) => ({ startId, nowMs, wallMs: 1_000_000 + nowMs });
 
-test("a slot pause lasts from the last ready heartbeat until the node serves all its slots again", () => {
+test("a restart's downtime is measured from when the node last served its slots until it serves them again", () => {
   const pauses = new LeadPauses();
   expect(pauses.served(NODE, at("a", 100))).toBeUndefined();
   pauses.served(NODE, at("a", 600));

@@ -36,7 +36,7 @@ describe("a failover", () => {
   });
 
   test.each([2, 9])(
-    "replaces a partitioned leader that accepts writes during the whole detection time of %i s",
+    "replaces a partitioned leader after the detection time of %i s, even if that leader kept accepting writes",
     async (seconds) => {
       const play = await ScriptedNodes.start(3, {}, { failover: { mode: "Automatic", detectionSeconds: seconds } });
       for (const other of [1, 2]) play.cut(0, other);
@@ -45,7 +45,7 @@ describe("a failover", () => {
     },
   );
 
-  test("waits for a killed node's lease votes to expire, and gives it no new vote until it has the new epoch", async () => {
+  test("waits for a killed node's lease to expire, and the manager renews that lease only once the node knows the new epoch", async () => {
     const play = await ScriptedNodes.start(3);
     const { epoch } = play.state;
     play.node(0).pulse = "gone";
@@ -90,7 +90,7 @@ describe("a failover", () => {
     expect(play.state.epoch).toBe(epoch);
   });
 
-  test("counts only lease revocations that voters have persisted, and a new manager waits one lease period", async () => {
+  test("waits until the other nodes have persisted the lease revocation, and a newly elected manager waits one more lease period", async () => {
     const play = await ScriptedNodes.start(3);
     play.node(2).writesTopology = false;
     play.node(0).pulse = "gone";
@@ -104,7 +104,7 @@ describe("a failover", () => {
     expect(play.leads[0]).toBe(0);
   });
 
-  test("needs confirmation from the lease voters that the old leader knows, even if more nodes have joined", async () => {
+  test("waits for the former set of lease voters if the dead leader never learned that a node had joined", async () => {
     const play = await ScriptedNodes.start(3);
     for (const number of [0, 2]) play.node(number).writesTopology = false;
     await play.join();
@@ -117,7 +117,7 @@ describe("a failover", () => {
     expect([play.leads[0], play.state.settings.leases?.formerGranters]).toEqual([0, undefined]);
   });
 
-  test("says why it waits for a node that died before it confirmed the first lease rules", async () => {
+  test("reports a blocker if the dead node never confirmed feature level 2", async () => {
     const play = await ScriptedNodes.start(3);
     play.node(0).pulse = "gone";
     const { settings } = play.state;
@@ -135,7 +135,7 @@ describe("a failover", () => {
     expect(play.leads).toEqual([0, 5, 11]);
   });
 
-  test("goes on with two of five nodes dead", async () => {
+  test("succeeds when two of five nodes die at once", async () => {
     const play = await ScriptedNodes.start(5, { replicas: 3 });
     for (const number of [0, 1]) play.node(number).pulse = "gone";
     await play.pass(1000);
@@ -145,13 +145,16 @@ describe("a failover", () => {
   test.each([
     [10, 0],
     [11, 6],
-  ])("leaves a node that restarts at log index %i with %i slots", async (index, leads) => {
-    const play = await ScriptedNodes.start(3);
-    play.node(0).index = index;
-    await play.restart(0);
-    await play.pass(1000);
-    expect([play.isBarred(0), play.leads[0]]).toEqual([false, leads]);
-  });
+  ])(
+    "replaces a restarting leader unless its log is ahead of its followers' (log index %i, slots kept: %i)",
+    async (index, leads) => {
+      const play = await ScriptedNodes.start(3);
+      play.node(0).index = index;
+      await play.restart(0);
+      await play.pass(1000);
+      expect([play.isBarred(0), play.leads[0]]).toEqual([false, leads]);
+    },
+  );
 });
 
 describe("a manual failover", () => {
@@ -213,7 +216,7 @@ describe("a manual failover", () => {
 });
 
 describe("hand-overs", () => {
-  test("keep leaders off a node until it restarts, and then give it its share again", async () => {
+  test("keep a node from leading until it has restarted, after which it gets its share of the slots back", async () => {
     const play = await ScriptedNodes.start(3);
     expect(await play.post(HAND_OVER)).toMatchObject({ pending: 6, kept: 0 });
     await play.pass(2 * STEADY_MS);
@@ -238,7 +241,7 @@ describe("hand-overs", () => {
     expect(await play.post(HAND_OVER)).toMatchObject({ pending: 0, kept: 6 });
   });
 
-  test("are abandoned with a new term, so that a late step-down changes nothing", async () => {
+  test("raise the slot's term when they time out, so that the leader's late step-down is ignored", async () => {
     const play = await ScriptedNodes.start(3);
     play.node(0).stepsDown = false;
     expect(await play.post("/v1/tables/t/slots/0/failover")).toMatchObject({ moved: 0, left: 1 });
@@ -249,7 +252,7 @@ describe("hand-overs", () => {
     expect(play.slots[0]).toMatchObject({ term: 2, leader: 0 });
   });
 
-  test("wait briefly for the follower when requested manually, and the request is idempotent", async () => {
+  test("that are requested manually wait briefly for a lagging follower, and repeating the request moves nothing", async () => {
     const play = await ScriptedNodes.start(2);
     const failOver = () => play.post("/v1/tables/t/slots/0/failover", { to: play.node(1).nodeId });
     play.node(1).followerState = REPLICA_CATCHING_UP;
@@ -328,7 +331,7 @@ describe("two faults at once", () => {
     expect(play.leads[1]).toBe(0);
   });
 
-  test("a leader that loses the manager in a hand-over keeps its term", async () => {
+  test("a leader that cannot reach the manager during a hand-over keeps its slot and its term", async () => {
     const play = await ScriptedNodes.start(3);
     play.node(0).reachesManager = false;
     await play.post("/v1/tables/t/slots/0/failover");

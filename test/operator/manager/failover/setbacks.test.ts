@@ -8,7 +8,7 @@ import { CLUSTER, nodeIdOf } from "../../../support/topology-arbitrary.ts";
 
 const HOUR_MS = 3600 * 1000;
 
-test("a node with damaged data is a finding for an hour, with its latest outcome", () => {
+test("the finding for a node with damaged data says whether the node is being resynced, and expires after an hour", () => {
   const setbacks = new Setbacks();
   const node = { id: nodeIdOf(0), name: "n-0" };
   const notes = (nowMs: number) => setbacks.findings(emptyState(CLUSTER), nowMs).map(describeFinding);

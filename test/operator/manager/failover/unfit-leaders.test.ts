@@ -20,7 +20,7 @@ describe.each<[string, FitnessReports]>([
     ["an asynchronous", {}],
     ["a consistent", CONSISTENT],
     ["a Together", { leaders: "Together" } as const],
-  ])("hands over the slots of %s table, and gets none until it has recovered", async (_, table) => {
+  ])("hands over its slots of %s table, and leads no slot until it is healthy again", async (_, table) => {
     const play = await ScriptedNodes.onMachines(MACHINES, table);
     const before = play.leads;
     play.node(0).health = health;
@@ -38,7 +38,7 @@ describe.each<[string, FitnessReports]>([
   test.each([
     ["as many writes as another", 0, false],
     ["more writes than the other", 1, true],
-  ])("is ranked in a failover by its log position before its fitness: with %s", async (_, more, isChosen) => {
+  ])("is chosen in a failover only if it is ahead of the healthy follower (it has %s)", async (_, more, isChosen) => {
     const play = await ScriptedNodes.start(3, { replicas: 3 });
     play.node(0).health = health;
     await play.pass(1500);
@@ -82,14 +82,17 @@ describe.each<[string, FitnessReports]>([
   test.each([
     [3, false],
     [2, true],
-  ])("takes over from a node that stops only as the last resort (%i replicas)", async (replicas, isNeeded) => {
-    const play = await ScriptedNodes.start(3, { replicas });
-    play.node(0).health = health;
-    await play.pass(1500);
-    await play.post("/v1/nodes/demo-nodes-1/hand-over");
-    await play.pass(1500);
-    expect([play.leads[1], play.leads[0] !== 0]).toEqual([0, isNeeded]);
-  });
+  ])(
+    "receives slots in a hand-over only if they have no healthy follower (%i replicas)",
+    async (replicas, isNeeded) => {
+      const play = await ScriptedNodes.start(3, { replicas });
+      play.node(0).health = health;
+      await play.pass(1500);
+      await play.post("/v1/nodes/demo-nodes-1/hand-over");
+      await play.pass(1500);
+      expect([play.leads[1], play.leads[0] !== 0]).toEqual([0, isNeeded]);
+    },
+  );
 });
 
 test.each<[string, FitnessReports[], object]>([

@@ -14,7 +14,7 @@ async function readEvents(play: ScriptedNodes): Promise<string[]> {
   return events.filter(({ kind }) => /^Node(Busy|Down|Up)$/.test(kind)).map(({ text }) => text);
 }
 
-test("a blocked node is busy and never down, until it reports again", async () => {
+test("a node whose thread is blocked is shown as busy, not as down, until its heartbeats resume", async () => {
   const play = await ScriptedNodes.onMachines(["a", "b", "c"]);
   const [table = 0] = play.state.tables.keys();
   play.node(1).stall = { busyMs: 4200, running: { table, command: "LTRIM", isReplay: true } };

@@ -38,7 +38,7 @@ test("continuous evictions emit one event, and another only after a quiet hour o
   expect([await countStarts(12), await countStarts(12)]).toEqual([3, 3]);
 });
 
-test("an unconfirmed quota is a finding until the table's next PUT, or for a minute", async () => {
+test("EvictionNotConfirmed clears after a minute, or as soon as the table is sent without the unconfirmed quota", async () => {
   const play = await ScriptedNodes.onMachines(["a", "b"], { quota: CACHE });
   const isShown = async () =>
     statusReplySchema

@@ -36,7 +36,7 @@ class Play {
   }
 }
 
-test("concurrent callers share one query to the nodes, and the nodes stop polling when there are no callers", async () => {
+test("concurrent callers share one query to the nodes, and the nodes are told to stop polling once no caller is left", async () => {
   const play = new Play();
   expect(play.relay.isWatched).toBe(false);
   const asking = Promise.all([play.ask(), play.ask()]);

@@ -75,7 +75,7 @@ test("range warnings of many tables share one event, which the next manager does
   for (const name of names) expect(await warningsOf(play, name)).toMatchObject([{ slot: 0 }]);
 });
 
-test("a recreated table inherits no range warning, and a table without leaders raises none", async () => {
+test("a table that is deleted and recreated does not inherit the old table's range warning", async () => {
   const play = await startWith(["users"]);
   play.loadOf = (slot) => [slot === 0 ? GIB : 0, 0];
   await play.pass(RAISED_MS);

@@ -69,7 +69,7 @@ test("a manager that was stalled itself does not report nodes as down", async ()
   expect(await readEvents(play)).toEqual([]);
 });
 
-test("a dead node stays down while its peers' reports waver", async () => {
+test("a dead node causes only one NodeDown event, even if its peers later report an open but silent link to it", async () => {
   const play = await ScriptedNodes.start(3);
   play.node(1).pulse = "gone";
   await play.pass(100);
@@ -123,7 +123,7 @@ test("named backups, base copies, a failing archive and restores appear in the t
   ]);
 });
 
-test("changes of a quota and of users are reported with figures and names, once, and without secrets", async () => {
+test("each quota or user change adds one timeline event, which describes the change without any password hash", async () => {
   const play = await ScriptedNodes.onMachines(["a", "b"]);
   const [first, second] = ["1".repeat(64), "2".repeat(64)];
   const user = (name: string, rules: string, hash: string) => ({ name, rules, passwordHashes: [hash] });
@@ -158,7 +158,7 @@ test("changes of a quota and of users are reported with figures and names, once,
   ]);
 });
 
-test("600 changes of a quota in a row displace no other event", async () => {
+test("600 quota changes in a row are summarised, so that they push no other event out of the timeline", async () => {
   const play = await ScriptedNodes.onMachines(["a", "b"]);
   for (let limit = 1; limit <= 600; limit++) {
     const spec = tableSpec({ slots: 16, quota: { maxOpsPerSecond: limit } });

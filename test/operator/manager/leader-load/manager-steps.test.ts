@@ -37,7 +37,7 @@ test.each([
   ["an asynchronous", {}],
   ["a consistent", { consistency: "Consistent" } as const],
 ])(
-  "two busy slots of %s table get different leaders with one event, and keep them under the next manager",
+  "two busy slots of %s table on one node get different leaders, and keep them after a manager election",
   async (_, table) => {
     const { play, hot, leaders, areApart } = await start(table);
     play.check = () => expect(play.session.mover.summary?.isBalanced).not.toBe(false);
@@ -114,7 +114,7 @@ describe("no leader is moved because of load", () => {
   });
 });
 
-test("a scale-out does not move a leader that was placed by load, and `rebalance: Manual` clears the load marks", async () => {
+test("a leader that load balancing has placed stays pinned through a scale-out, until `rebalance: Manual` is set", async () => {
   const { play } = await start();
   await play.pass(STEP_MS);
   const [mark] = play.state.settings.loadMarks ?? [];

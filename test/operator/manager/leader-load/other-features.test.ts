@@ -48,7 +48,7 @@ const DISTURBANCES: Record<string, (play: ScriptedNodes, taker: string) => Promi
 };
 
 test.each(Object.entries(DISTURBANCES))(
-  "busy slots get different leaders and then stay put despite %s",
+  "load balancing gives busy slots different leaders and then changes nothing more, despite %s",
   async (_, disturb) => {
     const play = await ScriptedNodes.onMachines([..."abcabc"], { slots: 4, replicas: 3 }, 4);
     play.stepMs = HEARTBEAT_MS;

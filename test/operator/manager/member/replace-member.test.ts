@@ -77,7 +77,7 @@ describe.runIf(hasEtcd())("members of a real etcd", () => {
     expect(ids(await members.list().catch(() => exchanged), true)).toEqual(ids(exchanged, true));
   }, 90_000);
 
-  test("a member is never replaced if it answers, or if it has already started on that volume", async () => {
+  test("a request to replace a member is refused if the member is running, or has already rejoined with the given volume", async () => {
     const client = connect();
     const peerUrl = ground.members[0]?.peerUrl ?? "";
     const volumeId = "0".repeat(32);
@@ -93,7 +93,7 @@ describe.runIf(hasEtcd())("members of a real etcd", () => {
     expect(await members.list()).toHaveLength(3);
   }, 90_000);
 
-  test("members do not start if a majority lost their volumes, and each reports that once", async () => {
+  test("if two of three members lose their volumes, each fails once with VolumeLost and then waits instead of starting", async () => {
     await ground.lose("m-0");
     await ground.lose("m-1");
     const end = new AbortController();
@@ -121,7 +121,7 @@ describe.runIf(hasEtcd())("members of a real etcd", () => {
     expect(() => readFileSync(ground.configFile("m-0"))).toThrow(/ENOENT/);
   }, 90_000);
 
-  test("one killed member fails no read or lease renewal, and two killed members return with their data", async () => {
+  test("reads and lease renewals keep working with one member killed, and the data survives when a second is killed too", async () => {
     await store.commit({ compares: [], writes: [{ kind: "put", key: "/kept", value: Buffer.from("x") }] });
     const lease = await store.grantLease(60_000);
     await ground.kill("m-0");

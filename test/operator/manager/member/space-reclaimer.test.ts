@@ -45,7 +45,7 @@ test("space is reclaimed without a reported error if etcd is full of history", a
   expect(reclaimer.fault).toBeUndefined();
 });
 
-test("an etcd full of live data is reported until it has had space for a minute, with a cleanup once a minute", async () => {
+test("if live data fills etcd's quota, reclaiming is retried every minute, and the error clears a minute after space is free", async () => {
   [isFull, isHistory] = [true, false];
   await clock.advanceAsync(5 * MINUTE_MS);
   expect(reclaimer.fault).toMatch(/used up by live data \(3 MiB\): raise spec.etcd.managed.storage.size/);
@@ -67,7 +67,7 @@ test("a failed check of etcd's space is retried", async () => {
   expect(madeRoom).toHaveLength(1);
 });
 
-test("a failed reclaim is reported with its error instead of as live data, and is retried after a minute", async () => {
+test("a failed attempt to reclaim etcd's space is reported with its error, and is retried after a minute", async () => {
   [isFull, canReclaim] = [true, false];
   await clock.advanceAsync(MINUTE_MS / 2);
   expect(reclaimer.fault).toBe("etcd's quota is used up, and reclaiming space failed: timed out");

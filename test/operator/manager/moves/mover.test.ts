@@ -57,7 +57,7 @@ describe("moves towards the desired state", () => {
     expect(play.state).toBe(state);
   });
 
-  test("a surplus replica is removed even if the leader of its empty slot reports index 1 and then 0", async () => {
+  test("a surplus replica is still removed if its leader's reported log index falls from 1 to 0 during the removal", async () => {
     const play = await ScriptedNodes.start(2, { slots: 1, replicas: 2 });
     const leader = play.node(play.leads.indexOf(1));
     leader.index = 1;
@@ -69,7 +69,7 @@ describe("moves towards the desired state", () => {
     expect(play.slots[0]?.replicas.map(({ node }) => node)).toEqual([leader.nodeId]);
   });
 
-  test("a blocker is reported if a surplus replica must lead because the other node's leaders were evicted", async () => {
+  test("a blocker suggests `pika handover --undo` if a surplus replica cannot be removed because no other node may lead", async () => {
     const play = await ScriptedNodes.start(2, { slots: 1, replicas: 2 });
     const leader = `demo-nodes-${play.leads.indexOf(1)}`;
     const relieve = (isRelieved: boolean) => play.post(`/v1/nodes/${leader}/hand-over`, { isRelieved });
@@ -85,7 +85,7 @@ describe("moves towards the desired state", () => {
     expect([play.slots[0]?.replicas.length, summaryOf(play)]).toMatchObject([1, { isBalanced: true, obstacles: [] }]);
   });
 
-  test("large slots move two at a time, and a new manager goes on with the same copies and percent", async () => {
+  test("a newly elected manager continues the running moves and reports the same progress", async () => {
     const { play } = await amidCopies();
     const { slots } = play;
     await play.elect();
@@ -113,7 +113,7 @@ describe("moves towards the desired state", () => {
     expect(play.holds).toEqual([16, 0, 16]);
   });
 
-  test("a scale-in to one node lowers a default replica count, but is blocked by a table that asks for two", async () => {
+  test("a scale-in to one node is blocked by a table with an explicit `replicas: 2`, but not by a table with the default count", async () => {
     const play = await ScriptedNodes.start(2);
     await declare(play, { slots: 1, replicas: 2 }, "u");
     await scale(play, 1);
@@ -143,7 +143,7 @@ describe("moves towards the desired state", () => {
     expect(play.holds).toEqual([16, 16, 0]);
   });
 
-  test("a node that is dead can be drained, after a wait for the writes that only it may have", async () => {
+  test("draining a dead node reports NodeAway at first, and completes after a wait of five minutes", async () => {
     const play = await ScriptedNodes.start(3);
     play.node(2).pulse = "gone";
     await drain(play, 2);
@@ -276,7 +276,7 @@ describe("faults", () => {
     expect([play.leads[0], summaryOf(play)?.running]).toEqual([0, 2]);
   });
 
-  test("a slot with one replica waits for its leader, also while a move gives it a second", async () => {
+  test("a slot of a one-replica table does not fail over to the target of an unfinished move", async () => {
     const play = await ScriptedNodes.start(3, { replicas: 1 });
     play.node(0).stepsDown = false;
     await drain(play, 0);
@@ -286,7 +286,7 @@ describe("faults", () => {
     expect(play.leads[0]).toBe(6);
   });
 
-  test("a move's source replica stays while a third replica is behind it", async () => {
+  test("a move keeps its source replica while another follower of the slot still lags behind that source", async () => {
     const play = await ScriptedNodes.start(3, { slots: 1 }, MANUAL);
     const [leader = 0, follower = 0] = play.slots[0]?.replicas.map(({ node }) => Number.parseInt(node, 16)) ?? [];
     Object.assign(play.node(follower), { index: 1, followerState: REPLICA_CATCHING_UP });
@@ -311,7 +311,7 @@ describe("faults", () => {
     expect(play.holds[2]).toBe(5);
   });
 
-  test("moves that wait for slots without a leader say so", async () => {
+  test("a blocker counts the slots that cannot move because they have no leader", async () => {
     const play = await ScriptedNodes.start(3, { replicas: 1 }, MANUAL);
     play.node(2).pulse = "gone";
     await play.pass(8000);
@@ -360,7 +360,7 @@ describe("added replicas", () => {
     await play.pass(1000);
   }
 
-  test("go to nodes with disk space and count as move progress, and those that do not fit are reported", async () => {
+  test("are placed on nodes with enough disk space, and those that fit nowhere are reported as NoRoom", async () => {
     const play = await ScriptedNodes.start(4, { replicas: 1 }, MANUAL);
     await withRoom(play, { 0: 1, 1: 1, 2: 1, 3: 3 });
     await declare(play, { replicas: 2 });
@@ -391,7 +391,7 @@ describe("added replicas", () => {
     expect(play.holds).toEqual([16, 0, 16]);
   });
 
-  test("need room only for their compressed size, and so do moves", async () => {
+  test("need free disk space only for their compressed size, as moved replicas do", async () => {
     const play = await ScriptedNodes.start(3, { replicas: 1, leaders: "Together" }, MANUAL);
     play.node(0).diskBytes = 160 * MiB;
     await withRoom(play, { 1: 1, 2: 2 });
@@ -408,7 +408,7 @@ describe("added replicas", () => {
     expect(play.holds[1]).toBe(16);
   });
 
-  test("are assigned at once after a disk loss even without space, and move when another node has space", async () => {
+  test("are assigned to a replaced node even if its disk is too small, and the excess moves once another node has space", async () => {
     const play = await ScriptedNodes.start(3, { replicas: 3, minInSyncReplicas: 1 }, MANUAL);
     await withRoom(play, {});
     play.node(2).pulse = "gone";
@@ -491,7 +491,7 @@ test.each([
 });
 
 describe("leaders: Together", () => {
-  test("gathers the slots under one leader, and Spread distributes them again", async () => {
+  test("puts all slots under one leader, until the table switches back to Spread", async () => {
     const play = await ScriptedNodes.start(4);
     await declare(play, { leaders: "Together" });
     await play.pass(10_000);
@@ -522,7 +522,7 @@ describe("leaders: Together", () => {
     expect(play.leads).toEqual([0, 16, 0]);
   });
 
-  test("gives the slots of a lost disk to the follower, though the target of a move is ahead", async () => {
+  test("promotes the existing follower after the leader loses its disk, even if a move's unfinished target has a higher log index", async () => {
     const play = await ScriptedNodes.start(
       3,
       { leaders: "Together" },

@@ -28,7 +28,7 @@ const retire = async (client: ManagerClient, node: string) => {
 describe.each(["embedded", ...(isEtcdThere ? ["etcd"] : [])])("on the %s store", (kind) => {
   const openStore = async () => (kind === "etcd" ? play.etcd(etcd?.url ?? "") : await play.embedded());
 
-  test("a drained and retired node learns of its retirement on its old disk, and joins as new on an empty one", async () => {
+  test("a retired node fails with NodeRetired if it restarts on its old disk, but joins as a new node on an empty disk", async () => {
     const store = await openStore();
     const prefix = `/pika/test/leaving-${kind}`;
     const { manager } = await play.manager(store, { prefix });

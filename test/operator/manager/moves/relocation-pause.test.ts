@@ -23,7 +23,7 @@ async function reschedule(play: ScriptedNodes, number: number, machine: string):
   play.node(number).isStarting = false;
 }
 
-test("pods that swap machines in a rolling update cause no moves, but pods that keep sharing a machine do", async () => {
+test("replicas move apart if two pods keep sharing a machine, but not if they share it only briefly during a rolling update", async () => {
   const play = await ScriptedNodes.onMachines(["m0", "m1", "m2"], { slots: 4 });
   await reschedule(play, 0, "m1");
   await play.pass(QUIET_MS * 0.6);
@@ -67,11 +67,14 @@ test("a node's machine is shown at feature level 2, but stored only from level 3
 test.each([
   ["stays down", () => false, QUIET_WITH_NODE_DOWN_MS],
   ["keeps crashing", (nowMs: number) => nowMs % 20_000 === 0, LONGEST_PAUSE_MS],
-])("a node that %s delays the separation of colocated replicas only for a limited time", (_what, isUp, expectedMs) => {
-  const { book, state } = reportedAt(3);
-  const pause = new RelocationPause();
-  const moves = [{ isSeparating: true } as PlannedMove];
-  const times = Array.from({ length: 400 }, (_, step) => 10_000 * step);
-  const endMs = times.find((nowMs) => !pause.isPaused(book.record(state), moves, { nowMs, isUp: () => isUp(nowMs) }));
-  expect(endMs).toBe(expectedMs);
-});
+])(
+  "a node that %s postpones the moves that separate colocated replicas, but only for a limited time",
+  (_what, isUp, expectedMs) => {
+    const { book, state } = reportedAt(3);
+    const pause = new RelocationPause();
+    const moves = [{ isSeparating: true } as PlannedMove];
+    const times = Array.from({ length: 400 }, (_, step) => 10_000 * step);
+    const endMs = times.find((nowMs) => !pause.isPaused(book.record(state), moves, { nowMs, isUp: () => isUp(nowMs) }));
+    expect(endMs).toBe(expectedMs);
+  },
+);

@@ -81,18 +81,21 @@ describe("whether more nodes help", () => {
     { zones: plain(3), added: plain(1), tables: [{ slots: 16, replicas: 3 }] },
     { zones: [..."abc"], added: [..."abc"], tables: [{ slots: 16, replicas: 3 }] },
     { zones: plain(2), added: plain(1), tables: [TOGETHER, TOGETHER, TOGETHER] },
-  ])("the planner takes data off every full disk that has no blocker: %j", ({ zones, added, tables }) => {
-    const before = placedCluster(zones, tables);
-    const old = usableNodes(before).map(({ id }) => id);
-    const loadsOf = loadsWith(1);
-    expect(judgePressure(before, { busy: new Map(), loadsOf })).toEqual([]);
-    const view = { ...ALL_WELL, loadsOf, roomOf: (node: NodeId) => (old.includes(node) ? 0 : 1e9) };
-    const grown = withNodes(before, added);
-    const after = planMoves(grown, view).moves.reduce(withMove, grown);
-    const held = (state: ClusterState, id: NodeId) =>
-      findSlots(state, ({ replicas }) => replicas.some(({ node }) => node === id)).length;
-    for (const id of old) expect(held(after, id)).toBeLessThanOrEqual(0.85 * held(before, id));
-  });
+  ])(
+    "if no blocker is reported, adding nodes really moves replicas off every full disk: %j",
+    ({ zones, added, tables }) => {
+      const before = placedCluster(zones, tables);
+      const old = usableNodes(before).map(({ id }) => id);
+      const loadsOf = loadsWith(1);
+      expect(judgePressure(before, { busy: new Map(), loadsOf })).toEqual([]);
+      const view = { ...ALL_WELL, loadsOf, roomOf: (node: NodeId) => (old.includes(node) ? 0 : 1e9) };
+      const grown = withNodes(before, added);
+      const after = planMoves(grown, view).moves.reduce(withMove, grown);
+      const held = (state: ClusterState, id: NodeId) =>
+        findSlots(state, ({ replicas }) => replicas.some(({ node }) => node === id)).length;
+      for (const id of old) expect(held(after, id)).toBeLessThanOrEqual(0.85 * held(before, id));
+    },
+  );
 });
 
 describe("a thread counts as busy", () => {
@@ -118,7 +121,7 @@ describe("a thread counts as busy", () => {
   });
 
   test.each([".", "-", "!"])(
-    "only after 15 more minutes if the busy period is interrupted by a minute of kind %s",
+    "only after another 15 minutes once its busy period was interrupted (kind of interruption: %s)",
     (gap) => {
       expect([watch(busy(30) + gap + busy(15)), watch(busy(30) + gap + busy(16))]).toEqual([0, 3]);
     },

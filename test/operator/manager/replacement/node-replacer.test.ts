@@ -145,7 +145,7 @@ describe("a node that stays down", () => {
     expect(scene.pass(100).draining).toEqual([]);
   });
 
-  test("accrues no downtime while it starts, and a crash loop does not reset its downtime", () => {
+  test("has its replacement timer paused, not reset, while it is starting", () => {
     const scene = new Scene().fail(0).pass(40);
     scene.silent.clear();
     scene.starting.add(0);
@@ -198,7 +198,7 @@ describe("a node that stays down", () => {
     expect([0, 9].map((node) => nodes.get(nodeIdOf(node))?.node.state)).toEqual(["retired", "active"]);
   });
 
-  test("keeps its disk until the replicas are rebuilt, unless no node can take them", () => {
+  test("keeps its disk until its replicas are rebuilt elsewhere, unless there are too few nodes to rebuild them", () => {
     const scene = new Scene().fail(0).pass(61);
     expect(scene.isDispensable(0)).toBe(false);
     scene.obstacles = [{ reason: "TooFewNodes", text: "", nodes: ["demo-nodes-0"] }];

@@ -65,7 +65,7 @@ describe("a restart batch", () => {
     },
   );
 
-  test("is safe whatever is down, moving or left from earlier batches", () => {
+  test("is safe to restart in 300 random clusters with dead nodes, running moves and earlier batches", () => {
     let batchCount = 0;
     for (let seed = 0; seed < 300; seed++) {
       const dice = new Dice(seed);
@@ -134,7 +134,7 @@ describe("a leading manager", () => {
     return restartBatchReplySchema.parse(await play.post(`/v1/nodes/${names[first]}/restart-batch`, body));
   };
 
-  test("moves the leaders off a restart batch, and the next manager allows no second batch", async () => {
+  test("hands over the slots that a restart batch's nodes lead, and allows no second batch even after a manager election", async () => {
     const play = await start();
     expect(await ask(play, 0)).toMatchObject({ nodes: [names[3]], staying: 4, members: 6 });
     await play.pass(2000);
@@ -155,7 +155,7 @@ describe("a leading manager", () => {
     expect(replies.map(({ nodes }) => nodes)).toEqual([[names[3]], []]);
   });
 
-  test("places no new table while a restart batch is reserved, and releases a batch that never restarts", async () => {
+  test("delays placing a new table while nodes are reserved for a restart batch, until the unused reservation expires", async () => {
     const play = await start();
     play.stepMs = 500;
     await ask(play, 0);
@@ -171,7 +171,7 @@ describe("a leading manager", () => {
     ["the stopping node", (startId: string) => ({ startId }), true],
     ["an earlier start of the node", () => ({ startId: "f".repeat(32) }), false],
   ])(
-    "keeps a leader eviction that %s requests during a restart batch, if the request is valid",
+    "keeps a hand-over in force after the node's restart batch expires, unless the request was stale (requested by %s)",
     async (_who, bodyOf, isKept) => {
       const play = await start();
       play.stepMs = 1500;

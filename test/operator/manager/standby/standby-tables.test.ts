@@ -83,7 +83,7 @@ class Standby extends ScriptedBackup {
 const refusal = (code: string, path: string) => ({ error: { code, path } });
 const ACCEPTED = { epoch: expect.any(Number) };
 
-test("a standby stays out of the topology and blocks nothing until its source is known, then copies its layout", async () => {
+test("a standby joins the topology only once the replicator has found its source, and then gets the source's slot layout", async () => {
   const cluster = await Standby.cluster();
   await cluster.put({}, { readOnly: true });
   await cluster.play.pass(1000);
@@ -124,7 +124,7 @@ test.each<[StandbySpec["shape"], Partial<TableSpec>, StandbySource, string]>([
   },
 );
 
-test("unsupported fields of a standby are refused by name, and only a replicator's report opens the table", async () => {
+test("a spec change that a standby does not support is refused with the path of the field", async () => {
   const old = await Standby.cluster(3);
   expect(await old.put()).toMatchObject({ error: { path: "spec.replicaOf", neededLevel: 4 } });
   const cluster = await Standby.following();
@@ -161,7 +161,7 @@ test("unsupported fields of a standby are refused by name, and only a replicator
   expect(cluster.sent("s")).not.toHaveProperty("isArchived");
 });
 
-test("a promotion opens and archives the table in one epoch, and is remembered without replicaOf", async () => {
+test("a promotion makes the table writable and archived in one epoch, and stays on record after replicaOf is removed", async () => {
   const cluster = await Standby.following();
   await cluster.put({ promote: {} });
   const { epoch } = cluster.play.state;
@@ -188,7 +188,7 @@ test.each([
   [{ backup: "c" }, "RequestChanged"],
   [{}, "RequestChanged"],
 ] as const)(
-  "a promotion that finished at a backup opens the table under the request %j, with the shortfall %s",
+  "a promotion reports a shortfall if it finished at another target than is now requested (request %j, shortfall: %s)",
   async (promote, reason) => {
     const cluster = await Standby.following();
     await cluster.put({ promote });
@@ -200,18 +200,21 @@ test.each([
 test.each([
   [4, undefined],
   [5, true],
-])("at level %i, a standby takes orderedKeys %s from its source, and remembers that", async (level, isOrdered) => {
-  const cluster = await Standby.cluster(level);
-  await cluster.put();
-  await cluster.tell({ source: { ...SOURCE, orderedKeys: true } });
-  await cluster.play.pass(1000);
-  expect(cluster.sent("s").orderedKeys).toBe(isOrdered);
-  await cluster.promote();
-  await cluster.play.elect();
-  expect(cluster.standby.isSourceOrdered).toBe(isOrdered);
-});
+])(
+  "a standby inherits orderedKeys from its source only from feature level 5 (level %i: %s)",
+  async (level, isOrdered) => {
+    const cluster = await Standby.cluster(level);
+    await cluster.put();
+    await cluster.tell({ source: { ...SOURCE, orderedKeys: true } });
+    await cluster.play.pass(1000);
+    expect(cluster.sent("s").orderedKeys).toBe(isOrdered);
+    await cluster.promote();
+    await cluster.play.elect();
+    expect(cluster.standby.isSourceOrdered).toBe(isOrdered);
+  },
+);
 
-test("a standby of a read-only source has a warning until its promotion is requested", async () => {
+test("a standby whose source is read-only gets StandbySourceReadOnly until its promotion is requested", async () => {
   const cluster = await Standby.following();
   await cluster.tell({ isFilled: true, reachedMs: cluster.nowMs, isSourceReadOnly: true });
   expect(cluster.reasons).toEqual(["StandbySourceReadOnly"]);
@@ -286,7 +289,7 @@ test.each([
   ["Waiting", true],
   ["Following", true],
 ])(
-  "metadata restored from when a standby was %s adopts the nodes' version of it (promoted: %s)",
+  "after restoring old metadata in which a standby was %s, its current state is recovered from the nodes (promoted: %s)",
   async (copied, isPromoted) => {
     const cluster = await Standby.cluster();
     await cluster.put();
@@ -309,7 +312,7 @@ test.each([
 
 const ADOPTION = { isHeard: () => true, wasDeclared: () => false, positionOf: () => undefined };
 
-test("a node's stale topology from before a standby found its source does not mark the table as deleted", async () => {
+test("a metadata rebuild recovers a promoted standby even if the first node's topology is too old to contain it", async () => {
   const cluster = await Standby.cluster();
   await cluster.put();
   const stale = toTopology(cluster.play.state, []);
@@ -321,7 +324,7 @@ test("a node's stale topology from before a standby found its source does not ma
   expect(findTable(state, "s")?.table).toMatchObject({ id: cluster.sent("s").id, isPromoted: true });
 });
 
-test("a promoted table keeps its source's spec.leaders if it is redeclared before the nodes report", async () => {
+test("after a metadata rebuild, a promoted table keeps the `leaders` mode of its source, even if its resent spec omits it", async () => {
   const cluster = await Standby.cluster();
   const before = toTopology(cluster.play.state, []);
   await cluster.put();
@@ -335,7 +338,7 @@ test("a promoted table keeps its source's spec.leaders if it is redeclared befor
   expect(findTable(state, "s")).toMatchObject({ owner: "o", table: { isPromoted: true, leaders: "Together" } });
 });
 
-test("metadata rebuilt from the nodes neither open a standby nor close a promoted table", async () => {
+test("after the metadata is rebuilt from the nodes, a standby is still a standby and a promoted table is still writable", async () => {
   const cluster = await Standby.following();
   const input = { ...ADOPTION, nowMs: cluster.nowMs };
   const rebuild = () =>
@@ -356,7 +359,7 @@ test("metadata rebuilt from the nodes neither open a standby nor close a promote
   expect(put(promoted, { replicaOf: REPLICA_OF })).toBe("spec.replicaOf");
 });
 
-test("a standby raises a new cluster's feature level, and is sent in a form that older managers refuse", async () => {
+test("the client sends a standby's spec with zero slots, which older managers refuse, and a new cluster accepts it", async () => {
   const play = new Playground();
   const call = vi.spyOn(ProvenCaller.prototype, "call");
   onTestFinished(() => play.stop().finally(() => call.mockRestore()));
@@ -371,7 +374,7 @@ test("a standby raises a new cluster's feature level, and is sent in a form that
   await expect(client.reportStandby("other", report)).rejects.toMatchObject({ code: "NotFound" });
 });
 
-test("a check of a promotion target is relayed to the replicator only while it is polled, and stores nothing", async () => {
+test("the manager asks the replicator to check a promotion target only while a caller polls for the result", async () => {
   const cluster = await Standby.following();
   const ask = (backup: string) => cluster.play.post("/v1/tables/s/standby/check", { backup });
   expect(await ask("a")).toMatchObject({ isAnswered: false });
@@ -385,7 +388,7 @@ test("a check of a promotion target is relayed to the replicator only while it i
   expect(await ask("b"), "an old answer does not count").toMatchObject({ isAnswered: false });
 });
 
-test("a promotion that changes expiries waits for level 5", async () => {
+test("a promotion with `expiries: shift` is refused below feature level 5", async () => {
   const cluster = await Standby.following();
   expect(await cluster.put({ promote: { expiries: "shift" } })).toMatchObject({ error: { neededLevel: 5 } });
 });

@@ -38,7 +38,7 @@ describe("the embedded store", () => {
     await again.close();
   });
 
-  test("holds a small value without the slab of Node's buffer pool around it", async () => {
+  test("copies a small value, so that it does not keep a whole slab of Node's buffer pool alive", async () => {
     const store = await EmbeddedMetadataStore.open(freshPath(), clock);
     onTestFinished(() => store.close());
     await store.commit({ compares: [], writes: [{ kind: "put", key: "/a", value: Buffer.from("small") }] });
@@ -81,7 +81,7 @@ describe("the embedded store", () => {
     await again.close();
   });
 
-  test("tells a watcher that comes too late that it lost changes", async () => {
+  test("calls onLost for a watch that starts at a revision older than the retained history", async () => {
     const store = await EmbeddedMetadataStore.open(freshPath(), clock);
     const { revision } = await store.list("/");
     for (let i = 0; i < 1002; i++) {

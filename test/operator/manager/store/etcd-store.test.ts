@@ -45,7 +45,7 @@ describe.runIf(hasEtcd())("on a real etcd", () => {
     await store.close();
   });
 
-  test("members that are down fail no read or lease renewal, and no write once they are detected", async () => {
+  test("reads, lease renewals and later writes all succeed although two of three endpoints are down", async () => {
     const silent = createServer().listen(0, "127.0.0.1");
     await once(silent, "listening");
     const away = ["http://127.0.0.1:1", `http://127.0.0.1:${(silent.address() as AddressInfo).port}`];
@@ -60,7 +60,7 @@ describe.runIf(hasEtcd())("on a real etcd", () => {
     silent.close();
   });
 
-  test("a watch whose revision is compacted is lost, and another of the same store goes on", async () => {
+  test("a watch from a compacted revision gets onLost, while another watch on the same store keeps working", async () => {
     const store = open();
     const { revision } = await store.list("/t/");
     for (const value of ["1", "2", "3"]) await store.commit({ compares: [], writes: [write("/t/x", value)] });

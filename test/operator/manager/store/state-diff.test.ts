@@ -81,7 +81,7 @@ describe("transactions between two states", () => {
     expect([...current.tables.keys()]).toEqual([5]);
   });
 
-  test("metadata of 0.1.0 has no gaps, and 0.1.0 managers do not read the key that stores them", () => {
+  test("the key for skipped epochs and ids is optional, and lies outside the prefixes that 0.1.0 managers list", () => {
     const { gaps, ...known } = { gaps: keys.gaps, cluster: keys.cluster, epoch: keys.epoch, counters: keys.counters };
     expect(Object.values(known)).not.toContain(gaps);
     // What they list, and take all of for theirs.
@@ -117,7 +117,7 @@ describe("transactions between two states", () => {
     expect(counts).toEqual([2, 2]);
   });
 
-  test("a transaction is bounded in bytes too", () => {
+  test("a large change is split so that each transaction stays below MAX_TRANSACTION_BYTES", () => {
     let state = clusterWith(["", ""]);
     for (let i = 0; i < 10; i++) state = withTable(state, `t${i}`, { slots: 16384, replicas: 2 });
     const drafts = diffStates(state, planState(state, planContext()), keys);
@@ -187,7 +187,7 @@ describe("changes appended to an assignment", () => {
     expect(draft && transactionBytes({ compares: [], writes: draft.writes })).toBeLessThan(400);
   });
 
-  test("are compacted when they are many or as large as the table, and are not used at feature level 1", () => {
+  test("are merged into the assignment once they are too many or too large, and are never written at feature level 1", () => {
     expect(changeKeys(changing(placed(256), Array(103).fill([7, 1])))).toHaveLength(2);
     expect(changeKeys(changing(placed(256), Array(4).fill([0, 100])))).toHaveLength(1);
     expect(changeKeys(changing(placed(256, 1), [[7, 1]]))).toEqual([]);

@@ -32,25 +32,28 @@ describe.each(["shared", "confirming"])("over a %s channel", (kind) => {
   test.each([
     [false, "kept", "old"],
     [true, "copied", "new"],
-  ])("a refused key leaves the rest of its batch alone; replacing: %s", async (isReplacing, outcome, value) => {
-    const { redis, writer } = await start(kind);
-    const expiring = (name: string, leftMs: number) => ({
-      ...string(name),
-      expiry: { wallMs: clock.wallMs() + leftMs },
-    });
-    const values = [string("a"), { ...payload("bad"), data: NEW }, payload("b"), payload("c")];
-    const outcomes = await writer.writeBatch([...values, expiring("d", 1e9), expiring("e", -1)], isReplacing);
-    expect(outcomes.map((one) => codeOf(one) ?? one)).toEqual([
-      outcome,
-      "Refused",
-      outcome,
-      "copied",
-      "copied",
-      "gone",
-    ]);
-    expect(await redis.ask("MGET", "a", "bad", "b", "c", "d", "e")).toEqual([value, null, value, "new", "new", null]);
-    expect(await redis.ask("TTL", "d")).toBeCloseTo(1e6, -4);
-  });
+  ])(
+    "if the target refuses one key, the other keys of the batch are still written (replace existing keys: %s)",
+    async (isReplacing, outcome, value) => {
+      const { redis, writer } = await start(kind);
+      const expiring = (name: string, leftMs: number) => ({
+        ...string(name),
+        expiry: { wallMs: clock.wallMs() + leftMs },
+      });
+      const values = [string("a"), { ...payload("bad"), data: NEW }, payload("b"), payload("c")];
+      const outcomes = await writer.writeBatch([...values, expiring("d", 1e9), expiring("e", -1)], isReplacing);
+      expect(outcomes.map((one) => codeOf(one) ?? one)).toEqual([
+        outcome,
+        "Refused",
+        outcome,
+        "copied",
+        "copied",
+        "gone",
+      ]);
+      expect(await redis.ask("MGET", "a", "bad", "b", "c", "d", "e")).toEqual([value, null, value, "new", "new", null]);
+      expect(await redis.ask("TTL", "d")).toBeCloseTo(1e6, -4);
+    },
+  );
 
   test("a large value is invisible until it is complete, and does not overwrite a key that is created meanwhile", async () => {
     const { redis, writer } = await start(kind);
@@ -69,7 +72,7 @@ describe.each(["shared", "confirming"])("over a %s channel", (kind) => {
   });
 });
 
-test("a confirming channel detects a lost write even if another key of the batch already existed", async () => {
+test("a channel that confirms its writes detects a dropped SET, even if another key of the batch already existed", async () => {
   const { writer } = await start("confirming", (command) => (command.join() === "SET,c,new,NX" ? ["PING"] : command));
   await expect(writer.writeBatch([string("a"), string("c")], false)).rejects.toThrow("has lost keys");
 });

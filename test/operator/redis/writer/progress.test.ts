@@ -17,7 +17,7 @@ function watch(first: ProgressSample): (change: Partial<ProgressSample>) => stri
   };
 }
 
-test("progress shows the rate of the current run and phase, and estimates the time left from it", () => {
+test("the progress line computes its rate and time left only from the work that it has seen in the current phase", () => {
   const after = watch({ phase: "copying", unit: "keys", done: 100_000, total: 1_000_000, bytes: 0 });
   expect(after({ done: 102_000, bytes: 2_500_000 })).toBe(
     "copying: 102,000 of 1,000,000 keys (10 %), 2,000 keys/s, 2.4 MiB/s, 7 min left",

@@ -156,7 +156,7 @@ test.each(["XADD", "XSETID", "XCLAIM", "XTRIM", "XDEL"])(
   },
 );
 
-test("an entry that is added and delivered during the copy is not reported as lost", async () => {
+test("an import succeeds if the source stream gets a new pending entry while it is being copied", async () => {
   const [source, table] = await Promise.all([startSource(READ.map((line) => line.split(" "))), startTable()]);
   const deliver = `redis.call('XADD', '@', '*', 'f', 'v')
     redis.call('XREADGROUP', 'GROUP', 'two', 'bob', 'STREAMS', '@', '>')

@@ -36,11 +36,14 @@ test.each<[string, TableQuota | undefined, TableQuota | undefined, boolean]>([
   ["a narrower policy", all(20), expiring(20), false],
   ["a limit without a policy", all(9000), { maxBytes: 20 }, false],
   ["no quota", all(20), undefined, false],
-])("%s: a quota change from %j to %j waits for confirmation: %s", (_, stored, wanted, waits) => {
-  expect(judge([stored, wanted]) !== undefined).toBe(waits);
-});
+])(
+  "a quota change needs confirmation only if it could evict most of the table: %s (from %j to %j, needs it: %s)",
+  (_, stored, wanted, waits) => {
+    expect(judge([stored, wanted]) !== undefined).toBe(waits);
+  },
+);
 
-test("an unconfirmed quota keeps the old size limit and eviction policy, and its other fields apply", () => {
+test("while a new quota awaits confirmation, the old maxBytes and evictionPolicy stay in force, but its other fields apply", () => {
   const wanted = { ...all(20), maxOpsPerSecond: 7 };
   expect(judge([{ maxBytes: 9000, maxOpsPerSecond: 1 }, wanted])?.quota).toStrictEqual({
     maxBytes: 9000,
@@ -62,7 +65,7 @@ test.each<[string, Parameters<typeof judge>[1]]>([
     "a leader reported after the table was read",
     { table: { bytes: 0 }, nodes: [{ isAlive: true, leads: 1, load: { tables: [[tableId(1), 1, 99]] } as NodeLoad }] },
   ],
-])("a table that seems empty is still protected from mass eviction if %s", (_, scene) => {
+])("a new evicting quota needs confirmation even for a table that reports 0 bytes, if %s", (_, scene) => {
   expect(judge([undefined, all(20)], scene)).toBeDefined();
   expect(judge([all(20), all(20)], scene)).toBeUndefined();
   expect(judge([undefined, all(20)], { ...scene, confirmation: "20" })).toBeUndefined();

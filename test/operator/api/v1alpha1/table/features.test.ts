@@ -19,11 +19,11 @@ test.each([
   {},
   { users: [], quota: {}, redisVersion: "7.0", priority: "Normal", modules: [] },
   { quota: { evictionPolicy: "noeviction" } },
-])("the spec %j sends no feature to the managers, so it needs no feature level", (spec) =>
+])("the table spec %j has only default values, so it converts to an empty set of features", (spec) =>
   expect(convert(spec)).toStrictEqual({ features: {}, faults: [], passwords: new Map() }),
 );
 
-test("the converted features match the managers' schema, and do not depend on the order of the users", () => {
+test("a table's users, quota and redisVersion convert to a valid manager spec, whatever the order of the users", () => {
   const spec = { quota: { maxBytes: "2Gi", maxOpsPerSecond: 5, evictionPolicy: "allkeys-lru" }, redisVersion: "7.4" };
   const values = { a: "1", "a-previous": "2", b: "3" };
   const { features, passwords } = convert({ ...spec, users: [user("b"), user("a")] }, values);

@@ -4,7 +4,7 @@ import { sourceOfRestore } from "../../../../../operator/api/v1alpha1/table/rest
 
 const DONE = sourceOfRestore({ time: "2026-12-27T09:30:00Z" }, "orders");
 
-test("a restore source is unchanged by another time format, an explicit default or another region", () => {
+test("a restore's source does not count as changed if the spec reformats the time, spells out a default or sets the region", () => {
   const restore = { time: "2026-12-27 10:30 +0100", table: "orders", expiries: "Keep", region: "eu" } as const;
   expect(findSourceFault("orders", DONE, sourceOfRestore(restore, "orders"))).toBeUndefined();
 });

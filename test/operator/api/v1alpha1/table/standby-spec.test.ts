@@ -51,7 +51,7 @@ describe("a manifest with replicaOf", () => {
     expect(planOf({ replicaOf: { url, promote: { acceptLoss: false } } }).replicaOf?.promote).toStrictEqual({});
   });
 
-  test("is a self-reference only if it names its own table in its own cluster's archive", () => {
+  test("is reported as following itself only if it names its own table in its own cluster's archive", () => {
     const own = { tableName: "orders", clusterId: "a".repeat(32), backup: { url: `${url}/` } };
     expect(findSelfReference({ url }, own)).toContain("the standby itself");
     expect(findSelfReference({ url: "s3://copy", clusterID: own.clusterId }, own)).toContain("the standby itself");
@@ -59,7 +59,7 @@ describe("a manifest with replicaOf", () => {
       expect(findSelfReference({ url, ...other }, own)).toBeUndefined();
   });
 
-  test("gives the replicator its source", () => {
+  test("is converted to replicator flags for the source's table, URL and region", () => {
     const flags = replicatorFlagsOf({ url, region: "eu" }, { tableName: "orders", scratchDirectory: "/s" });
     expect(flags).toEqual({ table: "orders", "source-table": "orders", "scratch-dir": "/s", url, region: "eu" });
   });
@@ -69,7 +69,7 @@ describe("the spec of a standby that is sent to the managers", () => {
   const ranges = { slots: 2, orderedKeys: true, splitKeys: ["m"] } satisfies Partial<TableSpec>;
   const promoted = { spec: { ...WANTED, ...ranges, leaders: "Together" }, standby: { state: "Promoted" } } as const;
 
-  test("has neither slots nor split keys, so that an older manager refuses it", () => {
+  test("has zero slots and no split keys, so that a manager too old for standbys refuses it", () => {
     const plan = planOf({ distribution: "Range", splitKeys: ["m"], replicaOf: { url } });
     const spec = declareStandby({ ...WANTED, ...ranges }, plan, undefined);
     expect([spec.slots, spec.splitKeys, spec.replicaOf?.shape]).toEqual([0, undefined, { splitKeys: ["m"] }]);
@@ -96,12 +96,15 @@ describe("the spec of a standby that is sent to the managers", () => {
     [{}, true],
     [{ replicaOf: { url }, orderedKeys: false }, undefined],
     [{ orderedKeys: false }, undefined],
-  ])("with the manifest %j, inherits orderedKeys from the source: %s", (spec, isOrdered) => {
-    const known = { spec: WANTED, standby: { state: "Promoted", isSourceOrdered: true } } as const;
-    expect(declareStandby(WANTED, planOf(spec), known).orderedKeys).toBe(isOrdered);
-  });
+  ])(
+    "inherits orderedKeys from the source unless the manifest turns it off (manifest %j, orderedKeys: %s)",
+    (spec, isOrdered) => {
+      const known = { spec: WANTED, standby: { state: "Promoted", isSourceOrdered: true } } as const;
+      expect(declareStandby(WANTED, planOf(spec), known).orderedKeys).toBe(isOrdered);
+    },
+  );
 
-  test("matches the stored spec, whatever slots and leaders the managers have filled in", () => {
+  test("counts as already stored, even if the managers have since filled in slots and leaders", () => {
     const spec = declareStandby(WANTED, planOf({ replicaOf: { url } }), undefined);
     const stored = { ...promoted.spec, replicaOf: spec.replicaOf };
     expect(isDeclared(stored, spec)).toBe(true);

@@ -40,7 +40,7 @@ test("the backup status has the time and result of the last check, and the time 
   });
 });
 
-test("the restorable window is rounded inwards, and is written only once a minute while it just grows", () => {
+test("the status narrows the restorable window to whole seconds, and advances its end only once a minute", () => {
   const fromMs = NOW_MS - 3_600_000;
   const at = (untilMs: number, status: ClusterStatus, restorableFromMs = fromMs + 1) =>
     backupPartOf(seen({ restorableFromMs, restorableUntilMs: untilMs }, status));
@@ -55,7 +55,7 @@ test("the restorable window is rounded inwards, and is written only once a minut
   expect(at(NOW_MS + 900, first, NOW_MS + 100)).toEqual({});
 });
 
-test("a newly elected manager changes no backup status, and a manager outage keeps the restorable window", () => {
+test("the status keeps the restorable window during a manager outage and right after a manager election", () => {
   const status = { backup: { restorableUntil: "2026-01-02T03:05:00Z" }, conditions: backupConditions(seen({}), FACTS) };
   const settling = seen({ health: "unknown" }, status);
   const away = { ...settling, manager: { kind: "Unavailable", message: "none" } } as const;
@@ -63,7 +63,7 @@ test("a newly elected manager changes no backup status, and a manager outage kee
   expect([backupPartOf(settling), backupPartOf(away)]).toEqual([{ backup: status.backup }, { backup: status.backup }]);
 });
 
-test("BackupHealthy reports the most actionable cause", () => {
+test("BackupHealthy reports a specific cause such as ImagePullFailed in preference to ArchiverSilent", () => {
   const container = { name: "archiver", state: { waiting: { reason: "ImagePullBackOff" } } };
   const pods = [{ metadata: { name: "p" }, status: { containerStatuses: [container] } } as Pod];
   const deployment = { metadata: {}, status: { conditions: [{ type: "ReplicaFailure", status: "True" }] } };

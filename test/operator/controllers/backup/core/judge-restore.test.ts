@@ -79,7 +79,7 @@ test.each<[string, Pod[], RestoreStatus, RegExp]>([
   expect(`${kind} ${reason}: ${message}`).toMatch(expected);
 });
 
-test("a new Job waits for an earlier pod that is ending, but not for one on a dead machine", () => {
+test("a new restore Job waits for the previous Job's terminating pod, unless that pod is on a dead machine", () => {
   const steps = [PREEMPTED, STUCK].map((pod) => planJob({ job: undefined, pods: [pod] }, JOB, NOW_MS));
   expect(steps).toEqual([undefined, "create"]);
 });

@@ -62,7 +62,7 @@ test("PikaBackups beyond the limit wait, so that no older backup is released", (
   expect(reportedBackupOf(backupOf(MAX_NAMED_BACKUPS), { siblings })).toBe("Reconciling=True TooManyBackups");
 });
 
-test("a backup says what it waits for", () => {
+test("a pending PikaBackup reports whether it waits for its cluster, for spec.backup or for the archive", () => {
   expect(reportedBackupOf(backupOf(1), { cluster: undefined })).toBe("Reconciling=True ClusterNotFound");
   expect(reportedBackupOf(backupOf(1), { cluster: observe().live })).toBe("Reconciling=True BackupNotConfigured");
   const pending = statusOf(backupOf(1), { known: known({ problem: { reason: "X", message: "no such table" } }) });
@@ -83,7 +83,7 @@ test("a backup that waits shows the archive's failure for as long as that lasts"
   expect(statusOf(backupOf(1), withHealth("Unknown", "FirstBaseCopy"))).not.toHaveProperty("problem");
 });
 
-test("a ready PikaBackup stays ready without managers or cluster, and fails only if the archiver cannot find it", () => {
+test("a ready PikaBackup stays ready if the managers or the cluster are gone, until the backup is reported as failed", () => {
   const ready = statusOf(backupOf(1), { known: known({ state: "ready", timeMs: NOW_MS + 250, sizeBytes: 1_234_567 }) });
   expect(ready).toMatchObject({ time: "2026-01-02T03:05:00.250Z", clusterID: CLUSTER_ID, sizeBytes: 1_234_567 });
   for (const over of [{}, { known: known() }, { cluster: undefined }])
@@ -92,7 +92,7 @@ test("a ready PikaBackup stays ready without managers or cluster, and fails only
   expect(reportedBackupOf(backupOf(1, failed))).toBe("Stalled=True BackupFailed");
 });
 
-test("recordedTime appears before the backup is ready, and neither new metadata nor a new cluster replaces it", () => {
+test("a PikaBackup gets recordedTime before it is ready, and that time is resent to managers that have lost it", () => {
   const status = statusOf(backupOf(1), { known: known({ timeMs: NOW_MS }) });
   expect([status.recordedTime, status.time]).toEqual([new Date(NOW_MS).toISOString(), undefined]);
   expect(planHolds([backupOf(1, status)], cluster, { backups: [], isHeldKnown: false })).toEqual([
@@ -101,7 +101,7 @@ test("recordedTime appears before the backup is ready, and neither new metadata 
   expect(reportedBackupOf(backupOf(1, { ...status, clusterID: "f".repeat(32) }))).toBe("Stalled=True BackupFailed");
 });
 
-test("a PikaBackup reports it if its backup time is later than its creation", () => {
+test("a PikaBackup's condition says how long after the object's creation a late backup was taken", () => {
   const { conditions } = statusOf(backupOf(1), { known: known({ state: "ready", timeMs: NOW_MS + 61_000 }) });
   expect(conditions?.[0]?.message).toContain("it is 60 s after the creation of this PikaBackup");
 });

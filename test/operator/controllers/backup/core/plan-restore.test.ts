@@ -88,7 +88,7 @@ const restoredFrom = (source: Record<string, string>): TableReply => ({
 });
 const restoredByHand = (timeMs: number): TableReply => ({ ...tableOf("old"), restore: restored(timeMs) });
 
-test("the managers get the source of a restore once, as soon as they can store it", () => {
+test("a restore's source is sent to the managers once their feature level supports it, and is not sent twice", () => {
   const sourceOf = (scene: Scene) => planTable(seen({ restore: FIRST, ...scene }), hashPassword).desired?.restoreSource;
   const source = { table: "orders", ...FIRST };
   expect(sourceOf({})).toEqual(source);
@@ -124,15 +124,18 @@ test.each<[string, Scene, string]>([
   ["a table that rebuilt managers found", { known: tableOf("") }, "Immutable"],
   ["the same after its restore began", { known: tableOf(""), status: { restore: { phase: "Running" } } }, "closed"],
   ["a completed restore in a new cluster, whose archive is gone", { restore: {}, status: COMPLETED }, "open"],
-])("a restore plans its table as closed, open or blocked for %s", (_what, scene, expected) => {
-  const { desired, blocker } = planTable(seen(scene), hashPassword);
-  expect(desired ? (desired.spec.restore ? "closed" : "open") : blocker?.reason).toBe(expected);
-});
+])(
+  "with spec.restore, planTable closes the table to clients, opens it or reports a blocker (case: %s)",
+  (_what, scene, expected) => {
+    const { desired, blocker } = planTable(seen(scene), hashPassword);
+    expect(desired ? (desired.spec.restore ? "closed" : "open") : blocker?.reason).toBe(expected);
+  },
+);
 
 test.each([
   ["0.3.0", "InvalidSpec"],
   ["0.4.0", undefined],
-])("a restore with an addressing style on version %s has the refusal reason %s", (version, reason) => {
+])("restore.addressingStyle is refused before version 0.4.0 (version %s, refusal: %s)", (version, reason) => {
   const observation = seen({ restore: { url: "s3://bucket", addressingStyle: "Path" } });
   const cluster = observation.cluster && { ...observation.cluster, status: { ...observation.cluster.status, version } };
   expect(findRestoreFault({ ...observation, cluster }, undefined)?.reason).toBe(reason);
@@ -142,13 +145,19 @@ test.each([
   ["Shift", "0.3.0", "InvalidSpec"],
   ["Keep", "0.3.0", undefined],
   ["Shift", "0.4.0", undefined],
-])("a restore with expiries %s on version %s has the refusal reason %s", (expiries, version, reason) => {
-  const observation = seen({ restore: { url: "s3://bucket", expiries } });
-  const cluster = observation.cluster && { ...observation.cluster, status: { ...observation.cluster.status, version } };
-  expect(findRestoreFault({ ...observation, cluster }, undefined)?.reason).toBe(reason);
-});
+])(
+  "restore.expiries other than Keep is refused before version 0.4.0 (%s on version %s, refusal: %s)",
+  (expiries, version, reason) => {
+    const observation = seen({ restore: { url: "s3://bucket", expiries } });
+    const cluster = observation.cluster && {
+      ...observation.cluster,
+      status: { ...observation.cluster.status, version },
+    };
+    expect(findRestoreFault({ ...observation, cluster }, undefined)?.reason).toBe(reason);
+  },
+);
 
-test("a restore that the managers or the status show as complete does not rerun, and its Job stays for a while", () => {
+test("a completed restore does not run again, and its Job is kept for a while before it is cleaned up", () => {
   const restoring = tableOf("new", { state: "restoring" });
   expect(isRestoreDue(seen(), restoring)).toBe(true);
   expect(isRestoreDue(seen(), tableOf("new", restored(1)))).toBe(false);
@@ -164,7 +173,7 @@ const jobOf = (status = {}, hash = "a"): Job => ({
 const podOf = (container: object): Pod =>
   ({ metadata: { name: "p" }, status: { containerStatuses: [{ name: "restore", ...container }] } }) as Pod;
 
-test("a Job is replaced if its inputs change or it ends early, but never while an earlier pod runs", () => {
+test("a restore Job that is outdated or ended prematurely is deleted, and the next Job waits until the old pod has stopped", () => {
   const step = (job: Job | undefined, pods: Pod[] = []) => planJob({ job, pods }, jobOf(), NOW_MS);
   const ended = (seconds: number) =>
     jobOf({ conditions: [{ type: "Complete", status: "True", lastTransitionTime: ago(seconds) }] });
@@ -172,7 +181,7 @@ test("a Job is replaced if its inputs change or it ends early, but never while a
   expect([step(jobOf({}, "b")), step(ended(5)), step(ended(50))]).toEqual(["remove", undefined, "remove"]);
 });
 
-test("a failure shows until the restore reports progress again", () => {
+test("after a restore pod fails, RestoreFailed is shown until the restore reports new progress", () => {
   const judge = (container: object | undefined, said: Partial<RestoreStatus> = {}) => {
     const facts = { job: jobOf(), pods: container ? [podOf(container)] : [] };
     const { kind, reason, message } = judgeRestore({ state: "restoring", ...said }, facts, NOW_MS);

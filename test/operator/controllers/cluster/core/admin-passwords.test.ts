@@ -16,7 +16,7 @@ const given = (previous: string) => {
 test.each([
   ["generated", generated],
   ["given", given],
-])("the previous password in the administrator's %s Secret is accepted too", (_, see) => {
+])("the managers get both the current and the previous password from the %s admin Secret", (_, see) => {
   expect(plan(see("")).desired).toBeUndefined();
   const { desired } = plan(see("old"));
   expect(desired?.spec.adminPasswordHashes).toEqual(["hash of password of admin", "hash of old"]);

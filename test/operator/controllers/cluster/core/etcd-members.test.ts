@@ -86,13 +86,16 @@ describe("members of the cluster's etcd", () => {
     ["sfr", "Wait", "EtcdUnavailable", /0 of 3/],
     ["lx+", "Wait", "EtcdMemberLost", /demo-etcd-0/],
     ["l", "Fail", "EtcdQuorumLost", /1 of 1 .*keep data-demo-nodes-\*/],
-  ])("the member states %s give the result %s %s", (states, kind, reason, message) => {
-    expect(chooseBlocker(plan(states).outcomes)).toMatchObject({
-      kind,
-      reason,
-      message: expect.stringMatching(message),
-    });
-  });
+  ])(
+    "members in the states %s (one character each) give a blocker of kind %s with the reason %s",
+    (states, kind, reason, message) => {
+      expect(chooseBlocker(plan(states).outcomes)).toMatchObject({
+        kind,
+        reason,
+        message: expect.stringMatching(message),
+      });
+    },
+  );
 
   test.each<[string, Partial<ClusterObservation>, string, string, RegExp]>([
     [
@@ -140,7 +143,7 @@ describe("members of the cluster's etcd", () => {
     expect(plan("+++").recreate).toBeUndefined();
   });
 
-  test("managers expect existing metadata once any manager has answered, even if the ConfigMap is deleted", () => {
+  test("once the status has an epoch, the managers' ConfigMap tells them to expect existing metadata instead of creating it", () => {
     const { live } = observe();
     const config = (status: object) =>
       plan("+++", { live: { ...live, status: { ...live.status, ...status } } }).children.find(

@@ -96,7 +96,7 @@ describe("Services", () => {
     });
   });
 
-  test("service.announce changes no StatefulSet, and nothing is added without it", () => {
+  test("service.announce changes no StatefulSet, and a cluster without it gets no external port or address", () => {
     const [plain, announced] = [look({}), look(announcing(PORTED), { services: NODE_PORTS })];
     expect(announced.ofKind("StatefulSet")).toHaveLength(3);
     expect(announced.ofKind("StatefulSet")).toEqual(plain.ofKind("StatefulSet"));
@@ -105,12 +105,12 @@ describe("Services", () => {
     );
   });
 
-  test("a leaving node keeps its Service while its pod exists, and a suspension keeps all", () => {
+  test("a leaving node keeps its Service while its pod exists, and a suspended cluster keeps the Services of all nodes", () => {
     expect(look(announcing(PORTED), { pods: nodePods(4) }).nodeServices).toHaveLength(4);
     expect(look(announcing(PORTED, { suspend: true }), { pods: [] }).nodeServices).toHaveLength(3);
   });
 
-  test("the cluster's Service targets the external port once it is exposed and all nodes listen on that port", () => {
+  test("the cluster's Service targets the external port only if it is not ClusterIP and all nodes listen on that port", () => {
     const targetOf = (type: string, over: Partial<ClusterObservation>) => {
       const [own] = look({ service: { type, announce: BALANCED } }, over).ofKind("Service");
       return (own?.spec as { ports: [{ targetPort: number }] } | undefined)?.ports[0].targetPort;
@@ -177,7 +177,7 @@ describe("a node's address", () => {
     expect(address && `${address.host}:${address.port}`).toBe(expected);
   });
 
-  test("is withdrawn when service.announce is removed, and is not sent to a manager that is too old for it", () => {
+  test("is not sent to the managers if service.announce was removed, or if they are too old to support it", () => {
     const { desired } = look({}, { manager: managerWith(OF_BALANCERS) }).plan;
     expect(desired?.spec).not.toHaveProperty("external");
     const older = managerWith(undefined, { featureLevel: 2, maxFeatureLevel: 2 });
@@ -188,7 +188,7 @@ describe("a node's address", () => {
 });
 
 describe("the status", () => {
-  test("names pending load balancers, and lists only what is announced", () => {
+  test("names the nodes whose load balancer is pending, and omits them from externalAddresses", () => {
     const services = [BALANCERS[0] as Service, serviceOf(1, "LoadBalancer"), serviceOf(2, "LoadBalancer")];
     const manager = managerWith({ "demo-nodes-0": { host: "203.0.113.0", port: 6379 } });
     const { condition, status } = look(announcing(BALANCED), { services, manager });
@@ -200,7 +200,7 @@ describe("the status", () => {
     expect(status.externalAddresses).toEqual([{ node: "demo-nodes-0", host: "203.0.113.0", port: 6379 }]);
   });
 
-  test("warns of tables without a password, and keeps its values while no manager leads", () => {
+  test("sets AccessAtRisk for exposed tables without a password, and keeps that condition during a manager outage", () => {
     const over = { services: BALANCERS, manager: managerWith(OF_BALANCERS) };
     expect(look(announcing(BALANCED), { ...over, openTables: [] }).condition("AccessAtRisk")).toBeUndefined();
     const first = look(announcing(BALANCED), { ...over, openTables: ["default"] });
@@ -283,7 +283,7 @@ describe("TLS", () => {
     ]);
   });
 
-  test("announced hosts that the certificate lacks are named", async () => {
+  test("CertificateAtRisk lists the announced hosts that the certificate does not cover", async () => {
     const authority = await TestAuthority.create("authority");
     const { cert, key } = await authority.identity("demo", { names: ["*.team.svc", "*.example.com"] });
     const secret = { metadata: {}, data: { "tls.crt": base64(cert), "tls.key": base64(key) } };

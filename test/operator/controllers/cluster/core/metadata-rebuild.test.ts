@@ -10,7 +10,7 @@ test.each([
   ["true", "0.3.0", ["OtherClusterID", "PIKA_CLUSTER_ID"]],
   [CLUSTER_ID, "0.2.0", ["NotSupported", "PIKA_CLUSTER_ID"]],
 ] as const)(
-  "the rebuild-metadata annotation %s on version %s gives the expected reason and manager config",
+  "the rebuild-metadata annotation takes effect only if it equals the cluster id and the version supports it (%s on %s)",
   (value, version, [reason, variable]) => {
     const { live, ...rest } = observe();
     const metadata = {

@@ -77,7 +77,7 @@ describe("a new cluster", () => {
     });
   });
 
-  test("has no nodes until a manager leads, and makes each Secret once", () => {
+  test("gets its node StatefulSet only once a manager leads, and a new cluster secret only if none exists", () => {
     expect(names(observe())).not.toContain("StatefulSet demo-nodes");
     expect(names(observe({}, { manager: leads(3) }))).toContain("StatefulSet demo-nodes");
     const [secret] = plan(observe()).children;
@@ -285,7 +285,7 @@ describe("scaling in", () => {
   });
 });
 
-test("an earlier cluster's volumes are adopted with their cluster id, and an empty metadata store is not accepted", () => {
+test("a cluster that adopts retained volumes takes their cluster id, and its managers expect existing metadata", () => {
   const claim = (id: string, created: string) => ({
     metadata: {
       name: "data-demo-nodes-3",
@@ -335,7 +335,7 @@ describe("etcd's quota", () => {
     return { quotaGiB: Number(quota) / 2 ** 30 / 0.6, outdated: plan(observation).update?.outdatedCount };
   };
 
-  test("follows the smallest volume, so no pod restarts until all volumes have grown", () => {
+  test("is derived from the smallest etcd volume, so no etcd pod restarts until all volumes have grown", () => {
     const small = { quotaGiB: expect.closeTo(2), outdated: 0 };
     expect(etcdOf(running(LARGER, volumes("2Gi", "2Gi", "2Gi")))).toEqual(small);
     expect(etcdOf(running(LARGER, volumes("4Gi", "2Gi", "4Gi")))).toEqual(small);
@@ -436,7 +436,7 @@ test("a new cluster with a refused spec gets no child objects", () => {
   }
 });
 
-test("an operator whose cached spec is older than the managers' only renews certificates", () => {
+test("if the managers have a newer generation of the spec than the operator's cache, the plan only renews certificates", () => {
   const now = running();
   const { manager, live } = now;
   if (manager.kind === "Unavailable") throw new Error("a manager leads");
@@ -451,7 +451,7 @@ test("an operator whose cached spec is older than the managers' only renews cert
   expect(plan({ ...late, nowMs: late.nowMs + 60 * 86_400_000 }).certificates?.steps).toHaveLength(4);
 });
 
-test("a pinned feature level is sent to managers that lack it, unless their version would drop the field", () => {
+test("spec.featureLevel is sent to managers of 0.2.0, but not to managers of 0.1.0, which would drop the field", () => {
   expect(plan(running()).desired).toBeUndefined();
   const levelOf = (version: string) => {
     const observation = running({ featureLevel: "1", version });
@@ -478,7 +478,7 @@ test("an option that the cluster's version does not know is refused, because its
   expect(planOf("0.2.0").blueprint?.nodeFlags).toEqual({ "memory-bytes": "2Gi" });
 });
 
-test("compression is a flag only where it is set, and needs version 0.6.0", () => {
+test("nodes.config.compression becomes a node flag only if it is set, and is refused before version 0.6.0", () => {
   const planOf = (version: string, config: Record<string, string>) => {
     const observation = running({ version, nodes: { replicas: 3, config } });
     return planCluster({ observation, settings: { ...settings, programVersion: "0.6.0" }, fresh, hashPassword });

@@ -35,14 +35,14 @@ function clusterOf(spec: object, status: object) {
 }
 
 describe("the release of a cluster", () => {
-  test("starts as the operator's own, and keeps its version and images when the operator is upgraded", () => {
+  test("starts with the operator's version and images, and does not change when the operator is upgraded", () => {
     expect(releaseOf(clusterOf({}, {}), settings)).toEqual({ version: "0.1.0", images: IMAGES });
     const runs = clusterOf({}, { version: "0.1.0", images: IMAGES, epoch: 3 });
     expect(releaseOf(runs, NEWER)).toEqual({ version: "0.1.0", images: IMAGES });
     expect(releaseOf(runs, { ...settings, image: "other", etcdImage: "other" }).images).toEqual(IMAGES);
   });
 
-  test("follows the operator's settings until a manager has led, so that a wrong image can be fixed", () => {
+  test("uses the operator's current images until the first manager is elected, so that a wrong image can be corrected", () => {
     const begun = clusterOf({}, { version: "0.1.0", images: { pika: "typo", etcd: "typo" } });
     expect(releaseOf(begun, settings).images).toEqual(IMAGES);
     // Whoever upgrades has the images of that version, and maybe no others.
@@ -107,18 +107,15 @@ describe("a version that is too old for the feature level", () => {
   };
   const levels = Array.from({ length: MAX_FEATURE_LEVEL }, (_, i) => i + 1);
 
-  test.each(levels)(
-    "is refused at level %i, while the release that introduced the level and later ones are accepted",
-    (level) => {
-      for (const other of levels) {
-        const version = present(releaseOfLevel(other), `the release of level ${other}`);
-        if (other >= level) expect(faultAt(level, version)).toBeUndefined();
-        else expect(faultAt(level, version)).toContain(`${version} cannot run a cluster at feature level ${level}`);
-      }
-    },
-  );
+  test.each(levels)("is refused at level %i if it predates the release that introduced that level", (level) => {
+    for (const other of levels) {
+      const version = present(releaseOfLevel(other), `the release of level ${other}`);
+      if (other >= level) expect(faultAt(level, version)).toBeUndefined();
+      else expect(faultAt(level, version)).toContain(`${version} cannot run a cluster at feature level ${level}`);
+    }
+  });
 
-  test("includes every version up to the operator's if the operator does not know the level", () => {
+  test("is also refused if the feature level is higher than any that the operator knows", () => {
     expect(faultAt(MAX_FEATURE_LEVEL + 1, "98.0.0")).toContain("cannot be lowered");
   });
 });
@@ -187,8 +184,11 @@ test.each([
   ["0.1.0", "2", true],
   ["0.1.0", "1", false],
   ["0.2.0", "4", true],
-])("going back to %s at feature level %s is refused: %s", (version, featureLevel, isRefused) => {
-  const cluster = clusterOf({ version }, { version: "0.3.0", featureLevel });
-  const fault = findVersionFault(cluster, { ...settings, programVersion: "0.3.0" });
-  expect(fault?.includes(`cannot run a cluster at feature level ${featureLevel}`) ?? false).toBe(isRefused);
-});
+])(
+  "a downgrade to %s is refused only if that version cannot run feature level %s (refused: %s)",
+  (version, featureLevel, isRefused) => {
+    const cluster = clusterOf({ version }, { version: "0.3.0", featureLevel });
+    const fault = findVersionFault(cluster, { ...settings, programVersion: "0.3.0" });
+    expect(fault?.includes(`cannot run a cluster at feature level ${featureLevel}`) ?? false).toBe(isRefused);
+  },
+);

@@ -53,7 +53,7 @@ test.each<[string, string, object]>([
   ["spec.tls.mode", "InvalidSpec", { tls: { mode: "Preferred" }, service: { type: "LoadBalancer" } }],
   ["spec.service.announce.type", "InvalidSpec", { service: { announce: {} } }],
 ])(
-  "a refused %s falls back to its accepted value with its dependent fields, and the cluster still scales",
+  "if %s is refused, it keeps its last accepted value, and a scale-out in the same edit still applies",
   (field, reason, edit) => {
     const { plan, status, condition } = look(settle({ ...SCALED, ...edit }, GOOD));
     expect(plan.desired?.spec.nodes).toBe(5);
@@ -78,12 +78,12 @@ test("the Stalled condition lists all refused fields", () => {
   );
 });
 
-test("a version that lacks a feature in use is refused, and the feature stays", () => {
+test("a downgrade to a version that lacks a configured option is refused, and the option stays set", () => {
   const accepted = { nodes: { config: { metricsTables: 5 } } };
   expect(settle({ ...accepted, version: "0.2.0" }, accepted).live.spec).toEqual(accepted);
 });
 
-test("without a previously accepted spec, only an invalid backup schedule falls back to its default", () => {
+test("with no earlier accepted spec, an invalid backup schedule falls back to the default, but an invalid node option blocks the plan", () => {
   const backup = { url: "s3://b", schedule: "0 25 * * *" };
   expect(settle({ nodes: {}, backup }, undefined).spec.backup).toEqual({ url: "s3://b" });
   expect(look(settle({ nodes: { config: { nosuch: 1 } } }, undefined)).plan.blueprint).toBeUndefined();
@@ -109,19 +109,19 @@ test("without the admin Secret, the managers keep the old password and get the o
   expect(condition("Reconciling")?.reason).toBe("SecretNotFound");
 });
 
-test("a new administrator password is sent even if nothing else can be", () => {
+test("a new admin password is sent to the managers even if the rest of the spec is refused", () => {
   const sets = [{ metadata: { name: "demo-manager" } }];
   const { plan } = look(settle({ ...SCALED, featureLevel: "9" }, undefined), { sets, adminSecret: base64("new") });
   expect(plan.desired?.spec).toEqual({ nodes: 3, adminPasswordHashes: ["hash of new"] });
 });
 
-test("a field of a newer CRD stops the cluster's changes, but not its tables", () => {
+test("a cluster spec with unknown fields from a newer CRD is refused, but its tables can still read the known fields", () => {
   const spec = { nodes: { replicas: 5, later: 1, zones: [{ name: "a", later: 1 }] }, tls: { mode: "Later" } };
   expect(settleSpec(cluster(spec, GOOD), settings)).toMatchObject({ message: expect.stringContaining("newer") });
   expect(specInForce(cluster(spec, spec))?.nodes.replicas).toBe(5);
 });
 
-test("tables use the cluster's accepted spec once the operator has validated the edit", () => {
+test("specInForce returns the last accepted cluster spec, or the live spec if the operator has not yet processed the edit", () => {
   const live = cluster({ ...GOOD, image: "refused" }, GOOD);
   const edited = { ...live, metadata: { ...live.metadata, generation: 2 } };
   expect([live, edited].map((each) => specInForce(each)?.image)).toEqual(["", "refused"]);

@@ -31,7 +31,7 @@ test("a wrong clock is reported once, even as its offset changes, and the cluste
   expect(cluster.states("ClockSkewed")).toEqual([undefined]);
 });
 
-test("ClockSkewed lists the slots whose time is ahead", () => {
+test("ClockSkewed lists the slots whose time is in the future", () => {
   const cluster = new Reconciles();
   cluster.next(withSecond({ slotsAhead: [{ table: "locks", count: 9, slots: [0, 2, 4, 6, 8], aheadMs: 600_000 }] }));
   expect(cluster.states("ClockSkewed")).toEqual(["True SlotTimeAhead"]);

@@ -20,7 +20,7 @@ function withSecond(second: NodeReply, status: Partial<StatusReply> = {}): Parti
   return { manager: leads(3, { members: [node(0, {}), second, node(2, {})], ...status }) };
 }
 
-test("low disk space warns, a full disk sets Ready and Available to False, and both recover", () => {
+test("low disk space only warns, but a full disk sets Ready and Available to False until space is freed", () => {
   const cluster = new Reconciles();
   cluster.next(withSecond(node(1, disk("Ok"))));
   expect(cluster.states("Ready", "Available", "DiskSpaceLow")).toEqual(["True Ready", "True AllSlotsLed", undefined]);
@@ -39,7 +39,7 @@ test("low disk space warns, a full disk sets Ready and Available to False, and b
   expect(cluster.next(withSecond(node(1, disk("Ok"))))).toEqual(["Normal DiskSpaceRecovered", "Normal Ready"]);
 });
 
-test("a full node that leads nothing leaves the cluster ready", () => {
+test("the cluster stays Ready if the node with a full disk leads no slots", () => {
   const cluster = new Reconciles();
   cluster.next(withSecond(node(1, disk("Full"), { leads: 0 })));
   expect(cluster.states("Ready", "DiskSpaceLow")).toEqual(["True Ready", "True DiskFull"]);
@@ -90,11 +90,16 @@ test.each<[string, (number: number) => NodeReply]>([
     "DiskFillingUp",
     (number) => node(number, disk("Ok"), { diskForecast: { bytesPerDay: GB, fullInSeconds: 600, basisSeconds: 60 } }),
   ],
-])("%s emits one event while the affected nodes change, and another if it recurs", (reason, troubled) => {
-  const cluster = new Reconciles();
-  const counts = [[], [1], [1, 2], [2], [0, 1, 2], [], [0]].map((numbers) => {
-    const members = [0, 1, 2].map((number) => (numbers.includes(number) ? troubled(number) : node(number, disk("Ok"))));
-    return cluster.next({ manager: leads(3, { members }) }).filter((event) => event === `Warning ${reason}`).length;
-  });
-  expect(counts).toEqual([0, 1, 0, 0, 0, 0, 1]);
-});
+])(
+  "%s emits one event when it first appears, none when the affected nodes change, and another if it clears and returns",
+  (reason, troubled) => {
+    const cluster = new Reconciles();
+    const counts = [[], [1], [1, 2], [2], [0, 1, 2], [], [0]].map((numbers) => {
+      const members = [0, 1, 2].map((number) =>
+        numbers.includes(number) ? troubled(number) : node(number, disk("Ok")),
+      );
+      return cluster.next({ manager: leads(3, { members }) }).filter((event) => event === `Warning ${reason}`).length;
+    });
+    expect(counts).toEqual([0, 1, 0, 0, 0, 0, 1]);
+  },
+);

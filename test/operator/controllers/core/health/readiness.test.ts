@@ -49,7 +49,7 @@ describe("a cluster that was ready", () => {
     expect(cluster.states("Ready")).toEqual([`False ${reason}`]);
   });
 
-  test("reports leaderless slots before an operator error, but keeps that error's reason", () => {
+  test("puts leaderless slots first in the message when the operator also has an API error, but uses the API error's reason", () => {
     const { plan } = reconcile({ manager: unled });
     expect(chooseBlocker(plan?.outcomes ?? [], retry("Forbidden", "may not patch"))).toMatchObject({
       reason: "Forbidden",
@@ -57,7 +57,7 @@ describe("a cluster that was ready", () => {
     });
   });
 
-  test("reports a dead node before an etcd member that the quorum can spare", () => {
+  test("reports WaitingForNodes if both a node and one of three etcd members are down", () => {
     const cluster = reconcile({
       pods: podsWith(2, 3, 2),
       manager: leads(3, { slots: BEHIND, members: membersWith(1) }),
@@ -65,7 +65,7 @@ describe("a cluster that was ready", () => {
     expect(cluster.states("Ready")).toEqual(["False WaitingForNodes"]);
   });
 
-  test("names a dead node before the passwords that it has not applied", () => {
+  test("reports that a node is down, rather than that this node has not applied the passwords", () => {
     const behind = { config: [], credentials: ["demo-nodes-0"] };
     const cluster = reconcile({ manager: leads(3, { slots: BEHIND, members: membersWith(1), behind }) });
     expect(cluster.message("Ready")).toMatch(/^demo-nodes-0 is down/);
@@ -104,7 +104,7 @@ describe("a table that was ready", () => {
   }
   const behind = ["demo-nodes-0"];
 
-  test("names its unserved slots, and not the password that a dead node lacks", () => {
+  test("reports its leaderless or lagging slots, rather than that a dead node has not applied the password", () => {
     expect(judge({ slots: UNLED, behind }, 3)).toBe(
       "SlotsWithoutLeader: 256 of 256 slots have no leader: bring demo-nodes-0, demo-nodes-1 and demo-nodes-2 back",
     );

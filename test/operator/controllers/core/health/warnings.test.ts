@@ -43,7 +43,7 @@ test("a warning is not repeated after an upgrade from an operator that did not w
   expect(cluster.next(low)).toEqual([]);
 });
 
-test("each further loss of slots is an event", () => {
+test("another SlotsLost event is emitted each time the number of lost slots grows", () => {
   const cluster = new Reconciles();
   cluster.next(serving());
   const lost = (slots: number) =>

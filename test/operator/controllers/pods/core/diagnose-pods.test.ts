@@ -68,11 +68,11 @@ describe("missing pods", () => {
     expect(diagnose({ pods: [...two, pod("demo-nodes-2")] })).toBeUndefined();
   });
 
-  test("are reported as PodsRefused even right after an edit, so that a fixing edit is not delayed", () => {
+  test("are reported as PodsRefused even right after an edit of the spec", () => {
     expect(diagnose({ pods: two, edited: "2026-01-01T00:00:59Z" })).toBe("PodsRefused");
   });
 
-  test("are PodsRefused even with a pending claim, while an existing pod with one is WaitingForVolumes", () => {
+  test("are reported as PodsRefused even if their claim is pending, since WaitingForVolumes applies only to pods that exist", () => {
     expect(diagnose({ pods: two, pending: ["data-demo-nodes-2"] })).toBe("PodsRefused");
     const waiting = pod("demo-nodes-2", { status: { phase: "Pending" } });
     expect(diagnose({ pods: [...two, waiting], pending: ["data-demo-nodes-2"] })).toBe("WaitingForVolumes");

@@ -36,6 +36,9 @@ test.each<[string, number | undefined, ClusterObservation["manager"], number]>([
   ["has not been reached for five minutes", 300, members({ unreachablePeers: [NEW] }), 1],
   ["has just become ready without a manager", 30, NONE_READY, 0],
   ["has been ready for a minute without a manager", 60, NONE_READY, 1],
-])("the nodes' disruption budget is right while the last evicted pod %s", (_, readySeconds, manager, allowed) => {
-  expect(budgetWith(readySeconds, manager)).toBe(allowed);
-});
+])(
+  "the nodes' disruption budget waits for the last evicted pod to be reachable again (case: the pod %s)",
+  (_, readySeconds, manager, allowed) => {
+    expect(budgetWith(readySeconds, manager)).toBe(allowed);
+  },
+);

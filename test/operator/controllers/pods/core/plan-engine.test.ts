@@ -56,7 +56,7 @@ function setWithout(): StatefulSet {
 }
 
 describe("the nodes' engine flag", () => {
-  test("is set to RocksDB only at level 3, and then stays through the conversion and a manager outage", () => {
+  test("is set to RocksDB only from feature level 3, and stays set during the conversion and during a manager outage", () => {
     const cluster = clusterWith("RocksDB");
     const before = setWithout();
     cluster.next({ sets: [before], manager: managerOf(2, LEVEL, LEVEL, LEVEL) });
@@ -96,7 +96,7 @@ describe("the nodes' engine flag", () => {
     expect(cluster.states("EngineApplied")).toEqual(["True Applied"]);
   });
 
-  test("is set to LevelDB at any level, and changes to RocksDB only once that is possible", () => {
+  test("is set to LevelDB at any feature level, but changes to RocksDB only from feature level 3", () => {
     const cluster = clusterWith("LevelDB");
     cluster.next({ manager: managerOf(1) });
     expect(flagOf(cluster)).toBe("leveldb");
@@ -142,7 +142,7 @@ describe("a node that converts its storage engine", () => {
     return { cluster, next };
   }
 
-  test("may take hours, even across a manager change, and the progress deadline starts only afterwards", () => {
+  test("may take hours without stalling the cluster, because the progress deadline starts only after the conversion", () => {
     const { cluster, next } = converting();
     next(0);
     next(5);
@@ -172,7 +172,7 @@ describe("a node that converts its storage engine", () => {
     expect(cluster.states("Reconciling")).toEqual(["True ConvertingEngine"]);
   });
 
-  test("is still recognised after an upgrade from an operator that did not record its name", () => {
+  test("is still listed as converting if an older operator did not write status.nodes.converting", () => {
     const { cluster, next } = converting();
     next(0);
     cluster.status = { ...cluster.status, nodes: { ...cluster.status.nodes, converting: undefined } };
@@ -180,7 +180,7 @@ describe("a node that converts its storage engine", () => {
     expect(cluster.status.nodes?.converting).toEqual(["demo-nodes-2"]);
   });
 
-  test("holds back the restart of broken nodes", () => {
+  test("postpones the restart of other nodes, even if they are not ready", () => {
     const { cluster, next } = converting({ unready: [0, 1, 2] });
     next(1);
     expect(cluster.plan?.update?.turn).toBeUndefined();

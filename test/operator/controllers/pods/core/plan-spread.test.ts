@@ -108,7 +108,7 @@ describe("scaling in", () => {
     expect(planOf(scene({ replicas: 3, size: 3, members: retired }))).toEqual({ nodes: 3, steps: [] });
   });
 
-  test("is blocked by a node's replicas, also for lower ordinals, and reports the tables and the remedy", () => {
+  test("is blocked below feature level 2 while a leaving node holds replicas, and the message names their tables and the remedy", () => {
     const tables = [
       { table: "orders", replicas: 21, leads: 10, only: 3 },
       { table: "carts", replicas: 2, leads: 0, only: 0 },
@@ -125,7 +125,7 @@ describe("scaling in", () => {
     expect(planOf(scene({ replicas: 3, members: lower }))).toMatchObject({ nodes: 4, blocked: expect.anything() });
   });
 
-  test("is blocked only by a move blocker that keeps replicas on a leaving node, once replicas can move", () => {
+  test("is reported as blocked at feature level 2 only if a move blocker names one of the leaving nodes", () => {
     const members = five({ ...DRAINING, replicas: 2 });
     const keeping = (name: string) => {
       const moves = moveSummary({
@@ -148,12 +148,15 @@ describe("scaling in", () => {
     [3, 0, 2],
     [9, 0, 6],
     [9, 2, 6],
-  ])("keeps enough nodes running for lease votes: of %i members with %i removed, %i stay", (count, out, nodes) => {
-    const members = Array.from({ length: count }, (_, i) => member(i, i === 0 ? { replicas: 4 } : DRAINING));
-    const over = { manager: leads(1, { members, featureLevel: 2 }) };
-    const plan = planOf(scene({ replicas: 1, size: count - out, members, over }));
-    expect(plan).toMatchObject({ nodes, progress: expect.any(String) });
-  });
+  ])(
+    "keeps enough nodes running for lease votes: with %i members, %i of them already stopped, the StatefulSet gets %i pods",
+    (count, out, nodes) => {
+      const members = Array.from({ length: count }, (_, i) => member(i, i === 0 ? { replicas: 4 } : DRAINING));
+      const over = { manager: leads(1, { members, featureLevel: 2 }) };
+      const plan = planOf(scene({ replicas: 1, size: count - out, members, over }));
+      expect(plan).toMatchObject({ nodes, progress: expect.any(String) });
+    },
+  );
 
   test.each([
     // update.maxUnavailable, the pods that are down, and the StatefulSet's next size.
@@ -167,7 +170,7 @@ describe("scaling in", () => {
     expect(planOf(scene({ replicas: 6, members, spec: { update: { maxUnavailable } }, over })).nodes).toBe(nodes);
   });
 
-  test("removes dead nodes without waiting for other nodes to be retired", () => {
+  test("removes several empty, dead nodes from the StatefulSet in one step", () => {
     const members = five({ ...DRAINING, isAlive: false });
     const over = { manager: leads(3, { members, featureLevel: 2 }) };
     expect(planOf(scene({ replicas: 3, members, over })).nodes).toBe(3);
@@ -187,7 +190,7 @@ describe("scaling in", () => {
     });
   });
 
-  test("with onScaleIn Delete, marks the volume before it shrinks the StatefulSet", () => {
+  test("with onScaleIn Delete, marks the leaving node's volume for deletion before it shrinks the StatefulSet", () => {
     const storage = { onScaleIn: "Delete" };
     const claims = (mark?: string) => ({ claims: [claim("data-demo-nodes-4", mark)] });
     const members = [...five(DRAINING).slice(0, 3), member(3, { replicas: 4 }), member(4, DRAINING)];
@@ -253,7 +256,7 @@ describe("nothing is drained or retired", () => {
     expect(planOf(scene({ replicas: 3, members: holding, over: { sets: [] } }))).toMatchObject({ nodes: 5, steps: [] });
   });
 
-  test("if a node outside the StatefulSet still holds replicas, and the StatefulSet grows back to include it", () => {
+  test("if a node that holds replicas has dropped out of the StatefulSet, which is scaled back up instead", () => {
     const members = five({ ...DRAINING, isAlive: false, replicas: 2 });
     expect(planOf(scene({ replicas: 3, size: 3, members }))).toMatchObject({
       nodes: 5,
@@ -283,7 +286,7 @@ describe("zones", () => {
     ]);
   });
 
-  test("the nodes of a zone that is removed are replaced first, then drained; at level 1 they stay", () => {
+  test("a removed zone's nodes are drained only after their replacements have joined, and never at feature level 1", () => {
     const withoutB = (a: number, members: readonly NodeReply[], featureLevel = "2") => {
       const { live, ...rest } = zoned(2, { a, b: 1 }, members);
       return planOf({ ...rest, spec: zoned(2, { a }, []).spec, live: { ...live, status: { featureLevel } } });

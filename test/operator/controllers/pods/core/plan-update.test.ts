@@ -124,11 +124,11 @@ function plan({
 const NODES = ["demo-nodes-0", "demo-nodes-1", "demo-nodes-2"];
 
 describe("a rolling update", () => {
-  test("is complete when every pod has the desired inputs", () => {
+  test("plans no restart if every pod is up to date", () => {
     expect(plan({})).toEqual({ reason: "", open: [], next: undefined, isBroken: undefined });
   });
 
-  test("unlocks the StatefulSet, evicts once its controller has seen that, and locks it when the new pod exists", () => {
+  test("switches the StatefulSet to OnDelete before it evicts a pod, and switches it back once the new pod exists", () => {
     expect(plan({ old: NODES })).toMatchObject({ reason: "Updating", open: ["demo-nodes"], next: undefined });
     expect(plan({ old: NODES, open: ["demo-nodes"] })).toMatchObject({ next: "demo-nodes-2", isBroken: false });
     const gone = { old: NODES.slice(0, 2), missing: ["demo-nodes-2"], open: ["demo-nodes"] };
@@ -143,7 +143,7 @@ describe("a rolling update", () => {
     expect([next(NODES), next(["demo-nodes-2"])]).toEqual(["demo-nodes-1", "demo-nodes-2"]);
   });
 
-  test("keeps the StatefulSet locked while the next pod's restart is blocked", () => {
+  test("does not let the StatefulSet create pods from the new template while the next pod's restart is blocked", () => {
     const restartBlocker = retry("RestartUnsafe", "4 slots would have no leader");
     for (const open of [[], ["demo-nodes"]]) {
       expect(plan({ old: NODES, open, restartBlocker })).toMatchObject({
@@ -213,7 +213,7 @@ describe("a rolling update", () => {
     expect(plan({ old: all.slice(1), unready: all, open })).toMatchObject({ next: "demo-etcd-1", isBroken: true });
   });
 
-  test("restarts an unschedulable pod that has a newer template, even if its inputs are up to date", () => {
+  test("restarts an unschedulable pod for a template change that would not restart a running pod", () => {
     const behind = ["demo-etcd-0", "demo-etcd-1"];
     expect(plan({ behind })).toMatchObject({ reason: "", next: undefined });
     const unschedulable = ["demo-etcd-0"];
@@ -221,7 +221,7 @@ describe("a rolling update", () => {
     expect(plan({ unschedulable, open: ["demo-etcd"] })).toMatchObject({ reason: "", next: undefined });
   });
 
-  test("lets rejected pods be created from the newest template", () => {
+  test("lets the StatefulSet use the newest template for a pod that it has been unable to create", () => {
     const since = { reason: "", message: "", lastTransitionTime: "2026-01-02T03:04:06Z" };
     const conditions = [
       { type: "Ready", status: "False", ...since },
@@ -266,7 +266,7 @@ describe("kubectl rollout restart", () => {
     expect(plan({ restart: { at, since }, restarted: all })).toMatchObject({ reason: "", open: [] });
   });
 
-  test("restarts no pod after an operator upgrade if the earlier operator ignored the request", () => {
+  test("is not carried out after an operator upgrade if it was requested under an older operator that ignored it", () => {
     expect(plan({ restart: { at } })).toMatchObject({ reason: "", open: [] });
     expect(plan({ restart: { at, since: at } })).toMatchObject({ reason: "", open: [] });
   });
@@ -292,7 +292,7 @@ describe("update.maxUnavailable", () => {
   const members = NODES.map((name, i) => memberReply(name, i < 2 ? { replicas: 4 } : { state: "draining" }));
   const scalingIn = { spec: { ...spec, nodes: { replicas: 2 } }, over: { manager: leads(3, { members }) } };
 
-  test("makes the other outdated nodes batch candidates once one updated node is ready", () => {
+  test("lets outdated nodes restart in a batch once the first updated node is ready", () => {
     expect(plan({ spec, old, open })).toMatchObject({ next: "demo-nodes-1", batch: ["demo-nodes-0"] });
   });
 

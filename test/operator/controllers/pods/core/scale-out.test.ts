@@ -182,7 +182,7 @@ const fill = (cluster: Growing, usedPercent = 75): Growing =>
   Object.assign(cluster, { usedPercent: () => usedPercent });
 const FORECAST = { diskForecast: { bytesPerDay: 9 * GIB, fullInSeconds: 3600, basisSeconds: 60 } };
 
-describe("one reconcile of three nodes decides on a scale-out", () => {
+describe("the automatic scale-out of a three-node cluster", () => {
   const CASES: [name: string, change: (cluster: Growing) => unknown, desired: number, says: string][] = [
     ["disks at 69 %", (c) => fill(c, 69), 3, ""],
     ["disks at 70 %", (c) => fill(c, 70), 4, "DisksFilling"],
@@ -257,12 +257,19 @@ describe("one reconcile of three nodes decides on a scale-out", () => {
       "OneSlot",
     ],
   ];
-  test.each(CASES)("with %s", (_, change, desired, says) => {
-    const cluster = new Growing(3, 8);
-    change(cluster);
-    cluster.reconcile();
-    expect([cluster.status.nodes?.desired, cluster.says, cluster.events.length]).toEqual([desired, says, desired - 3]);
-  });
+  test.each(CASES)(
+    "adds a node only if disks are filling up and nothing blocks it (case: %s)",
+    (_, change, desired, says) => {
+      const cluster = new Growing(3, 8);
+      change(cluster);
+      cluster.reconcile();
+      expect([cluster.status.nodes?.desired, cluster.says, cluster.events.length]).toEqual([
+        desired,
+        says,
+        desired - 3,
+      ]);
+    },
+  );
 
   test.each([
     ["20Gi", CLUSTER_ID, 3],
@@ -296,7 +303,7 @@ test("a scale-out step adds one node to each zone, and the next step waits for t
   expect([cluster.settle(), cluster.says, cluster.events.length]).toEqual([9, "MaxReplicasReached", 2]);
 });
 
-test("a partial scale-out step is skipped if a full zone would get no node", () => {
+test("if maxReplicas is too low to add a node to every full zone, no node is added", () => {
   const cluster = fill(new Growing(2, 3, "ab"));
   expect([cluster.settle(), cluster.says]).toEqual([2, "MaxReplicasReached"]);
   cluster.usedPercent = (node) => (cluster.pods.get(node) === "a" ? 75 : 30);
@@ -330,7 +337,7 @@ test.each([
   },
 );
 
-test("the NotSettled reason of a full disk clears when the disk has free space again", () => {
+test("a scale-out that waits for running moves stops reporting NotSettled once the disks have free space again", () => {
   const cluster = Object.assign(fill(new Growing(3, 8), 100), { moves: moveSummary({ running: 1 }) });
   cluster.reconcile();
   expect(cluster.says).toBe("NotSettled");
@@ -364,20 +371,23 @@ describe("while a volume may still grow", () => {
   test.each([
     ["a step that was refused earlier", { maxSize: "20Gi" }, REFUSED],
     ["a larger size", { size: "20Gi" }, {}],
-  ])("%s adds a node only if the expansion is still refused", (_, storage, annotations) => {
-    const cluster = fill(new Growing(3, 8));
-    cluster.nodes.storage = storage;
-    setClaims(cluster, { annotations });
-    expect(reconcileAfter(cluster, 0)).toEqual([3, ""]);
-    cluster.isRefusing = true;
-    expect(reconcileAfter(cluster, 0)).toEqual([4, "DisksFilling"]);
-  });
+  ])(
+    "a node is added only if the next attempt to expand the volume is refused (expansion due to %s)",
+    (_, storage, annotations) => {
+      const cluster = fill(new Growing(3, 8));
+      cluster.nodes.storage = storage;
+      setClaims(cluster, { annotations });
+      expect(reconcileAfter(cluster, 0)).toEqual([3, ""]);
+      cluster.isRefusing = true;
+      expect(reconcileAfter(cluster, 0)).toEqual([4, "DisksFilling"]);
+    },
+  );
 
   test.each([
     ["a late step", { maxSize: "20Gi" }, LATE],
     ["a person's expansion", {}, {}],
   ])(
-    "with %s pending, a node is added only once space is low and the expansion has stalled",
+    "a pending expansion (%s) delays the scale-out until disk space is low and the expansion has stalled",
     (_, storage, annotations) => {
       const cluster = fill(new Growing(3, 8));
       cluster.nodes.storage = storage;
@@ -464,7 +474,7 @@ test("temporary extra nodes during a change of zones do not count as a scale-out
 });
 
 test.each(seeds({ first: 4, count: 6 }))(
-  "seed %i: only edits remove nodes, and only edits and automatic scale-outs add them",
+  "seed %i: the node count falls only by a spec edit, and rises only by a spec edit or an automatic scale-out",
   (seed) => {
     const random = new Prng(seed);
     const zones = ["", "ab", "abc"][random.nextBelow(3)] ?? "";

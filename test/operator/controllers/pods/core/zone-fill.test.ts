@@ -73,7 +73,7 @@ test("a new zone gets its nodes first, and the largest zones are drained once al
   expect(cluster.reconcile("abc", 6)).toBe("a=2 b=2 c=2");
 });
 
-test("a zone whose nodes never join can be removed without a drain, and is filled when it is added again", () => {
+test("a zone whose nodes never joined can be removed without a drain, and gets nodes when it is added again", () => {
   const cluster = new Zoned("a", 2);
   expect(cluster.reconcile("ab", 2)).toBe("a=2 b=1*");
   expect(cluster.reconcile("a", 2)).toBe("a=2 b=0*");
@@ -110,7 +110,7 @@ test("a zone that is added at feature level 1 is filled once the level has risen
   expect(cluster.reconcile("ab", 4)).toBe("a=4 b=2*");
 });
 
-test("a zone that an earlier operator has left empty stays so, until it is removed and added again", () => {
+test("a zone that an older operator version left without nodes stays empty until it is removed and added again", () => {
   const cluster = new Zoned("a", 4);
   cluster.featureLevel = 1;
   cluster.reconcile("ab", 4);

@@ -13,7 +13,7 @@ test.each([
   ["False", "InsufficientCapacity", blocked("NoRoom")],
   ["False", "MoveBlocked", blocked("OfALaterVersion")],
   ["Unknown", "ManagerSettling", undefined],
-])("Balanced is %s for the reason %s", (status, reason, moves) => {
+])("the managers' summary of moves sets the Balanced condition to %s with the reason %s", (status, reason, moves) => {
   const manager = leads(3, { featureLevel: 2, moves });
   expect(judgeBalanced(manager, healthOfCluster(observe({}, { manager })))).toMatchObject({ status, reason });
 });
@@ -30,7 +30,7 @@ test.each([
   ["Placed", { spec, misplaced: 0 }, undefined],
   ["InsufficientCapacity", { spec, misplaced: 0 }, blocked("TooFewZones")],
   ["InsufficientCapacity", { spec, misplaced: 0, isReady: false }, blocked("TooFewNodes")],
-])("Placed has the reason %s for %j", (reason, over, moves) => {
+])("the Placed condition has the reason %s if the managers report the table as %j", (reason, over, moves) => {
   const known = { name: "t", spec: {}, isReady: true, notes: [], ...over } as unknown as TableReply;
   expect(judgePlaced(known, moves)[0]?.reason).toBe(reason);
 });

@@ -137,7 +137,7 @@ test("Balanced is True only if leaders are spread evenly over the nodes", () => 
   expect(balanced([4, 0, 4])).toMatch(/^False LeadersUneven: n1 leads 0 slots, n\d 4/);
 });
 
-test("an empty removed zone is omitted from the status, which holds no more zones than the spec may", () => {
+test("a removed zone without nodes is omitted from the status, so that the status stays within the limit of 16 zones", () => {
   const zones = Array.from({ length: 16 }, (_, i) => ({ name: `zone-${i}` }));
   const metadata = {
     name: nodeSetName("demo", "old"),
@@ -167,7 +167,7 @@ describe("CredentialsApplied", () => {
       "False SecretMalformed: the cluster secret has 3 lines",
     ],
     ["nobody can say", {}, "Unknown WaitingForManagers"],
-  ])("has the expected value when %s", (_, over, expected) => {
+  ])("says whether all nodes use the current passwords (case: %s)", (_, over, expected) => {
     expect(look(observe({}, over)).condition("CredentialsApplied")).toContain(expected);
   });
 
@@ -257,7 +257,7 @@ describe("an unfinished update is not reported as done", () => {
   });
 });
 
-test("StorageResized reflects the existing volumes, and is absent without any", () => {
+test("StorageResized says whether the volumes have the requested size, and is absent if there are no volumes", () => {
   const claim = (storage: string): Claim => ({
     metadata: {
       name: "data-demo-nodes-0",
@@ -287,7 +287,7 @@ describe("storageBytes", () => {
     expect(status).toMatchObject({ storageBytes: 2300, storageSize: "2.2KiB", usageTime: "2026-01-02T03:05:00Z" });
   });
 
-  test("is first reported once all nodes have joined, and afterwards even if some are missing", () => {
+  test("is absent until all nodes have joined, but keeps being updated if a node is missing later", () => {
     const two = manager([1000, 1000]);
     if (two.kind === "Unavailable") throw new Error("it leads");
     const status = { ...two.status, nodes: { ...two.status.nodes, desired: 3 } };
@@ -297,7 +297,7 @@ describe("storageBytes", () => {
     expect(look(observe({}, { ...known, manager: waiting })).status.storageBytes).toBe(2000);
   });
 
-  test("keeps its value for 20 seconds, and while a node or the managers do not report", () => {
+  test("is updated at most every 20 seconds, and not while a node's or the managers' report is missing", () => {
     const known = { storageBytes: 100, usageTime: "2026-01-02T03:04:45Z" };
     expect(look(observe({}, { ...over(known), manager: manager([5000]) })).status).toMatchObject(known);
     const old = { ...known, usageTime: "2026-01-01T00:00:00Z" };
@@ -360,7 +360,7 @@ function lookAgain(first: ClusterObservation, next: ClusterObservation) {
 }
 
 describe("failover", () => {
-  test("spec.failover is sent only to managers that support it, and waits for its feature level", () => {
+  test("spec.failover is sent only to managers that support it, and WaitingForFeatureLevel is reported until then", () => {
     const failover = { mode: "Manual", detectionSeconds: 2 };
     const old = look(at({ featureLevel: 1 }, { failover }));
     expect(old.plan.desired).toBeUndefined();
@@ -418,7 +418,7 @@ describe("moves", () => {
     expect(look(observe(spec, { manager: knowing })).plan.desired).toBeUndefined();
   });
 
-  test("during moves the status is written only when the percentage changes, and otherwise for every epoch", () => {
+  test("a new epoch changes the status during moves only if the progress percentage has changed too", () => {
     const first = moving(5, 2);
     for (const count of [0, 3]) expect(lookAgain(first, moving(7, count)).status).toEqual(look(first).status);
     const further = { epoch: 7, slots: { migrating: 3 }, move: { percent: 15 } };

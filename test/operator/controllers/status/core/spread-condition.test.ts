@@ -75,7 +75,7 @@ test("replicas that share machines cause one warning, whose message does not cha
 test.each([
   ["0.2.0", false],
   ["0.3.0", true],
-])("node pods of version %s are given their machine's name: %s", (version, isTold) => {
+])("node pods get their machine's name only from version 0.3.0 (version %s: %s)", (version, isTold) => {
   const observation = observe({ version }, { manager: leads(3), pods: readyPods("manager", 3) });
   const { children } = planCluster({
     observation,

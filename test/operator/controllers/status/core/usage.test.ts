@@ -56,14 +56,14 @@ test.each<[string, ReturnType<typeof at> | undefined, number | undefined, number
   ["what rounds to the same is no change", at(120, 60), 123, 120],
   ["while nobody can say, the last word stays", at(120, 60), undefined, 120],
   ["of a clock that was ahead nothing is waited for", at(120, -60), 999, 1000],
-])("reported usage: %s", (_, before, keys, told) => {
+])("settleUsage limits how often the key count in the status changes: %s", (_, before, keys, told) => {
   const next = settleUsage(before, keys === undefined ? undefined : { keys }, NOW_MS);
   expect(next?.values.keys).toBe(told);
   if (before && told === before.values.keys) expect(next).toBe(before);
   else expect(next?.time).toBe(told === undefined ? undefined : "2026-01-02T03:05:00Z");
 });
 
-test("bytes are reported at the same interval as keys", () => {
+test("the byte count in the status changes at most every 20 seconds, like the key count", () => {
   const told = (minutesAgo: number, keys: number) => {
     const before = { ...at(120, minutesAgo), values: { keys: 120, bytes: 5000 } };
     return settleUsage(before, { keys, bytes: 9000 }, NOW_MS)?.values;

@@ -207,7 +207,7 @@ test("a table is sent to the manager once, with its password hash and a request 
   expect(plan(rotated).desired?.spec.passwordHashes).toEqual(["hash of q"]);
 });
 
-test("a table reports no slot with a leader once its suspended cluster's status reports none", () => {
+test("a table's status shows all slots as leaderless once the status of its suspended cluster does", () => {
   const slotsOf = (suspend: boolean, withLeader: number) => {
     const { live: cluster } = observe({ suspend });
     const slots = { total: 8, withLeader };
@@ -313,7 +313,7 @@ function observeConsistent(featureLevel: string, held = ""): TableObservation {
   return observeTable(spec, { cluster: { ...cluster, status: { clusterID: CLUSTER_ID, featureLevel } } });
 }
 
-test("a consistent table is sent to the managers only from feature level 3, and they choose its replica count", () => {
+test("a consistent table is sent only from feature level 3, and leaves its default replica count to the managers", () => {
   expect(plan(observeConsistent("2"))).toMatchObject({
     desired: undefined,
     blocker: {
@@ -381,7 +381,7 @@ test("the status updates the count of migrating slots only when moves begin or e
   expect(told).toEqual([0, 2, 2, 0]);
 });
 
-test("a table that needs level 2 is sent to an empty cluster at level 1, but not to one with data", () => {
+test("at feature level 1, a table that needs level 2 is sent to the managers only if the cluster is still empty", () => {
   const isTold = (maxFeatureLevel: number | undefined, replicas: number) => {
     const status = { featureLevel: 1, maxFeatureLevel } as StatusReply;
     const nodes = [{ replicas } as NodeReply];
@@ -394,7 +394,7 @@ test("a table that needs level 2 is sent to an empty cluster at level 1, but not
   expect([isTold(2, 0), isTold(2, 1), isTold(undefined, 0)]).toEqual([true, false, false]);
 });
 
-test("a table that fills its node emits one event, and its message changes only in coarse steps", () => {
+test("a Together table that nearly fills its leader's disk emits one event, and the reported percentage changes only in steps", () => {
   let observation = observeTable({ leaders: "Together" });
   const events: string[] = [];
   const look = (load: object | undefined, table: object = {}) => {
@@ -445,13 +445,16 @@ test.each([
   ["app", "root", "InvalidSpec"],
   ["app", "own", undefined],
   ["", "root", undefined],
-])("the connection Secret %j with a password from %s has the refusal reason %s", (connectionSecret, name, reason) => {
-  const cluster = observe({ nodes: {}, auth: { adminSecretRef: { name: "root", key: "k" } } }).live;
-  const observation = observeTable({ connectionSecret, passwordSecretRef: { name, key: "k" } }, { cluster });
-  expect(findBindingFault(observation)?.reason).toBe(reason);
-});
+])(
+  "a connection Secret may neither overwrite nor expose a cluster's Secret (name %j, password from %s, refusal: %s)",
+  (connectionSecret, name, reason) => {
+    const cluster = observe({ nodes: {}, auth: { adminSecretRef: { name: "root", key: "k" } } }).live;
+    const observation = observeTable({ connectionSecret, passwordSecretRef: { name, key: "k" } }, { cluster });
+    expect(findBindingFault(observation)?.reason).toBe(reason);
+  },
+);
 
-test("a table is not ready while a node that leads its slots has a full disk; other tables are", () => {
+test("a full disk makes only those tables unready whose slots the affected node leads", () => {
   const slots = { total: 64, withLeader: 64, underReplicated: 0, lost: 0 };
   const known = {
     id: 1,

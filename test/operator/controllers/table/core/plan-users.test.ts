@@ -130,7 +130,7 @@ test.each<[string, object, object]>([
   expect(plan(see(spec, { known, featureLevel: "4" })).desired?.spec).toEqual({ ...known.spec, ...spec });
 });
 
-test("a change of the priority is an event", () => {
+test("changing a table's priority emits a PriorityChanged event", () => {
   const { spec } = store(see({}));
   expect(eventsOfSpec({ ...spec, priority: "Low" }, spec)).toMatchObject([
     { reason: "PriorityChanged", message: "priority changed from Low to Normal" },
@@ -144,18 +144,21 @@ test.each<[string, object, Secrets]>([
   ["the quota is invalid", { quota: { maxBytes: "0" } }, {}],
   ["the table wants more replicas than there are nodes", { replicas: 7 }, {}],
   ["the slot count differs", { slots: 1 }, {}],
-])("a user is removed while %s, and the table keeps the rest", (_, change, secrets) => {
-  const known = store(see(SPEC));
-  const spec = { ...SPEC, users: [user("ann")], ...change };
-  const { desired } = plan(see(spec, { known, secrets }));
-  expect(desired?.spec).toEqual({ ...known.spec, users: known.spec.users?.slice(0, 1) });
-  const after = see(spec, { known: { ...known, ...desired }, secrets });
-  expect(plan(after).desired).toBeUndefined();
-  expect(conditionOf(after, "Ready")).toMatchObject({
-    status: expect.not.stringMatching("True"),
-    message: expect.stringMatching(/^spec\./),
-  });
-});
+])(
+  "removing a user takes effect even while %s, and leaves the rest of the stored spec unchanged",
+  (_, change, secrets) => {
+    const known = store(see(SPEC));
+    const spec = { ...SPEC, users: [user("ann")], ...change };
+    const { desired } = plan(see(spec, { known, secrets }));
+    expect(desired?.spec).toEqual({ ...known.spec, users: known.spec.users?.slice(0, 1) });
+    const after = see(spec, { known: { ...known, ...desired }, secrets });
+    expect(plan(after).desired).toBeUndefined();
+    expect(conditionOf(after, "Ready")).toMatchObject({
+      status: expect.not.stringMatching("True"),
+      message: expect.stringMatching(/^spec\./),
+    });
+  },
+);
 
 test.each<[string, object, Scene, string]>([
   ["its Secret is missing", { passwordSecretRef: { name: "table", key: "typo" } }, {}, "SecretNotFound"],
@@ -184,7 +187,7 @@ test("if the managers refuse a table's spec, its password can still be changed b
   expect(plan(see({ leaders: "Together" }, { known })).fallbacks).toEqual([]);
 });
 
-test("the fallback requests for a refused spec carry only the user changes, and then only the user removals", () => {
+test("the plan has two fallbacks in case the managers refuse a spec: first only the user changes, then only the user removals", () => {
   const known = store(see(SPEC));
   const spec = { ...SPEC, users: [user("ann", { rules: "off" })], leaders: "Together" };
   const { desired, fallbacks = [] } = plan(see(spec, { known }));
@@ -198,7 +201,7 @@ test("a blocked spec never changes the users of a table that has another owner",
   expect(plan(see({ ...SPEC, users: [] }, { known, secrets: { table: undefined } })).desired).toBeUndefined();
 });
 
-test("rules and password of one user are applied independently", () => {
+test("a user's new rules apply even if the password Secret is missing, and a new password applies even if the rules are invalid", () => {
   const known = store(see(SPEC));
   const users = [user("ann", { rules: "off" }), user("bob", { rules: "+nosuch" }), user("new")];
   const { desired } = plan(see({ ...SPEC, users }, { known, secrets: { ann: undefined, bob: { k: "b2" } } }));
@@ -208,7 +211,7 @@ test("rules and password of one user are applied independently", () => {
   ]);
 });
 
-test("every refused field is in a condition, and in one event", () => {
+test("the FieldsRefused condition lists all refused fields, and they cause a single Warning event", () => {
   const spec = { ...SPEC, users: [user("ann", { rules: "+nosuch" }), user("bob")], quota: { maxBytes: "0" } };
   const secrets = { bob: undefined };
   const unreadable = new Map([["bob", retry("Forbidden", "cannot get bob")]]);
@@ -257,7 +260,7 @@ test.each([
   ["app", "root", "k-previous", /would give away/],
   ["app", "clients-ca", "ca.key", /would give away/],
 ])(
-  "a user's connection Secret %s with %s/%s is refused, and the others are not",
+  "a user's connection Secret %s with the password from %s/%s is refused, without affecting other connection Secrets",
   (connectionSecret, name, key, why) => {
     const tls = { mode: "Required", clientCertificates: { caSecretRef: { name: "clients-ca", key: "ca.crt" } } };
     const cluster = { auth: { adminSecretRef: { name: "root", key: "k" } }, tls };
@@ -272,7 +275,7 @@ test.each([
   },
 );
 
-test("the status shows quota usage, and QuotaReached while the table is throttled or full, but stays Ready", () => {
+test("a table that is throttled or full gets the QuotaReached condition, but stays Ready", () => {
   const spec = { quota: { maxBytes: "2G", maxOpsPerSecond: 10 } };
   const seen = (over: object) => {
     const quota = { isFull: false, isThrottled: false, opsPerSecond: 0, evictedKeys: 0, ...over };
@@ -313,7 +316,7 @@ const CACHE = { maxBytes: "1Gi", evictionPolicy: "allkeys-lru" };
 const SLIP = { ...SPEC, users: [user("ann")], quota: { ...CACHE, maxBytes: "20", maxOpsPerSecond: 9 } };
 
 test.each(["uid", "a former owner"])(
-  "a quota that would empty a table owned by %s is deferred, and other edits apply",
+  "a quota that would evict nearly all keys waits for the confirm-eviction annotation, while other edits apply (owner: %s)",
   (owner) => {
     const before = store(see({ ...SPEC, quota: CACHE }), { bytes: 2 ** 29, owner });
     const { desired } = plan(see(SLIP, { known: before }));
@@ -342,7 +345,7 @@ test.each(["uid", "a former owner"])(
   },
 );
 
-test("the start of evictions is one event, also with managers that report only a count", () => {
+test("EvictionStarted is emitted once when evictions begin, even if the managers report only a count of evicted keys", () => {
   const seen = (over: object, findings?: []) => {
     const quota = { isFull: false, isThrottled: false, opsPerSecond: 0, evictedKeys: 0, ...over };
     return see({ quota: CACHE }, { known: store(see({ quota: CACHE }), { bytes: 2 ** 30, quota, findings }) });
@@ -362,7 +365,7 @@ test("the start of evictions is one event, also with managers that report only a
   expect(countEvents([0, 5, 9].map((evictedKeys) => seen({ evictedKeys })))).toEqual([0, 1, 0]);
 });
 
-test("a quota that evicts is not sent while no node is alive, because restored metadata may lack the table", () => {
+test("a quota with an eviction policy is not sent until a node is alive, because the table may hold data unknown to the managers", () => {
   const fresh = see(SLIP);
   const manager = fresh.manager as Extract<TableObservation["manager"], { kind: "Leads" }>;
   const status = { ...manager.status, nodes: { ...manager.status.nodes, alive: 0 } };

@@ -50,7 +50,7 @@ function store(spec: object, state?: ReadOnlyStatus["state"]): TableReply {
   return { ...rest, ...plan(see(spec)).desired, readOnly } as unknown as TableReply;
 }
 
-test("ReadOnly and Ready turn True only once read-only is enforced, and ReadOnly clears before it is lifted", () => {
+test("the ReadOnly condition turns True only once the nodes refuse writes, and is removed as soon as spec.readOnly is unset", () => {
   let status = statusOf(see({}, { known: store({}) }));
   const step = (spec: object, known: TableReply): string => {
     const before = status;
@@ -104,7 +104,7 @@ test("a pending readOnly does not hide the progress of a restore", () => {
 test.each([
   ["Enforced", "True"],
   ["Applying", "False"],
-] as const)("during a manager outage, the read-only state %s keeps the condition %s", (state, holds) => {
+] as const)("a table whose read-only state was %s keeps ReadOnly=%s during a manager outage", (state, holds) => {
   const status = statusOf(see(ON, { known: store(ON, state) }));
   expect(conditionOf(statusOf({ ...see(ON, { status }), manager: NONE_READY }))?.status).toBe(holds);
 });

@@ -106,7 +106,7 @@ test.each<[TestLeaf, string | undefined]>([
   expect([copy, condition("CertificateAtRisk")?.reason]).toEqual([given.data, reason]);
 });
 
-test("nodes restart only when a certificate is added or removed, not for another mode or Secret", () => {
+test("nodes restart when a client TLS certificate is first added or is removed, but not when the mode or Secret name changes", () => {
   const hashOf = (tls: object) => inputHash(look(seen(tls, { given: good })).plan.blueprint as never, "node");
   const specs = [{ secretRef }, { mode: "Preferred", secretRef }, { mode: "Required", secretRef: { name: "b" } }];
   expect(new Set(specs.map(hashOf)).size).toBe(1);
@@ -126,7 +126,7 @@ test.each([
   ["Required", "Required", 2, "required", "required", "Required"],
   ["Required", "Disabled", 3, "required", "disabled", "Disabled"],
 ] as const)(
-  "TLS mode %s → %s with %i nodes restarted and set to %s: the nodes get %s, and the status shows %s",
+  "TLS is required only after all three nodes have restarted (%s → %s, %i restarted, current: %s, sent: %s, status: %s)",
   (...row) => {
     const [before, mode, count, tlsMode, told, shown] = row;
     const { cluster, ...leading } = leads(3);
@@ -206,7 +206,7 @@ test("after clientCertificates is removed, the client CAs stay as long as a pod 
   expect(look({ ...observation, pods: [] }, "0.3.0").copy).toMatchObject({ "client-ca.crt": "" });
 });
 
-test("a Certificate that is not ready is reported; it stops a cluster only if there has never been a certificate", () => {
+test("an unready cert-manager Certificate blocks a new cluster, while a cluster that has a certificate only reports it", () => {
   const tls = { mode: "Required", certManager: { issuerRef: { name: "ca" } } };
   const faultOf = (...conditions: object[]) =>
     findIssuanceFault({ metadata: { name: "demo-clients", generation: 2 }, status: { conditions } });

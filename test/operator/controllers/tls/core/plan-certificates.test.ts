@@ -92,7 +92,7 @@ describe("the CA", () => {
     expect(plan({ ca: lost, roles: strange }).ca).toEqual({ kind: "create", version: "9" });
   });
 
-  test("defers renewals if its key is lost, and the next CA issues the urgent certificates", () => {
+  test("renews nothing after its key is lost, and its successor CA issues a certificate that is missing", () => {
     const ca = known({ current: { ...A1, hasKey: false }, next: A2 });
     const bundle = { bundle: [A1, A2], bundleSinceMs: NOW_MS };
     expect(stepsOf({ ca })).toEqual(ROLES.map((name) => [name, undefined, "the CA bundle changed"]));
@@ -169,7 +169,7 @@ describe("the CA", () => {
     expect(plan(observation, isBundleLoaded).ca?.kind).toBe(kind);
   });
 
-  test("is switched at the observed Secret version, and the old CA stays for a certificate lifetime plus a day", () => {
+  test("stays trusted for one certificate lifetime plus a day after the switch to its successor", () => {
     expect(plan({ ca: known({ current: aged, next: A2 }), roles: bundled(DAY_MS) }).ca).toEqual({
       kind: "switch",
       version: "7",
@@ -225,7 +225,7 @@ describe("reissuing a certificate", () => {
     ]);
   });
 
-  test("caps its expiry at the CA's, and is not repeated for a certificate that is already capped", () => {
+  test("limits the new expiry to the CA's expiry, and skips a certificate that already expires with the CA", () => {
     const current = caOf("a1", 3640);
     const ca = known({ current, next: A2 });
     const bundle = { bundle: [current, A2], bundleSinceMs: NOW_MS };
@@ -241,7 +241,7 @@ describe("reissuing a certificate", () => {
   });
 });
 
-test("an edited CA bundle is rewritten, and its age is counted from then", () => {
+test("a manually edited CA bundle is rewritten, and its timestamp is reset to now", () => {
   for (const bundle of [[], [A2], [A1, A1], undefined]) {
     const [step] = plan({ roles: nodeIs({ bundle }) }).steps;
     expect(step).toMatchObject({ role: "node", bundleSinceMs: NOW_MS, version: "3" });

@@ -75,16 +75,19 @@ test.each([
   ["nothing", {}, 1],
   ["Retain beside what nobody understands", { deletionPolicy: "Retain", nodes: 7, shape: "round" }, 1],
   ["Delete", { deletionPolicy: "Delete", nodes: 7 }, 0],
-])("deletionPolicy alone decides whether a PikaCluster releases its volumes: %s", (_, spec, count) => {
-  const { live } = observe();
-  const other = { ...OWN, uid: "uid-2" };
-  const claims = [
-    claim("10Gi", { ownerReferences: [other, OWN], id: "" }),
-    claim("10Gi", { ownerReferences: [other] }),
-  ];
-  const changes = planRelease({ ...live, spec }, claims as never).map(({ body }) => body);
-  expect(changes).toEqual(Array(count).fill({ metadata: { ownerReferences: [other] } }));
-});
+])(
+  "only deletionPolicy decides whether the claims lose their owner reference, even if the spec is invalid (policy: %s)",
+  (_, spec, count) => {
+    const { live } = observe();
+    const other = { ...OWN, uid: "uid-2" };
+    const claims = [
+      claim("10Gi", { ownerReferences: [other, OWN], id: "" }),
+      claim("10Gi", { ownerReferences: [other] }),
+    ];
+    const changes = planRelease({ ...live, spec }, claims as never).map(({ body }) => body);
+    expect(changes).toEqual(Array(count).fill({ metadata: { ownerReferences: [other] } }));
+  },
+);
 
 describe("the volumes of nodes that are being removed", () => {
   const DELETE = { nodes: { replicas: 2, storage: { onScaleIn: "Delete" } } };
@@ -104,7 +107,7 @@ describe("the volumes of nodes that are being removed", () => {
     }).map(({ body }) => body.metadata);
   const mark = (id: string | null) => [{ annotations: { "pika.io/retiring-node": id } }];
 
-  test("are marked once with the node's id, and unmarked if the node stays or the policy becomes Retain", () => {
+  test("are marked for deletion with the node's id, and are unmarked if the node stays or onScaleIn becomes Retain", () => {
     expect(marks(DELETE, marked(undefined), { members: 3, leaving: "x" })).toEqual(mark("x"));
     expect(marks(DELETE, marked("old"), { members: 3, leaving: "x" })).toEqual(mark("x"));
     expect(marks(DELETE, marked("x"), { members: 2, leaving: "x" })).toEqual([]);

@@ -66,10 +66,13 @@ test.each<[string, ClusterObservation, string]>([
     edited("good", { sets: [set("typo")], claims: [claim("typo")] }, true),
     "Fail 0 0",
   ],
-])("unbound claims after a change of the StorageClass: %s", (_, observation, expected) => {
-  const { result, sets, claims } = planUnbound(observation);
-  expect(`${result.kind} ${sets.length} ${claims.length}`).toBe(expected);
-});
+])(
+  "after a StorageClass change, planUnbound decides which StatefulSets and unbound claims to delete: %s",
+  (_, observation, expected) => {
+    const { result, sets, claims } = planUnbound(observation);
+    expect(`${result.kind} ${sets.length} ${claims.length}`).toBe(expected);
+  },
+);
 
 test("a StorageClass edit after the volumes are bound can be reverted, because the status keeps the class in use", () => {
   const observation = edited("good", { sets: [set("typo")], claims: [claim("typo", { phase: "Bound" })] });

@@ -130,7 +130,7 @@ test.each<[what: string, volume: Volume, step: string | undefined, blocker?: str
     undefined,
     "ExpansionDelayed",
   ],
-])("automatic growth plans the expected size or blocker for a volume that %s", (_, volume, step, blocker) => {
+])("automatic growth decides whether, and to what size, to expand a volume that %s", (_, volume, step, blocker) => {
   const observation = cluster([volume]);
   expect(sizes(observation)).toEqual(step ? [step] : []);
   expect(reportGrowth(observation).conditions.map(({ reason }) => reason)).toEqual(blocker ? [blocker] : []);
@@ -179,7 +179,7 @@ test("a new node's volume grows to the size of the largest volume, but an existi
   expect(sizes(cluster([{}, { node: null }, {}, large]))).toEqual([]);
 });
 
-test("refused expansions are retried round-robin, and a refusal is cleared once no expansion is needed", () => {
+test("refused volume expansions are retried one claim at a time, until the claims no longer need to grow", () => {
   const refused = cluster([0, 1, 2].map(() => ({ ...FULL, annotations: REFUSED })));
   const turns = [0, 5000, 10_000].flatMap((ms) => plan({ ...refused, nowMs: NOW_MS + ms }));
   expect(turns.map(({ claim }) => claim.metadata.name).sort()).toEqual(refused.claims.map((one) => one.metadata.name));
@@ -211,7 +211,7 @@ test("a maxSize below size is refused", () => {
   expect(faults({ maxSize: "20GB" })).toHaveLength(1);
 });
 
-test("under any delays, volume expansions are large, run one at a time, and end at maxSize", () => {
+test("under random delays, a volume grows by at least half per step until maxSize, and no two expansions overlap", () => {
   const actions = fc.array(fc.constantFrom("operator", "provider", "node"), { maxLength: 60, size: "max" });
   const start = fc.integer({ min: 100, max: 20_000 });
   fc.assert(

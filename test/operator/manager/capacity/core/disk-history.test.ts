@@ -93,14 +93,14 @@ test.each<[string, Story]>([
   expect([...forecasts]).toEqual([undefined]);
 });
 
-test("the forecast from a fast fill ends soon after the fill does, and at once after a FLUSHALL", () => {
+test("the disk-full forecast clears within 25 s after a burst of writes ends, and within 5 s after a FLUSHALL", () => {
   const data = ramp(0, 120, 12 * GB);
   expect(play({ seconds: 120, data })).toBeDefined();
   expect(play({ seconds: 145, data })).toBeUndefined();
   expect(play({ seconds: 125, data, extra: ramp(120, 5, -12 * GB) })).toBeUndefined();
 });
 
-test("a disk that fills in steps has a forecast from the first minute on, without a break", () => {
+test("a disk whose usage jumps every 30 s has an uninterrupted forecast after the first minute", () => {
   const data: Curve = (second) => second * 5e7;
   const forecasts: (number | undefined)[] = [];
   // What is written reaches the disk every 30 s.
@@ -134,7 +134,7 @@ test("the disk forecast persists between the runs of a batch job that writes eve
   expect(forecasts.slice(HOUR / STEP)).not.toContain(undefined);
 });
 
-test("peaks and one jump do not make steady growth look more than twice as fast", () => {
+test("periodic spikes and a single jump in disk usage do not double the estimated growth rate", () => {
   const story = fc.record({
     bytesPerDay: fc.integer({ min: GB, max: 10 * GB }),
     jump: fc.record({ at: fc.nat(6 * HOUR), bytes: fc.integer({ min: -20 * GB, max: 20 * GB }) }),

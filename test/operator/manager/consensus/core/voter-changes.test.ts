@@ -81,6 +81,6 @@ test.each([
   ["dvr", /\(down: demo-nodes-0; retired: demo-nodes-2\)\. Bring .* `pika failover demo-nodes-0 --accept-data-loss`/],
   ["rvs", new RegExp(`old volume: demo-nodes-2; retired: demo-nodes-0\\)\\. Run \`pika failover ${nodeIdOf(0)} `)],
   ["ddd", /\. Bring those nodes back$/],
-])("voters %s that cannot change get a note with the remedy", (letters, note) => {
+])("a slot without a majority of usable voters gets a note with the remedy (voter states: %s)", (letters, note) => {
   expect(arrange(letters).notes).toEqual([expect.stringMatching(note)]);
 });

@@ -137,7 +137,7 @@ describe("followers of a standby that lag behind their leader's copy", () => {
     expect(obstacleOf("following")?.remedy).toContain("--accept-data-loss");
   });
 
-  test("leave the slots to a leader that has restarted with the copy", () => {
+  test("do not replace a leader that has restarted and still has the copied data", () => {
     const restarted = (view: LossView): LossView => ({
       ...view,
       isAlive: () => true,

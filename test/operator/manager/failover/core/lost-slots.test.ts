@@ -21,7 +21,7 @@ function afterLoss(positions: readonly (ObservedPosition | undefined)[], away: r
   return { state, observed, expectedEpoch: state.epoch };
 }
 
-test("an empty follower is promoted automatically if the leader was empty, unless another follower has entries", () => {
+test("if a lost leader had no log entries, a follower is promoted automatically, and one with entries is preferred", () => {
   expect(leaderOf(afterLoss([at(0), at(0)]).state)).toBe(nodeIdOf(1));
   expect(leaderOf(afterLoss([at(0), at(0, 2), at(5)]).state)).toBe(nodeIdOf(2));
 });

@@ -22,7 +22,7 @@ async function restartBesideDeath(): Promise<[ScriptedNodes, LossView, LossView]
   return [play, view, { ...view, reportOf }];
 }
 
-test("a leader that may have lost writes and waits for a dead node is reported, with the command that ends the wait", async () => {
+test("if a suspect leader waits for a dead follower's log, a finding gives the failover command that ends the wait", async () => {
   const [{ state }, trusting, suspecting] = await restartBesideDeath();
   expect(explainWaitingLeaders(state, trusting)).toEqual([]);
   expect(explainWaitingLeaders(state, suspecting).map(describeFinding)).toEqual([
@@ -42,26 +42,29 @@ test("a follower that may have lost writes in a power cut does not count towards
 test.each([
   ["keeps its other slots", true, { moved: 3, left: 0 }],
   ["hands its other slots over", false, { moved: 5, left: 0 }],
-])("a leader that is told to stop waiting %s, and the reply is a success", async (_, isStaying, reply) => {
-  const play = await ScriptedNodes.start(3);
-  const { nodeId } = play.node(1);
-  const waiting = play.slots
-    .flatMap(({ replicas, leader }) => (replicas[leader]?.node === nodeId ? replicas : []))
-    .slice(0, 6);
-  const { leadership } = play.session;
-  const viewOf = leadership.viewOf.bind(leadership);
-  // Three of its slots are not led in their present term, and their followers have no stream.
-  leadership.viewOf = (state) => {
-    const view = viewOf(state);
-    const positionOf: LossView["positionOf"] = (id) => {
-      const position = view.positionOf(id);
-      const replica = waiting.find((one) => one.id === id);
-      const isWaiting = replica && (replica.node !== nodeId || position?.term === 1);
-      return position && isWaiting ? { ...position, state: REPLICA_CATCHING_UP } : position;
+])(
+  "a failover with --accept-data-loss unblocks a leader's waiting slots, and the node %s",
+  async (_, isStaying, reply) => {
+    const play = await ScriptedNodes.start(3);
+    const { nodeId } = play.node(1);
+    const waiting = play.slots
+      .flatMap(({ replicas, leader }) => (replicas[leader]?.node === nodeId ? replicas : []))
+      .slice(0, 6);
+    const { leadership } = play.session;
+    const viewOf = leadership.viewOf.bind(leadership);
+    // Three of its slots are not led in their present term, and their followers have no stream.
+    leadership.viewOf = (state) => {
+      const view = viewOf(state);
+      const positionOf: LossView["positionOf"] = (id) => {
+        const position = view.positionOf(id);
+        const replica = waiting.find((one) => one.id === id);
+        const isWaiting = replica && (replica.node !== nodeId || position?.term === 1);
+        return position && isWaiting ? { ...position, state: REPLICA_CATCHING_UP } : position;
+      };
+      return { ...view, positionOf };
     };
-    return { ...view, positionOf };
-  };
-  const request = { acceptsDataLoss: true, ...(isStaying && { to: nodeId }) };
-  expect(await play.post("/v1/nodes/demo-nodes-1/failover", request)).toMatchObject(reply);
-  expect(play.leads[1]).toBe(isStaying ? 5 : 3);
-});
+    const request = { acceptsDataLoss: true, ...(isStaying && { to: nodeId }) };
+    expect(await play.post("/v1/nodes/demo-nodes-1/failover", request)).toMatchObject(reply);
+    expect(play.leads[1]).toBe(isStaying ? 5 : 3);
+  },
+);

@@ -19,7 +19,7 @@ test("a burst of events over a thousand tables is merged into one, and a later e
   ]);
 });
 
-test("the event log's pages hold exactly the latest events, and the next manager continues from them", () => {
+test("an event log that is repeatedly reloaded from its stored pages keeps the latest events without gaps", () => {
   const pages = new Map<number, ReturnType<EventLog["page"]>>();
   let log = new EventLog();
   for (let i = 0; i < 1200; i++) {
@@ -40,7 +40,7 @@ test("an event that nodes report again to the next manager is recorded once", ()
 });
 
 test.each(["Restore", "Users", "NodeBusy", "RangeTooHot"] as const)(
-  "a table's flood of %s events evicts no cluster or other table's events, even across managers",
+  "one table's flood of %s events pushes neither cluster events nor other tables' events out of the log",
   (kind) => {
     const pages = new Map<number, ReturnType<EventLog["page"]>>();
     let log = new EventLog();

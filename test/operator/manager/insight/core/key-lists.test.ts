@@ -14,7 +14,7 @@ function answerOf(node: string, hot: readonly (readonly [digest: number, rate: n
   };
 }
 
-test("joinKeyLists sums a key's usage over replicas, keeps truncated keys apart, and lists a large key once", () => {
+test("joinKeyLists adds up a hot key's rates from all nodes, and lists a large key only once", () => {
   const joined = joinKeyLists([
     answerOf("a", [
       [1, 100, 30],

@@ -115,7 +115,7 @@ test.each([
   expect(propose(sized(keys), 4).notes).toEqual([expect.stringContaining(note)]);
 });
 
-test("an unsampled range keeps its weight and is not split, and an unsampled hash slot is estimated from the rest", () => {
+test("a split proposal is still made, with a note, if one range or slot returns no key sample", () => {
   const slots = [slotOf(2, sized(numbered("a", 1000))), slotOf(1, sized(numbered("z", 1000)))];
   const unanswered = [{ slot: 0, bytes: 10_000 }];
   const ranges = rangesOf(["ghost", "moon", ""]).all;

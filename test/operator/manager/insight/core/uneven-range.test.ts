@@ -29,11 +29,14 @@ test.each<[string, UnevenKind, number[], number | undefined]>([
   ["two of many ranges", "RangeTooHot", [10, 900, 10, 1000, 10, 10, 10, 10], 3],
   ["an idle table", "RangeTooHot", [499, 0], undefined],
   ["a range that is colder than the others", "RangeTooHot", [9000, 9000, 0], undefined],
-])("%s: %s with the per-slot values %j warns about slot %s", (_, kind, figures, slot) => {
-  expect(play(kind, Array(20).fill(figures)).at(-1)).toBe(slot);
-});
+])(
+  "a range is flagged only if it far exceeds the others and a minimum (%s: %s, values %j, flagged slot: %s)",
+  (_, kind, figures, slot) => {
+    expect(play(kind, Array(20).fill(figures)).at(-1)).toBe(slot);
+  },
+);
 
-test("an uneven-range warning starts only after a sustained excess, and ends only after a sustained recovery", () => {
+test("RangeTooHot is raised only after RAISE_AFTER_MS above the threshold, and cleared only after CLEAR_AFTER_MS below it", () => {
   const figures = fc.array(fc.constantFrom(0, 100, 260, 499, 500, 2000), { minLength: 3, maxLength: 3 });
   const phases = fc.array(fc.tuple(figures, fc.constantFrom(1, 3, 8, 125)), { maxLength: 10 });
   const { start, end } = UNEVEN_LIMITS.RangeTooHot;

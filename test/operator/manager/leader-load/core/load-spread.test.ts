@@ -35,7 +35,7 @@ describe("load balancing makes no hand-over", () => {
     expect(new LoadedCluster(SMALL, () => 30 * random()).run(HOUR_MS).handOvers).toEqual([]);
   });
 
-  test("to nodes that are as busy with other work", () => {
+  test("if the other nodes are already busy with work other than leading slots", () => {
     const cluster = new LoadedCluster(SMALL, twoOnOneNode);
     cluster.otherPercentOf = (node) => (node === 0 ? 0 : 50);
     expect(cluster.run(HOUR_MS).handOvers).toEqual([]);
@@ -68,18 +68,22 @@ test.each(SEEDS)("load noise causes no extra hand-over of a busy slot, seed %i",
   expect(cluster.handOvers.length).toBeLessThanOrEqual(4);
 });
 
-test.each([12, 45])("hand-overs back off when the busy pair among three slots changes every %i minutes", (minutes) => {
-  // On two nodes no placement suits all three phases.
-  const load = (slot: number, ms: number) => (slot < 3 && slot !== Math.floor(ms / (minutes * MINUTE_MS)) % 3 ? 40 : 0);
-  const cluster = new LoadedCluster({ nodeCount: 2, slotCount: 4, replicas: 2 }, load);
-  for (let hour = 0; hour < 24; hour += 4) cluster.run(4 * HOUR_MS).elect();
-  const counts = [0, 1, 2].map(
-    (one) => cluster.handOvers.filter(({ slot, isByLoad }) => slot === one && isByLoad).length,
-  );
-  expect(Math.max(...counts)).toBeGreaterThan(1);
-  expect(Math.max(...counts)).toBeLessThanOrEqual(6);
-  expect(cluster.handOvers.length).toBeLessThanOrEqual(36);
-});
+test.each([12, 45])(
+  "a slot is handed over for load at most six times a day, even if the load shifts every %i minutes",
+  (minutes) => {
+    // On two nodes no placement suits all three phases.
+    const load = (slot: number, ms: number) =>
+      slot < 3 && slot !== Math.floor(ms / (minutes * MINUTE_MS)) % 3 ? 40 : 0;
+    const cluster = new LoadedCluster({ nodeCount: 2, slotCount: 4, replicas: 2 }, load);
+    for (let hour = 0; hour < 24; hour += 4) cluster.run(4 * HOUR_MS).elect();
+    const counts = [0, 1, 2].map(
+      (one) => cluster.handOvers.filter(({ slot, isByLoad }) => slot === one && isByLoad).length,
+    );
+    expect(Math.max(...counts)).toBeGreaterThan(1);
+    expect(Math.max(...counts)).toBeLessThanOrEqual(6);
+    expect(cluster.handOvers.length).toBeLessThanOrEqual(36);
+  },
+);
 
 test.each(SEEDS)(
   "a load that shifts every quarter of an hour costs a few hand-overs for each shift, seed %i",

@@ -77,7 +77,7 @@ describe("an etcd member that reports an empty volume", () => {
     expect(nextMemberStep({ joiner, members, record })).toMatchObject(step);
   });
 
-  test("is replaced one at a time when two of five are empty, whichever asks first", () => {
+  test("is replaced without losing the quorum, even if a second of the five members is empty too", () => {
     let members = membersOf("+--++");
     const records = new Map<string, MemberObservation["record"]>();
     const started: string[] = [];

@@ -5,7 +5,7 @@ import { emptyState } from "../../../../../operator/manager/core/cluster-state.t
 import { bookRooms } from "../../../../../operator/manager/moves/core/disk-rooms.ts";
 import { CLUSTER, nodeIdOf } from "../../../../support/topology-arbitrary.ts";
 
-test("disk space is reserved for move targets first, then for the smallest added replicas, and the rest overflow", () => {
+test("a node's free space is reserved first for moves and then for added replicas, smallest first, until it runs out", () => {
   const [table, node] = [tableId(1), nodeIdOf(1)];
   const missingBytes = [40, 30, 50, 10];
   const slots = missingBytes.map((_, index): SlotAssignment => {

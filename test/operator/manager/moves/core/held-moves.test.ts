@@ -25,7 +25,7 @@ describe("after the metadata is restored from a backup", () => {
   const isHeld = (text: string) => [[16, 0, 16], [{ reason: "Restored", text: expect.stringContaining(text) }]];
   const seen = (play: ScriptedNodes) => [play.holds, play.session.mover.summary?.obstacles];
 
-  test("no replica moves until the cluster and the table are declared again, even under the next manager", async () => {
+  test("no replica moves until the specs of the cluster and the table are sent again, even after a manager election", async () => {
     const placement = { nodes: ["demo-nodes-0", "demo-nodes-2"] };
     const play = await restoredAfter((play) => declare(play, { placement }));
     expect(seen(play)).toMatchObject(isHeld("the cluster"));

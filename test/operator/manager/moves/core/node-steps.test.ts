@@ -58,7 +58,7 @@ describe("draining", () => {
     expect(done(drain(drained, "demo-nodes-2", { isDraining: false }))).toEqual(grown);
   });
 
-  test("is idempotent at any epoch, and remembers the first requester", () => {
+  test("changes nothing if it is repeated, even with a wrong epoch or by another requester", () => {
     const drained = done(drain(grown, "demo-nodes-2"));
     expect(done(drain(drained, "demo-nodes-2", { expectedEpoch: 99, owner: "you" }))).toBe(drained);
     expect(done(drain(grown, "demo-nodes-2", { isDraining: false, expectedEpoch: 99 }))).toBe(grown);
@@ -80,7 +80,7 @@ describe("draining", () => {
     expect(renewed.nodes.get(nodeIdOf(9))?.drainedBy).toBe("me");
   });
 
-  test("a table that waits for nodes says that some are draining", () => {
+  test("is mentioned in the blocker of a new table that has no nodes to be placed on", () => {
     const all = ["demo-nodes-0", "demo-nodes-1"].reduce((state, name) => done(drain(state, name)), placed);
     const waiting = planState(withTable(all, "u"), planContext({ nowMs: 60_000 }));
     expect([...waiting.assignments.keys()]).toHaveLength(1);
@@ -159,7 +159,7 @@ describe("retiring", () => {
   });
 });
 
-test("a damaged node at its own request succeeds only if other nodes can lead its slots afterwards", () => {
+test("a damaged node's request to be retired is accepted only if other nodes can lead its slots afterwards", () => {
   const three = planState(withTable(clusterWith(["", "", ""]), "t", { slots: 3, replicas: 3 }), planContext());
   const request = { expectedEpoch: three.epoch, isForced: true };
   const without = (dead: readonly number[], damage?: string) => {

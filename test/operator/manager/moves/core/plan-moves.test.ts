@@ -137,7 +137,7 @@ function reportsOf(state: ClusterState, unready: NodeId): FailoverView {
 }
 
 test.each([2, 4, 8].flatMap((slots) => [2, 3].map((replicas) => [slots, replicas] as const)))(
-  "a Together table of %i slots × %i replicas waits for an unready node without flapping, then uses others",
+  "a Together table of %i slots × %i replicas ends up on one set of nodes once a stuck move target is excluded",
   (slots, replicas) => {
     for (const refusing of [0, 1, 2, 3, 4].map(nodeIdOf)) {
       const waiting = movedExceptTo(gathering(slots, replicas), refusing, ALL_WELL);

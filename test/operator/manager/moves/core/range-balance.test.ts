@@ -70,7 +70,7 @@ test.each<[string, ClusterState, number[], number[]]>([
   expect(planMoves(state, view).moves.length).toBeLessThanOrEqual(10);
 });
 
-test("busy ranges move to different nodes, a dominant range stays, and small ranges cause no moves", () => {
+test("balancing separates two busy ranges, but moves neither a range that dwarfs the others nor tiny ranges", () => {
   const busy = [5, 0, 0, 5, 0, 0];
   expect(sumByNode(settle(place(3, 6), weighing("opsPerSecond", busy)), busy)).toEqual([0, 5, 5]);
   const moved = (sizes: number[]) => planMoves(place(3, 6), weighing("bytes", sizes)).moves.map(({ slot }) => slot);

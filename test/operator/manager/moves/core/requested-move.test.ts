@@ -33,7 +33,7 @@ test.each([
   });
 });
 
-test("a move that is asked for again, at an old epoch, changes nothing", () => {
+test("repeating a move request succeeds and changes nothing, even with an outdated epoch", () => {
   const first = beginRequestedMove(state, wish(2), view);
   const begun = { ...(first.ok ? first.state : state), epoch: 1 };
   expect(beginRequestedMove(begun, wish(2), view)).toEqual({ ok: true, state: begun });

@@ -147,7 +147,7 @@ describe("adopting a node's newer topology into restored metadata", () => {
     expect([...state.tables.values()].map(({ table }) => table.name)).toEqual(["alpha"]);
   });
 
-  test("takes an existing table's newer passwords and replica count, unless it was declared again", () => {
+  test("takes a table's passwords and replica count from the node, unless the table's spec was sent again after the restore", () => {
     const change = (state: ClusterState) => put(state, "old", { passwordHashes: PASSWORDS.new, replicas: 2 });
     const { lost, found, restored } = lose(change);
     const id = findTable(lost, "old")?.table.id as never;
@@ -196,7 +196,7 @@ describe("adopting a node's newer topology into restored metadata", () => {
     for (const state of [restored, empty]) expect(adopt(state, found).settings.desired?.spec).toEqual(spec);
   });
 
-  test("marks the epoch as known only in the last transaction, so that nodes drop no table meanwhile", () => {
+  test("accepts the node's epoch only in the last of several transactions, so that nodes drop no table in between", () => {
     const names = Array.from({ length: 130 }, (_, i) => `t-${i}`);
     const { found, restored } = lose((state) => names.reduce((all, name) => put(all, name), state));
     const adopted = adopt(restored, found);

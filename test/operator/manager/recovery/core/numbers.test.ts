@@ -24,7 +24,7 @@ describe("epochs and ids after an election", () => {
     expect(restored.gaps.tables).toEqual([[3, restored.counters.nextTableId - 1]]);
   });
 
-  test("continue sequentially if the clock was set back, unless higher ones are known", () => {
+  test("do not jump if the clock was set back, but still rise above the highest numbers known to be in use", () => {
     expect(beginNumbers(copy, 0)).toBe(copy);
     expect(riseAboveKnown(copy, { epoch: 17, table: 2, replica: 199 }, 0)).toBe(copy);
     const risen = riseAboveKnown(copy, { epoch: 40, table: 9, replica: 700 }, 0);
@@ -39,7 +39,7 @@ describe("epochs and ids after an election", () => {
     expect(counters.nextReplicaId).toBeLessThanOrEqual(REPLICA_ID_LIMIT / 2);
   });
 
-  test("leave a bounded list of gaps", () => {
+  test("record at most MAX_GAPS ranges of skipped numbers", () => {
     let state = { ...copy, gaps: NO_GAPS };
     for (let day = 1; day < 2 * MAX_GAPS; day++) state = beginNumbers(state, NUMBERS_BEGIN_MS + day * DAY_MS);
     expect(state.gaps.epochs).toHaveLength(MAX_GAPS);

@@ -54,14 +54,17 @@ test.each<[string, Parameters<typeof registered>[0], Record<number, number | und
     { 7: 5 },
     /demo-nodes-2 runs on the data directory of a retired node/,
   ],
-])("when %s, the metadata rebuild proceeds or reports its blocker", (_, nodes, epochs, blocker) => {
-  const newest = lose();
-  const known = new Map<NodeId, number | undefined>(
-    nodes.map(([id]) => [nodeIdOf(id), id in epochs ? epochs[id] : newest.epoch]),
-  );
-  const found = findRebuildBlocker(registered(nodes), newest, (node) => known.get(node));
-  expect(found).toEqual(blocker && expect.stringMatching(blocker));
-});
+])(
+  "a metadata rebuild is blocked until it has the newest topology and every node is accounted for (case: %s)",
+  (_, nodes, epochs, blocker) => {
+    const newest = lose();
+    const known = new Map<NodeId, number | undefined>(
+      nodes.map(([id]) => [nodeIdOf(id), id in epochs ? epochs[id] : newest.epoch]),
+    );
+    const found = findRebuildBlocker(registered(nodes), newest, (node) => known.get(node));
+    expect(found).toEqual(blocker && expect.stringMatching(blocker));
+  },
+);
 
 test.each([
   ["is right", LOST_MS + 60_000, 0],

@@ -79,7 +79,7 @@ class Scene {
   }
 }
 
-test("readOnly is enforced only after every replica's node, even a down one, has it and the last writes replicate", () => {
+test("readOnly is Enforced only once every node of the table has stored the setting and the followers have the last writes", () => {
   const scene = new Scene();
   const { leader, follower } = scene;
   expect(scene.plan()).toBe("writable");
@@ -106,7 +106,7 @@ test("readOnly stays enforced through node failures, a manager change and other 
   expect(scene.plan()).toBe("Enforced");
 });
 
-test("earlier node reports do not confirm readOnly after it was toggled off and on between two plans", () => {
+test("if readOnly is quickly turned off and on, it is not Enforced until the nodes have stored the setting again", () => {
   const scene = new Scene().enforce();
   scene.put(SPEC);
   scene.store(scene.leader, scene.follower);
@@ -131,7 +131,7 @@ test("readOnly is confirmed for a table that was never written", () => {
   expect(scene.enforce().record.readOnlyConfirmed).toEqual({ epoch: scene.state.epoch, atMs: 1000 });
 });
 
-test("readOnly waits for a running restore, and prevents a new restore", () => {
+test("readOnly is not enforced until a running restore ends, and no restore can begin once it is enforced", () => {
   const scene = new Scene();
   const { id } = scene.record.table;
   scene.state = { ...scene.state, tables: new Map([[id, beginRestore(scene.record)]]) };
@@ -141,7 +141,7 @@ test("readOnly waits for a running restore, and prevents a new restore", () => {
   expect(beginRestore(new Scene().enforce().record).table.isRestoring).toBeUndefined();
 });
 
-test("restored metadata drops a readOnly confirmation that the nodes' newer topology contradicts", () => {
+test("readOnly is cleared from restored metadata if the nodes' newer topology shows the table as writable", () => {
   const scene = new Scene().enforce();
   const copy = scene.state;
   scene.put(SPEC);
@@ -151,7 +151,7 @@ test("restored metadata drops a readOnly confirmation that the nodes' newer topo
   expect([scene.record.table.readOnly, scene.record.readOnlyConfirmed]).toEqual([undefined, undefined]);
 });
 
-test("restored metadata that keeps readOnly waits until the nodes have stored it again", () => {
+test("if the spec asks for readOnly again after a metadata restore, it stays Applying until the nodes have stored it again", () => {
   const scene = new Scene().enforce();
   const copy = scene.state;
   scene.put(SPEC);

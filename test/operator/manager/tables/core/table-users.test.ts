@@ -131,7 +131,7 @@ describe("a table spec with users", () => {
     expect(metadata.put("t", spec)).toMatchObject({ path, message: expect.stringContaining(text) });
   });
 
-  test("cannot give a table the name of a login, nor can ACL SETUSER take a table's name", () => {
+  test("reserves its login names <table>_<user>, so that a table and a login can never have the same name", () => {
     const metadata = new Metadata();
     metadata.put("a_b", { users: [user("declared")] });
     metadata.relay("a_b", set("dynamic"));
@@ -140,7 +140,7 @@ describe("a table spec with users", () => {
     expect(metadata.relay("a_b", set("other"))).toContain("'a_b_other' is the name of a table");
   });
 
-  test("makes the table wait for nodes when a declared user changes, and not for ACL SETUSER", () => {
+  test("advances credentialsEpoch when a declared user changes, while ACL SETUSER advances only usersEpoch", () => {
     const metadata = new Metadata();
     metadata.put("t", { users: [user("a")] });
     metadata.put("t", { users: [user("a", "+set")] });
@@ -152,7 +152,7 @@ describe("a table spec with users", () => {
 });
 
 describe("an ACL change that a node relays", () => {
-  test("is applied once, and its repetition gets the first answer", () => {
+  test("is applied only once, and a retry with the same id gets the original reply", () => {
     const metadata = new Metadata();
     metadata.put("t");
     const [added, deleted] = [randomHex(16), randomHex(16)];
@@ -191,7 +191,7 @@ describe("the size limits of users", () => {
   }
   const largest = Array.from({ length: 64 }, (_, i) => user(`u${i}`, longPattern(3900)));
 
-  test("keep the largest record within a transaction, and dynamic users never block declared ones", () => {
+  test("keep a table's record within one transaction, and count declared users and ACL SETUSER users separately", () => {
     const metadata = new Metadata();
     metadata.put("t");
     metadata.put("many");
@@ -222,7 +222,7 @@ describe("the size limits of users", () => {
   });
 });
 
-test("any sequence of user changes matches a model, reaches nodes as deltas, and survives a metadata loss", () => {
+test("after random user changes, a table's users match a reference model and survive a metadata rebuild from the nodes", () => {
   const names = fc.subarray(["a", "b", "c", "d"]);
   const step = fc.oneof(
     fc.record({ kind: fc.constantFrom("put", "delete"), names }),
