@@ -49,7 +49,7 @@ describe("exit codes", () => {
     expect(await run("bash", ["-c", `set -o pipefail; ${pika} crds | head -c 1`])).toMatchObject({ code: 0 });
   });
 
-  test("a command that is interrupted before it is done says so", async () => {
+  test("a command that SIGTERM interrupts exits with code 143", async () => {
     const directory = mkdtempSync(join(tmpdir(), "pika-start-"));
     // It hears no SIGTERM, so that `pika down` waits for it.
     const deaf = spawn(process.execPath, [

@@ -11,7 +11,7 @@ const launched = {
   environment: { HOME: "/home", MALLOC_MMAP_THRESHOLD_: /MALLOC_MMAP_THRESHOLD_:-(\d+)/.exec(launcher)?.[1] },
 };
 
-test("below 512 MiB of memory, two of the launcher's settings are replaced, and only once", () => {
+test("below 512 MiB of memory, the launcher's semi-space size and mmap threshold are replaced, and a second call changes nothing", () => {
   expect(settingsForSmallMemory(launched, 512 * MIB)).toBeUndefined();
   const small = settingsForSmallMemory(launched, 511 * MIB);
   expect(small).toEqual({

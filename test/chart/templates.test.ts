@@ -86,7 +86,7 @@ describe.runIf(hasHelm())("the operator's pod", () => {
     tolerationSeconds: 5,
   });
 
-  test("has a standby on another machine, and leaves a failed machine within seconds", () => {
+  test("runs as two replicas with anti-affinity, and tolerates a failed machine for only seconds", () => {
     const [deployment] = find(readObjects(render({})), "Deployment");
     const spec = { affinity: { podAntiAffinity: {} }, tolerations: [soon("not-ready"), soon("unreachable")] };
     expect(deployment?.spec).toMatchObject({ replicas: 2, template: { spec } });
@@ -160,7 +160,7 @@ describe.runIf(hasHelm())("the chart", () => {
     [{ "rbac.create": false }, false],
     [{ watchNamespaces: ["one"] }, false],
     [{ watchNamespaces: ["one"], "rbac.readNodes": true }, true],
-  ])("with %j, the right to get Nodes is granted: %s", (values, isGranted) => {
+  ])("the values %j decide whether the operator may get Nodes (granted: %s)", (values, isGranted) => {
     const objects = readObjects(render(values));
     const rules = find(objects, "ClusterRole").flatMap((role) => role.rules ?? []);
     expect(rules.filter((rule) => JSON.stringify(rule).includes('"nodes"'))).toEqual(
@@ -173,12 +173,15 @@ describe.runIf(hasHelm())("the chart", () => {
     [{ "rbac.replaceVolumes": true }, true],
     [{ watchNamespaces: ["one"], "rbac.readNodes": true }, false],
     [{ watchNamespaces: ["one"], "rbac.readNodes": true, "rbac.replaceVolumes": true }, true],
-  ])("with %j, the rights to replace volumes are granted: %s", (values, isGranted) => {
-    const rules = find(readObjects(render(values)), "ClusterRole").flatMap((role) => role.rules ?? []);
-    expect(rules.filter((rule) => JSON.stringify(rule).includes('"persistentvolumes"'))).toEqual(
-      isGranted ? [{ apiGroups: [""], resources: ["persistentvolumes"], verbs: ["get", "patch"] }] : [],
-    );
-  });
+  ])(
+    "the values %j decide whether the operator may get and patch PersistentVolumes (granted: %s)",
+    (values, isGranted) => {
+      const rules = find(readObjects(render(values)), "ClusterRole").flatMap((role) => role.rules ?? []);
+      expect(rules.filter((rule) => JSON.stringify(rule).includes('"persistentvolumes"'))).toEqual(
+        isGranted ? [{ apiGroups: [""], resources: ["persistentvolumes"], verbs: ["get", "patch"] }] : [],
+      );
+    },
+  );
 
   test.each([{ "rbac.readNodes": false }, { watchNamespaces: ["one"] }])(
     "with %j, rbac.replaceVolumes is refused",
@@ -322,13 +325,16 @@ describe.runIf(hasHelm())("the chart", () => {
   test.each([
     ["cert-manager.io", "rbac.certManager"],
     ["monitoring.coreos.com", "rbac.monitoring"],
-  ])("grants access to %s by default only if the operator's role is not restricted", (group, value) => {
-    const mayManage = (values: Record<string, unknown>) =>
-      render({ "crds.install": false, ...values }).includes(`apiGroups: [${group}]`);
-    const narrowed = [{ watchNamespaces: ["a"] }, { "rbac.secrets": "named" }];
-    expect([{}, { [value]: false }, ...narrowed].map(mayManage)).toEqual([true, false, false, false]);
-    expect(narrowed.map((values) => mayManage({ ...values, [value]: true }))).toEqual([true, true]);
-  });
+  ])(
+    "grants access to the API group %s by default, unless the operator is limited to some namespaces or to named Secrets",
+    (group, value) => {
+      const mayManage = (values: Record<string, unknown>) =>
+        render({ "crds.install": false, ...values }).includes(`apiGroups: [${group}]`);
+      const narrowed = [{ watchNamespaces: ["a"] }, { "rbac.secrets": "named" }];
+      expect([{}, { [value]: false }, ...narrowed].map(mayManage)).toEqual([true, false, false, false]);
+      expect(narrowed.map((values) => mayManage({ ...values, [value]: true }))).toEqual([true, true]);
+    },
+  );
 
   test("uses only existing metrics in its dashboard and alerts", () => {
     const known = references().get("docs/reference/metrics.md") ?? "";

@@ -89,7 +89,7 @@ describe.runIf(hasCluster("growth and replacement without a person"))("automatic
   });
   afterAll(() => stage?.stop());
 
-  test("volumes grow, a node is added, and the replicas of a lost machine are rebuilt", async () => {
+  test("without any spec edit, filling disks cause volume growth and a scale-out, and a lost machine's node is replaced", async () => {
     const filling = await client.load("filling", FILLING);
     await volumesAtLimit(3);
     expect((await event("VolumeGrown")).join()).toMatch(/has used .* %/);

@@ -103,7 +103,7 @@ describe.runIf(hasCluster("backup on a whole Kubernetes") && hasS3Server())(
       );
     });
 
-    test("is cloned from a named backup, after a wrong name was reported and corrected", async () => {
+    test("is cloned from a named backup, once a misspelled backup name that stalled the restore is corrected", async () => {
       const restore = { ...archive, table: "ledger", backup: "openning", scratch: { size: "1Gi" } };
       await rescue.apply(table("clone", { slots: 1, restore }));
       const { message } = await rescue.until(
@@ -120,7 +120,7 @@ describe.runIf(hasCluster("backup on a whole Kubernetes") && hasS3Server())(
       expect(await auditOf("clone")).toEqual({ surplus: 0, wrongAccounts: [], counts: [0, 0, 0, 0], hasGaps: false });
     });
 
-    test("gets a deleted key back through a forwarded port", async () => {
+    test("gets a deleted key back from `pika restore --match`, run over kubectl port-forward", async () => {
       const plugin = new KubectlPlugin(stage.kubeconfig);
       onTestFinished(() => plugin.close());
       const login = ["-h", "main.rescue.svc.cluster.local", "--no-auth-warning", "--user", "clone", "--pass", PASSWORD];
@@ -149,7 +149,7 @@ describe.runIf(hasCluster("backup on a whole Kubernetes") && hasS3Server())(
       expect(await client.redis(...login, "get", "account:0")).toBe(balance);
     });
 
-    test("has every acknowledged write in its archive after a suspension, and after the loss of its namespace", async () => {
+    test("has every acknowledged write in its archive if the cluster is suspended or its namespace is deleted under load", async () => {
       const shop = await new StageNamespace(stage, "shop").create();
       const nodes = { replicas: 3, storage: { size: "1Gi" }, config: { cacheBytes: "32Mi" } };
       const own = { ...archive, url: s3.location("shop").url };
@@ -195,7 +195,7 @@ describe.runIf(hasCluster("backup on a whole Kubernetes") && hasS3Server())(
       expect(await auditOf("staging")).toEqual(await auditOf("ledger"));
     });
 
-    test("is restored in place by the runbook, and keeps its Secret", async () => {
+    test("is restored in place with the commands of restore.md, and keeps its connection Secret", async () => {
       const spec = { slots: 4, connectionSecret: "ledger-app", quota: { maxBytes: "200Mi" } };
       const patch = (change: object) =>
         rescue.kubectl(["patch", "pikatable/ledger", "--type=merge", "-p", JSON.stringify({ spec: change })]);
@@ -224,7 +224,7 @@ describe.runIf(hasCluster("backup on a whole Kubernetes") && hasS3Server())(
       await rescue.until("main", { type: "BackupHealthy", status: "True" });
     });
 
-    test("gets ordered keys, and is restored into the ranges that kubectl pika proposes", async () => {
+    test("is restored into a Range table with the split keys that `kubectl pika ranges` proposes", async () => {
       const plugin = new KubectlPlugin(stage.kubeconfig);
       onTestFinished(() => plugin.close());
       const pika = async (line: string) => {

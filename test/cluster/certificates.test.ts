@@ -161,7 +161,7 @@ describe.runIf(hasCluster())("internal TLS on a full Kubernetes cluster", () => 
     expect(await runIn("demo-manager-0", script)).toBe("440");
   });
 
-  test("reissued certificates are served soon, without a restart", async () => {
+  test("deleted certificates are reissued, and the pods serve the new ones without restarting", async () => {
     const before = await livesOf();
     const old = await Promise.all(ROLES.map(fingerprintOf));
     const end = useMeanwhile();

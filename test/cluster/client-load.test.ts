@@ -39,7 +39,7 @@ describe.runIf(hasCluster())("while clients write", () => {
     };
   };
 
-  test("for a minute the operator writes only key counts and storage to the API, and no client sees an error", async () => {
+  test("the operator's only API writes during one minute are a few status updates of key counts and storage usage", async () => {
     const report = await shop.underLoad("rest", async () => {
       let last = { writes: -1, sinceMs: 0 };
       const isQuiet = async (): Promise<boolean> => {

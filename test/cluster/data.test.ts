@@ -237,10 +237,14 @@ describe.runIf(hasAny)("on a full Kubernetes cluster", () => {
       await checkKeys(place);
     };
 
-    test.runIf(hasOwn)("a cluster client outside the pods follows node ports to every node", IN_ORDER, async () => {
-      await followNodePorts(own(), place, KEYS);
-      await checkKeys(place);
-    });
+    test.runIf(hasOwn)(
+      "a Redis Cluster client outside the pod network reaches every node through its NodePort",
+      IN_ORDER,
+      async () => {
+        await followNodePorts(own(), place, KEYS);
+        await checkKeys(place);
+      },
+    );
 
     test(
       "scaling 5 → 3 → 5 with retained volumes moves the data, and returning pods join as new nodes",
@@ -282,7 +286,7 @@ describe.runIf(hasAny)("on a full Kubernetes cluster", () => {
     );
 
     test.runIf(hasOwn)(
-      "a node whose volume is lost comes back as a new one and is filled again",
+      "a node that loses its volume rejoins with a new node id and receives replicas again",
       IN_ORDER,
       async () => {
         const old = await idOf("demo-nodes-1");
@@ -352,7 +356,7 @@ describe.runIf(hasAny)("on a full Kubernetes cluster", () => {
     });
 
     test(
-      "if two members lose their volumes, the status lists what is left, clients are served, and etcd is not reset",
+      "if two of three members lose their volumes, the cluster reports EtcdQuorumLost and keeps serving clients",
       IN_ORDER,
       async () => {
         await place.until("demo", { type: "Balanced", status: "True" });
@@ -375,6 +379,6 @@ describe.runIf(hasAny)("on a full Kubernetes cluster", () => {
     );
 
     // This part is the shortest, so the examples take its turn at the cores.
-    describe("the large examples, run afterwards", IN_ORDER, () => testLargeExamples(() => stage as OwnStage));
+    describe("the large example manifests", IN_ORDER, () => testLargeExamples(() => stage as OwnStage));
   });
 });

@@ -100,7 +100,7 @@ describe.runIf(hasCluster())("the Kubernetes test cluster", () => {
     expect(new Set((await pods()).map(({ spec }) => spec.nodeName)).size).toBe(3);
   });
 
-  test("keeps pod logs in a directory for each node, since a kubelet deletes the logs of unknown pods", async () => {
+  test("gives each Node its own log directory, so that one kubelet does not delete the logs of another's pods", async () => {
     for (const { metadata, spec } of await pods()) {
       const logs = await cluster.tree.run(["ls", `/var/log/pods/${spec.nodeName}`]);
       expect(logs).toContain(metadata.uid);
@@ -157,7 +157,7 @@ describe.runIf(hasCluster())("the Kubernetes test cluster", () => {
     await ready(3);
   });
 
-  test("loses a node, which comes back with its pods", async () => {
+  test("can take a Node down and bring it back with its pods", async () => {
     await cluster.loseNode("n3");
     await cluster.nodesReady(["n3"], false);
     await ready(2);

@@ -77,7 +77,7 @@ describe.runIf(hasAny)("installation on a full Kubernetes cluster", () => {
     await stage?.stop();
   });
 
-  test("the operator starts from install.yaml, or from the Helm chart on a shared Kubernetes cluster", async () => {
+  test("the operator starts after it is installed (from install.yaml, or with Helm if the Kubernetes cluster is shared)", async () => {
     if (!hasOwn) return await stage.installFor(["replicas=2"]);
     // The images that this Kubernetes has: only the operator's is asked for by IMAGE=….
     const manifest = installManifest(localHelm, IMAGES.program).replace(/(--etcd-image=)\S+/, `$1${IMAGES.etcd}`);
@@ -149,7 +149,7 @@ describe.runIf(hasAny)("installation on a full Kubernetes cluster", () => {
     await place.wait("the columns to have values", checkColumns);
   });
 
-  test("the runbook's commands show what the managers know, and the files of a node", async () => {
+  test("the commands of troubleshoot.md print the cluster status and list a node's files", async () => {
     const runbook = readFileSync(join(EXAMPLES, "../docs/operations/troubleshoot.md"), "utf8");
     const [, flags = ""] = /-- pika "\$@"([^}]*)\}/.exec(runbook) ?? [];
     const status = ["pika", "status", ...flags.replaceAll("\\", "").trim().split(/\s+/)];

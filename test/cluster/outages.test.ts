@@ -49,7 +49,7 @@ describe.runIf(hasCluster())("outages of a machine that runs a Pika node", () =>
     expect(report.errorReplies).toEqual({});
   }, 480_000);
 
-  test("when two machines are drained in a row, the second eviction waits until the peers reach the new pod", async () => {
+  test("clients get no error reply when two machines are drained one right after the other", async () => {
     const machines = (await shop.namespace.pods("node")).map(({ spec }) => spec.nodeName ?? "");
     const others = new Set(machines.filter((name) => name !== shop.operator.spec.nodeName));
     expect(others.size).toBe(2);

@@ -28,7 +28,7 @@ describe.runIf(hasKubernetes())("a rolling update", () => {
     new Map((await shop.namespace.pods("node")).map((pod) => [pod.metadata.name, pod]));
   const hashOf = (pod: StagePod | undefined): string | undefined => pod?.metadata.annotations?.["pika.io/input-hash"];
 
-  test("stops at a pod that never gets ready, and restarts that pod first after the next edit", async () => {
+  test("stops at an unschedulable pod, and restarts that pod first once the spec is corrected", async () => {
     const { namespace, client } = shop;
     const before = await nodes();
     await namespace.edit("demo", { nodes: { podTemplate: { nodeSelector: NOWHERE } } });

@@ -118,7 +118,7 @@ describe.runIf(hasCluster("standbys on a whole Kubernetes") && hasS3Server())(
       await s3?.stop();
     });
 
-    test("the standby survives killed processes, and has every acknowledged write after a planned switchover", async () => {
+    test("the standby has every acknowledged write after a planned switchover, although its replicator and leaders crashed earlier", async () => {
       await east.ready("main", ["ledger"]);
       await east.wait("the accounts", () => client.transfers("open", loginOf(east)));
       const load = client.endure("east", loginOf(east));
@@ -147,7 +147,7 @@ describe.runIf(hasCluster("standbys on a whole Kubernetes") && hasS3Server())(
       await west.ready("main", ["ledger"]);
     });
 
-    test("a delayed standby is promoted to the moment before a mistake, and is made read-only for the failback", async () => {
+    test("a delayed standby that is promoted to a time before an accidental DEL still has the deleted key", async () => {
       const plugin = new KubectlPlugin(stage.kubeconfig);
       onTestFinished(() => plugin.close());
       const held = (...command: string[]) =>
@@ -166,7 +166,7 @@ describe.runIf(hasCluster("standbys on a whole Kubernetes") && hasS3Server())(
       expect(await held("del", "precious")).toMatch(/^READONLY /);
     });
 
-    test("the old primary is refilled as a standby, and promoted after the new primary's namespace is deleted", async () => {
+    test("the old primary can become a standby of the new primary, and be promoted again when the new primary is lost", async () => {
       expect(beforeSwitch, "the planned switch has happened").not.toEqual([]);
       const load = client.endure("west", loginOf(west));
       await east.kubectl(["delete", "pikatable", "ledger", WAIT]);

@@ -201,7 +201,7 @@ describe.runIf(hasHelm() && hasOwnControlPlane("the chart by Helm"))("helm", { t
     expect(roles.filter(({ metadata }) => /pika/.test(metadata.name))).toEqual([]);
   });
 
-  test("an older chart keeps newer CRDs and says so, and the newer chart manages them again", async () => {
+  test("upgrading to an older chart leaves the newer CRDs in place and prints a note about them", async () => {
     await deleteDefinitions();
     install("pika-operator");
     upgrade(newer);
@@ -270,7 +270,7 @@ describe.runIf(hasHelm() && hasOwnControlPlane("the chart by Helm"))("helm", { t
     });
   }
 
-  test("another release adopts the CRDs with --take-ownership, and an older chart leaves them unchanged", async () => {
+  test("a new release needs --take-ownership to adopt the CRDs that an uninstalled release left behind", async () => {
     await deleteDefinitions();
     run("install", "first", newer, "-n", NAMESPACE);
     run("uninstall", "first", "-n", NAMESPACE);
@@ -370,7 +370,7 @@ describe.runIf(hasHelm() && hasOwnControlPlane("the chart by Helm"))("helm", { t
     for (const [verb, what] of mayNot) expect(await isAllowed(ACCOUNT, `${verb} ${what}`, "two"), what).toBe(false);
   });
 
-  test("the operator's API requests match its own FlowSchema, and its Lease requests match a separate one", async () => {
+  test("the API server matches the operator's requests to the chart's two FlowSchemas: one for Leases and one for the rest", async () => {
     install("pika-operator", { "flowControl.enabled": true });
     const schemas = "/apis/flowcontrol.apiserver.k8s.io/v1/flowschemas";
     const uidOf = async (name: string) => (await api.get<KubeObject>(`${schemas}/${name}`)).metadata.uid;

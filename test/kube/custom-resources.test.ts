@@ -128,7 +128,7 @@ describe.runIf(hasControlPlane())("the CustomResourceDefinitions", () => {
     expect((await change(null)).spec).toMatchObject({ tableName: "" });
   });
 
-  test("every validation rule has a failing test case, and its message names the field and a remedy", () => {
+  test("every validation rule is triggered by a test case, and has a message that suggests a remedy", () => {
     // Some have tests of their own.
     const elsewhere = [
       "metadata.name must",
@@ -180,7 +180,7 @@ describe.runIf(hasControlPlane())("the CustomResourceDefinitions", () => {
     expect((await change(zoned("c"))).spec).toMatchObject(zoned("c"));
   });
 
-  test("a restore's source is immutable once its time is resolved, and spec.restore must stay until it completes", async () => {
+  test("spec.restore cannot change its source once status.restore.time is set, and cannot be removed before the restore completes", async () => {
     const { name = "" } = (await create(TABLES, restore({ table: "orders", time: TIME }))).metadata;
     const report = (status: Spec) =>
       api.client.merge(TABLES, {
@@ -207,7 +207,7 @@ describe.runIf(hasControlPlane())("the CustomResourceDefinitions", () => {
     expect((await change(null)).spec).not.toHaveProperty("restore");
   });
 
-  test("a standby's source is immutable once it is found, and its promotion once it has finished", async () => {
+  test("replicaOf cannot change its source once the standby follows it, and replicaOf.promote cannot change after the promotion", async () => {
     const { name = "" } = (await create(TABLES, standby())).metadata;
     const report = (status: Spec) =>
       api.client.merge(TABLES, {

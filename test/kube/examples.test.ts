@@ -101,7 +101,7 @@ describe.each(files.filter((name) => !name.startsWith("gitops/") && name !== IMP
     expect(readManifest([{ name, text: readText(name) }]).problems).toEqual([]);
   });
 
-  test("has no table with a missing or published password, unless the example is for a trial", () => {
+  test("has no password-less table and no inline password, unless it is one of the getting-started examples", () => {
     const { tables, secrets } = readManifest([{ name, text: readText(name) }]);
     const hasOpenTable = tables.some(({ object }) => object.spec.passwordSecretRef === undefined);
     const hasPassword = secrets.some(({ object }) => (object.data ?? object.stringData) !== undefined);
@@ -221,7 +221,7 @@ test("the Flux example declares its target namespace, because Flux does not crea
 
 describe.runIf(hasHelm())("the chart", () => {
   test.each(CHART_USES)(
-    "is at the path that %s refers to, and honours the values in that file",
+    "is at the path that the example %s refers to, and renders with that example's values",
     (file, chartPath, valuesPath) => {
       const user = readObjects(file).find((object) => readField(object, valuesPath) !== undefined);
       expect(join(EXAMPLES, "..", `${readField(user, chartPath)}`)).toBe(CHART);
@@ -275,16 +275,19 @@ describe.runIf(canRun("Argo CD's health scripts", noLua))("Argo CD's health scri
     expect(Object.keys(data)).toEqual(kinds);
   });
 
-  test.each(scripts)("%s maps conditions to the expected health", async (_name, script) => {
-    const metadata = { name: "c", generation: 2 };
-    expect(await assess(script, { metadata })).toMatchObject({ status: "Progressing" });
-    for (const [conditions, observedGeneration, health] of STATES) {
-      const answer = await assess(script, { metadata, status: { observedGeneration, conditions } });
-      expect(answer.status, JSON.stringify(conditions)).toBe(health);
-      const last = conditions?.at(-1) as { message?: string } | undefined;
-      if (observedGeneration === 2 && last) expect(answer.message).toBe(last.message);
-    }
-  });
+  test.each(scripts)(
+    "the script %s derives the health status and message from the resource's conditions",
+    async (_name, script) => {
+      const metadata = { name: "c", generation: 2 };
+      expect(await assess(script, { metadata })).toMatchObject({ status: "Progressing" });
+      for (const [conditions, observedGeneration, health] of STATES) {
+        const answer = await assess(script, { metadata, status: { observedGeneration, conditions } });
+        expect(answer.status, JSON.stringify(conditions)).toBe(health);
+        const last = conditions?.at(-1) as { message?: string } | undefined;
+        if (observedGeneration === 2 && last) expect(answer.message).toBe(last.message);
+      }
+    },
+  );
 
   test("report a suspended cluster as Suspended", async () => {
     const conditions = [WAITS, { type: "Suspended", status: "True", message: "no pods run" }];

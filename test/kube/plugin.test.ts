@@ -102,7 +102,7 @@ describe.runIf(hasControlPlane())("kubectl pika", () => {
   });
 
   test.runIf(hasHelm())(
-    "names each missing permission, and the chart's role allows neither reading Secrets nor restarts",
+    "names the verb and resource of each RBAC permission that the user lacks",
     async () => {
       const file = await writeKubeconfig("on-call");
       const missing = async (line: string): Promise<string | undefined> => {
@@ -131,7 +131,7 @@ describe.runIf(hasControlPlane())("kubectl pika", () => {
   );
 
   test.runIf(hasHelm())(
-    "the viewer's role reads the token and reaches the managers, and nothing else",
+    "the chart's viewer role has the permissions for `status`, but cannot read a table's password for `cli`",
     async () => {
       const rendered = readObjects(render({ "rbac.viewerRoles": [`${place.namespace}/shop`] }));
       await place.api.post(
@@ -181,7 +181,7 @@ describe.runIf(hasControlPlane())("kubectl pika", () => {
     120_000,
   );
 
-  test("the read-only token's Secret has no private key, and follows a rotation of the cluster secret", async () => {
+  test("the read-only token's Secret holds only the token and the CA certificate, and is updated when the cluster secret rotates", async () => {
     const read = async (name: string) =>
       (await place.api.get<{ data: Record<string, string> }>(place.path("v1", "secrets", name))).data;
     const secret = atob((await read("shop-secret")).secret ?? "").trim();
@@ -209,7 +209,7 @@ describe.runIf(hasControlPlane())("kubectl pika", () => {
     expect(findLeaks(files, PLANTED)).toEqual([]);
   }, 120_000);
 
-  test("restart replaces the pods of a role and no others, and refuses while updates are paused", async () => {
+  test("restart --role replaces only that role's pods, and restart fails while spec.update.paused is set", async () => {
     const uidsOf = async () =>
       new Map((await place.list("v1", "pods")).map(({ metadata }) => [metadata.name, metadata.uid]));
     const before = await uidsOf();

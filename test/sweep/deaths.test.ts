@@ -4,7 +4,7 @@ import { comesByChance, dealDeaths, deathsAt } from "./deaths.ts";
 
 const anyWrites = fc.array(fc.constantFrom(..."abcdefghijklm", "demo/status", "delete pod"), { maxLength: 40 });
 
-test("dealDeaths assigns each crash point to one run, limits them per phase, and isolates repeated writes", () => {
+test("dealDeaths assigns each crash point to exactly one test run, within the limit of crashes per phase", () => {
   const property = fc.property(
     fc.array(anyWrites, { minLength: 1 }),
     fc.integer({ min: 1, max: 4 }),

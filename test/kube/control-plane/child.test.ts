@@ -29,7 +29,7 @@ describe.runIf(canRun("tests of child processes", lacks))("a child process", () 
     expect(child.isRunning).toBe(false);
   });
 
-  test("is signalled while its own children come and go", async () => {
+  test("can be sent signals without an error while its subprocesses keep starting and exiting", async () => {
     const log = join(folder, "busy.log");
     const child = new Child(["sh", "-c", "echo on; while :; do /bin/true; done"], { log });
     await waitFor(() => child.lastWords.includes("on"));

@@ -47,12 +47,12 @@ test.each([
   expect(findStatusFaults(status, false)).toContain(fault);
 });
 
-test("a first status must not have Ready=True, or Ready=False while it is only reconciling", () => {
+test("findStatusFaults rejects an object's first status if it has Ready=True, or has Ready=False together with Reconciling", () => {
   expect(findStatusFaults(statusWith(ready), true)).toEqual(["the first status has Ready=True (X)"]);
   expect(findStatusFaults(statusWith(failed, reconciling), true)).toEqual(["the first status has Ready=False (X)"]);
 });
 
-test("StatusJudge counts a status as the first only if the server accepted it or may have accepted it", async () => {
+test("StatusJudge counts an unanswered write as an object's first status, but not a write that the API server rejected", async () => {
   const judge = new StatusJudge();
   const answers: (() => { status: number; body: string })[] = [];
   const answer = { status: 200, body: "{}" };

@@ -86,7 +86,7 @@ describe.runIf(hasControlPlane() && hasHelm())("backup and restore", { timeout: 
   const health = (place: OperatorPlace, status: string, reason: string) =>
     place.until("pikaclusters", "demo", { type: "BackupHealthy", status, reason });
 
-  test("the archiver runs and picks up Secret changes, and a backup is held while its PikaBackup exists", async () => {
+  test("spec.backup starts an archiver, which keeps a named backup for as long as its PikaBackup exists", async () => {
     const place = await restrictedPlace();
     const account = await OperatorAccount.create(place);
     const operator = await place.operator({ release, credentials: account.credentials });
@@ -166,7 +166,7 @@ describe.runIf(hasControlPlane() && hasHelm())("backup and restore", { timeout: 
     expect((await manager.status()).backup).toBeUndefined();
   });
 
-  test("a restore keeps its table unready, can be corrected, and does not run again after its end", async () => {
+  test("a table is not Ready until its restore completes, and a restarted operator does not run the restore again", async () => {
     const place = await restrictedPlace();
     const account = await OperatorAccount.create(place);
     const operator = await place.operator({ release, credentials: account.credentials });

@@ -168,7 +168,7 @@ describe.runIf(hasControlPlane())("bad input", () => {
     await place.ready("pikaclusters", "demo");
   }, 120_000);
 
-  test("a table with too many replicas recovers after a scale-out, and a duplicate after the older table is deleted", async () => {
+  test("tables that are blocked by too few nodes or by a duplicate tableName become Ready once the cause is removed", async () => {
     await place.apply([table("wide", { replicas: 2 }), table("twin", { tableName: "default" })]);
     await says("pikatables", "wide", { type: "Reconciling", reason: "InsufficientCapacity", words: "has 1 nodes" });
     await says("pikatables", "twin", { type: "Stalled", reason: "Conflict", words: "default is older" });
@@ -207,7 +207,7 @@ describe.runIf(hasControlPlane())("bad input", () => {
     await place.ready("pikaclusters", "demo");
   }, 120_000);
 
-  test("a second PodDisruptionBudget for the nodes blocks only their restart", async () => {
+  test("a second PodDisruptionBudget on the node pods blocks their rolling restart, but not a scale-out", async () => {
     await edit({ progressDeadlineSeconds: 600, nodes: { replicas: 3 } });
     await place.ready("pikaclusters", "demo");
     const path = place.path("policy/v1", "poddisruptionbudgets", "theirs");

@@ -65,7 +65,7 @@ describe.runIf(hasControlPlane())("changes to a running cluster", () => {
     await waitFor(() => Date.now() > made + 1100);
   };
 
-  test("a new image rolls out pod by pod, and the final StatefulSet partition restarts nothing", async () => {
+  test("a new image reaches all manager and node pods, and the StatefulSet's partition ends at its replica count", async () => {
     const before = await podsOf("node");
     await edit({ image: "localhost/pika:next" });
     const cluster = await place.ready("pikaclusters", "demo");
@@ -98,7 +98,7 @@ describe.runIf(hasControlPlane())("changes to a running cluster", () => {
     await waitFor(async () => (await policies()).length === 4, { timeoutMs: 30_000 });
   }, 120_000);
 
-  test("a rollout stops at an unready pod, the other pods keep their revision, and the next edit resumes it", async () => {
+  test("a rollout that is stuck at an unready pod leaves the other pods on the old revision, even if one of them is recreated", async () => {
     for (const table of ["default", "orders"]) await place.ready("pikatables", table);
     const mayLose = async () =>
       (await place.api.get<Budget>(place.path("policy/v1", "poddisruptionbudgets", "demo-nodes"))).spec.maxUnavailable;
@@ -154,7 +154,7 @@ describe.runIf(hasControlPlane())("changes to a running cluster", () => {
     }
   }, 300_000);
 
-  test("manual scaling of the StatefulSet is reverted, and a suspension does not change the membership", async () => {
+  test("the cluster returns to three nodes after its StatefulSet is scaled by hand, and after a suspension", async () => {
     await place.api.patch(place.path("apps/v1", "statefulsets", "demo-nodes"), { spec: { replicas: 1 } });
     await waitFor(async () => (await replicas("demo-nodes")).spec.replicas === 3);
     await place.ready("pikaclusters", "demo");
@@ -167,7 +167,7 @@ describe.runIf(hasControlPlane())("changes to a running cluster", () => {
     expect(resumed.status).toMatchObject({ nodes: { summary: "3/3" } });
   }, 300_000);
 
-  test("volumes follow the deletion policy, and a recreated cluster keeps its id only with retained volumes", async () => {
+  test("a recreated cluster keeps its volumes and its id with deletionPolicy Retain, and gets new ones with Delete", async () => {
     const claims = () => place.list<Claim>("v1", "persistentvolumeclaims");
     const uids = async () => (await claims()).map(({ metadata }) => metadata.uid).toSorted();
     const owners = async (): Promise<number[]> =>
@@ -199,7 +199,7 @@ describe.runIf(hasControlPlane())("changes to a running cluster", () => {
     expect((await uids()).filter((uid) => before.includes(uid))).toEqual([]);
   }, 300_000);
 
-  test("a recreated cluster refuses the retained volumes of a larger etcd, and adopts them once the sizes match", async () => {
+  test("a cluster that is recreated with fewer etcd members refuses the retained volumes, but adopts them with the original count", async () => {
     const { status } = await place.custom("pikaclusters", "demo");
     // Claims stay Pending here, and one that never had a volume would be replaced.
     await place.api.patch(place.path("v1", "persistentvolumeclaims", "data-demo-etcd-0"), {

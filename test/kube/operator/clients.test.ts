@@ -27,7 +27,7 @@ describe.runIf(hasControlPlane())("for applications", () => {
   afterEach(() => ground.end(), 60_000);
   afterAll(() => ground?.close());
 
-  test("a connection Secret tracks the password, certificate, mode and name, and foreign Secrets are left alone", async () => {
+  test("a table's connection Secret is updated when the password, the certificate or the TLS mode changes", async () => {
     const place = await ground.place();
     const { credentials } = await OperatorAccount.create(place);
     const operator = await place.operator({ release: RELEASE, credentials });

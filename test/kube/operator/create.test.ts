@@ -25,7 +25,7 @@ describe.runIf(hasControlPlane())("creating a cluster", () => {
   afterEach(() => ground.end(), 60_000);
   afterAll(() => ground?.close());
 
-  test("the quickstart gets its identity before its child objects, becomes Ready, and causes no writes when idle", async () => {
+  test("the quickstart example becomes Ready without failure events, and the operator then stops writing to the API", async () => {
     const place = await ground.place({ isPatient: true });
     const operator = await place.operator();
     // An object's first reason is no event. So the tables come before their cluster, and its managers only after the event.

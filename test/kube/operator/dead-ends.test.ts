@@ -52,7 +52,7 @@ describe.runIf(hasControlPlane())("remedies that the operator reports", () => {
   afterEach(() => ground.end(), 60_000);
   afterAll(() => ground?.close());
 
-  test("a nonexistent StorageClass is fixed by editing the cluster, or by recreating it with its claims left in place", async () => {
+  test("a cluster with a nonexistent StorageClass recovers once the name is corrected, without anyone deleting claims by hand", async () => {
     const place = await ground.place({ hasVolumes: true });
     for (const pod of ["demo-etcd-0", "demo-etcd-1", "demo-etcd-2", "demo-nodes-0"]) place.kubelet.hold(pod);
     // A real manager cannot lead without etcd.
@@ -79,7 +79,7 @@ describe.runIf(hasControlPlane())("remedies that the operator reports", () => {
     expect(await place.list("v1", "persistentvolumeclaims")).toHaveLength(2);
   }, 180_000);
 
-  test("the table of a pruned PikaTable is reported as orphaned, and can be adopted or deleted as the message says", async () => {
+  test("a table whose PikaTable was deleted is reported in TablesOrphaned, until a new PikaTable adopts it", async () => {
     const place = await ground.place({ hasVolumes: true });
     await place.operator();
     const remove = (name: string) => place.api.delete(place.path(apiVersion, "pikatables", name));

@@ -20,7 +20,7 @@ describe.runIf(hasControlPlane())("the operator", () => {
   }, 60_000);
   afterAll(() => ground?.close(), 60_000);
 
-  test("converts the storage engine one node at a time, even with one replica, and reports a lack of disk space", async () => {
+  test("converts nodes to RocksDB one at a time, and reports EngineBlocked for a node that lacks the disk space", async () => {
     const place = await ground.place();
     const blocker = "The conversion needs 2 GB more: enlarge the volume.";
     place.kubelet.storageOf = (pod) => {

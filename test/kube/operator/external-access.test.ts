@@ -81,7 +81,7 @@ describe.runIf(hasControlPlane() && hasHelm())("external addresses", { timeout: 
     await untilServices([]);
   });
 
-  test("load balancers are announced as they get their addresses, and when one changes", async () => {
+  test("each node announces its load balancer's address once the address is assigned, and again when it changes", async () => {
     await edit({ service: { type: "LoadBalancer", announce: { hostTemplate: null } } });
     const pending = await until("LoadBalancerPending");
     expect(conditionOf(pending, "AccessAtRisk")?.message).toContain("(open)");
@@ -99,7 +99,7 @@ describe.runIf(hasControlPlane() && hasHelm())("external addresses", { timeout: 
     await untilTold(["203.0.113.10:6379", "203.0.113.21:6379"]);
   });
 
-  test("a node that is added gets a Service, and loses it when it has left", async () => {
+  test("a scale-out creates a Service for the new node, and a scale-in deletes that Service", async () => {
     await edit({ nodes: { replicas: 3 } });
     await untilServices(["demo-nodes-0", "demo-nodes-1", "demo-nodes-2"]);
     await assign(2, "203.0.113.12");
@@ -110,7 +110,7 @@ describe.runIf(hasControlPlane() && hasHelm())("external addresses", { timeout: 
     await untilTold(["203.0.113.10:6379", "203.0.113.21:6379"]);
   });
 
-  test("node ports are announced with each pod's host IP, and cause no writes when idle", async () => {
+  test("with NodePort Services, each node announces its pod's host IP, and a new host IP causes no write to a Service", async () => {
     const moveTo = (ordinal: number, ip: string) => setStatus("pods", ordinal, { hostIP: ip, hostIPs: [{ ip }] });
     await edit({ service: { announce: { type: "NodePort", externalTrafficPolicy: "Local" } } });
     await until("AddressPending");

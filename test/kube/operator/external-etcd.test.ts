@@ -99,7 +99,7 @@ describe.runIf(hasControlPlane() && hasEtcd())("the operator with an external et
     expect((await ready("shop")).status?.clusterID).toBe(status?.clusterID);
   }, 200_000);
 
-  test("refuses a prefix with another cluster's metadata, reports both ids, and recovers with another etcd", async () => {
+  test("refuses a key prefix that holds another cluster's metadata, and reports both cluster ids", async () => {
     const [{ etcd, url }, other] = [await plainEtcd(), await plainEtcd()];
     await Promise.all([etcd.bootstrap(), other.etcd.bootstrap()]);
     await place.apply(shop("first", { endpoints: [url], prefix: PREFIX }));
@@ -160,7 +160,7 @@ describe.runIf(hasControlPlane() && hasEtcd())("the operator with an external et
       expect(await managerPod()).toEqual(before);
     }, 200_000);
 
-    test("a missing, incomplete or malformed Secret is reported with the key, and no process exits", async () => {
+    test("a missing or malformed entry of the TLS Secret is reported by name, and the manager keeps running", async () => {
       const files = { "ca.crt": tls.ca, ...pair() };
       const { "tls.key": _, ...noKey } = files;
       const { "ca.crt": __, ...noAuthority } = files;

@@ -163,7 +163,7 @@ describe.runIf(hasControlPlane())("manual changes to the operator's objects", ()
     120_000,
   );
 
-  test("the label that the caches select by is restored on a StatefulSet and on the operator's certificate", async () => {
+  test("a removed pika.io/cluster label is restored, although the operator's caches only see objects with that label", async () => {
     for (const child of [MANAGERS, OPERATOR_CERTIFICATE]) {
       await heal(child, { metadata: { labels: { "pika.io/cluster": null } } });
     }
@@ -218,7 +218,7 @@ describe.runIf(hasControlPlane())("manual changes to the operator's objects", ()
   }, 120_000);
 
   test.each<Child>([NODES, MANAGERS, ETCD])(
-    "after %s %s %s is deleted with its pods, they return with the same volumes and node ids",
+    "after %s %s %s is deleted with its pods, the pods return with the same volumes and node ids",
     async (...set) => {
       const [before, volumes, pods] = [await identities(), await uids("persistentvolumeclaims"), await uids("pods")];
       await place.api.delete(place.path(...set), { propagationPolicy: "Foreground" });

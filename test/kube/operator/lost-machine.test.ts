@@ -45,7 +45,7 @@ describe.runIf(hasControlPlane() && hasHelm())("a lost machine", { timeout: 3 * 
     return { pod, path, uid: claim.metadata.uid };
   }
 
-  test("its pods get new volumes once its Node is gone, the old ones are kept, and the cluster ends balanced", async () => {
+  test("once the machine's Node is deleted, its pods get new volumes and the old volumes are retained", async () => {
     const place = await ground.place({ hasVolumes: true });
     const { api, kubelet, namespace } = place;
     // The Node's name differs from its hostname, as it does at some providers.

@@ -70,7 +70,7 @@ describe.runIf(hasControlPlane() && hasHelm())("nodes that share machines", { ti
     expect(await untilSpread("AcrossZones")).toMatchObject({ status: "True" });
   });
 
-  test("on one machine, and without the right to read Nodes, the cluster is ready and warns", async () => {
+  test("a cluster on one machine gets a TooFewMachines warning, even if the operator may not read Nodes", async () => {
     const { place, machineOf, untilSpread } = await open(["a"], false);
     const { status, message } = await untilSpread("TooFewMachines");
     expect([status, message]).toEqual(["False", expect.stringContaining(`share a machine (${machineOf("0")})`)]);

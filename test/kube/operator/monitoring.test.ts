@@ -35,7 +35,7 @@ describe.runIf(hasControlPlane())("spec.monitoring", () => {
 
   // In a cluster of your own, this would replace the real definitions.
   test.runIf(!process.env.KUBECONFIG)(
-    "reports a missing permission or CRD while the cluster stays ready, then creates and deletes its objects",
+    "creates the monitoring objects once a missing permission or CRD is added, and deletes them when the field is removed",
     async () => {
       const place = await ground.place();
       const account = await OperatorAccount.create(place);

@@ -42,7 +42,7 @@ describe.runIf(hasControlPlane())("the operator under a ResourceQuota that rejec
     (await place.list("v1", "pods")).find(({ metadata }) => metadata.name === "shop-nodes-0")?.metadata.uid;
   const refused = { type: "Ready", reason: "PodsRefused" } as const;
 
-  test("keeps a pod whose replacement would be rejected, reports why, and restarts it once the replacement fits", async () => {
+  test("postpones a pod's restart until the replacement pod fits the quota, and reports the quota error meanwhile", async () => {
     place = await ground.place();
     await limit("2Gi");
     await place.operator();

@@ -123,7 +123,7 @@ describe.runIf(hasControlPlane() && hasHelm())(
       await place.ready("pikatables", "orders");
     });
 
-    test("reports that it may read no Secret, recreates none, and recovers once it may", async () => {
+    test("reports Forbidden and creates nothing while it may not read Secrets, and recovers once the permission is granted", async () => {
       const place = await ground.place();
       const account = await OperatorAccount.create(place, { values: { "rbac.secrets": "named" } });
       await start(place, account);

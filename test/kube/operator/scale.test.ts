@@ -131,7 +131,7 @@ describe.runIf(hasControlPlane())("adding and removing nodes", () => {
     await holding(3, 3, 3, 3, 4);
   }, 600_000);
 
-  test("moves appear in statuses and events, and scaling back up cancels a running drain", async () => {
+  test("the cluster and the table report running moves in their conditions, and an event marks the end of the moves", async () => {
     await open(cluster(3), table("orders"));
     await place.ready("pikatables", "orders");
     const before = await members();
@@ -156,7 +156,7 @@ describe.runIf(hasControlPlane())("adding and removing nodes", () => {
     expect(await members()).toEqual(before);
   }, 600_000);
 
-  test("at level 1, a blocked drain names the tables, new tables avoid the node, and scaling up cancels the drain", async () => {
+  test("at feature level 1, a scale-in reports DrainBlocked with the tables on the leaving node, until the cluster is scaled back up", async () => {
     await open(cluster(3, { featureLevel: "1" }), table("orders", { replicas: 2 }));
     await place.ready("pikatables", "orders");
     await scale(2);
@@ -248,7 +248,7 @@ describe.runIf(hasControlPlane())("adding and removing nodes", () => {
     expect(again["data-demo-nodes-2"]).not.toBe(all["data-demo-nodes-2"]);
   }, 600_000);
 
-  test("a node that lost its volume rejoins as a new follower, and slots that only it held are reported as lost", async () => {
+  test("a node that loses its volume rejoins with a new id, and slots without another replica are reported as SlotsLost", async () => {
     await open(cluster(3), table("two", { replicas: 2 }));
     await place.ready("pikatables", "two");
     place.kubelet.handsOver = false;
@@ -270,7 +270,7 @@ describe.runIf(hasControlPlane())("adding and removing nodes", () => {
     expect(conditionOf(lost, "DataAtRisk")?.message).toMatch(/^table \S+: [1-8] of \d+ slots/);
   }, 600_000);
 
-  test("a scale-in removes the highest ordinal of the largest zone, and one zone can replace another", async () => {
+  test("a scale-in removes the last pod of the largest zone, and replacing a zone moves its replicas to the new zone", async () => {
     await open(cluster(2, { zones: ["a", "b"] }), table("orders", { replicas: 2 }));
     await place.ready("pikatables", "orders");
     await scale(3);

@@ -34,7 +34,7 @@ describe.runIf(hasControlPlane() && hasHelm())("a standby", { timeout: 180_000 }
   }, 60_000);
   afterAll(() => ground?.close(), 60_000);
 
-  test("gets a replicator and its source's slot layout, and can be promoted after its Secret is lost", async () => {
+  test("can be promoted even after the Secret for its source's archive is lost", async () => {
     const place = await ground.place({ isPatient: true });
     const labels = { "pod-security.kubernetes.io/enforce": "restricted" };
     await place.api.patch(`/api/v1/namespaces/${place.namespace}`, { metadata: { labels } });

@@ -116,7 +116,7 @@ describe.runIf(hasControlPlane())("the operator of a running cluster", () => {
     expect(await workloads()).toEqual(before);
   }, 200_000);
 
-  test("passes the options to a node that is added later, and refuses an invalid value with the allowed range", async () => {
+  test("applies nodes.config to existing and added nodes, and keeps the old value if a new one is invalid", async () => {
     await edit({ nodes: { replicas: 4, config: { idleSeconds: 60 } } });
     await place.ready("pikaclusters", "demo");
     expect(topologies().map(({ nodeConfig }) => nodeConfig)).toEqual(Array(4).fill({ idleSeconds: "60" }));
@@ -243,7 +243,7 @@ describe.runIf(hasControlPlane())("the operator of a running cluster", () => {
     expect(await bad()).toBe(toldBad);
   }, 120_000);
 
-  test("polls the managers once for all tables, and records readable events", async () => {
+  test("shares one poll of the managers among all PikaTables", async () => {
     const tables = Array.from({ length: 20 }, (_, i): Manifest => {
       const spec = { clusterRef: { name: "demo" }, slots: 1, replicas: 1 };
       return { apiVersion: "pika.io/v1alpha1", kind: "PikaTable", metadata: { name: `t${i}` }, spec };

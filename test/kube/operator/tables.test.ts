@@ -108,7 +108,7 @@ describe.runIf(hasControlPlane())("PikaTables", () => {
     expect(said[0]).toBe("Unknown");
   }, 90_000);
 
-  test("yield to an older PikaTable with the same tableName, and wait if they need more nodes", async () => {
+  test("are not Ready while an older PikaTable has the same tableName, or while the cluster has too few nodes", async () => {
     await place.apply([cluster, table("first", { tableName: "t" })]);
     await place.ready("pikatables", "first");
     await place.apply([table("second", { tableName: "t" }), table("wide", { replicas: 3 })]);
@@ -197,7 +197,7 @@ describe.runIf(hasControlPlane())("PikaTables", () => {
     expect(await tables()).toMatchObject([{ id: before?.id, owner: metadata.uid }]);
   }, 90_000);
 
-  test("retain or delete their data by deletionPolicy, adopt retained data, and do not wait for a deleted cluster", async () => {
+  test("keep or delete their data according to deletionPolicy, and adopt the kept data when they are recreated", async () => {
     const goes = { deletionPolicy: "Delete" };
     await place.apply([cluster, table("kept"), table("gone", goes), table("last", goes)]);
     for (const name of ["kept", "gone", "last"]) await place.ready("pikatables", name);

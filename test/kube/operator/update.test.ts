@@ -87,7 +87,7 @@ describe.runIf(hasControlPlane())("rolling restarts", () => {
     }
   };
 
-  test("an operator upgrade restarts no pod, and setting spec.version to a supported version upgrades the cluster", async () => {
+  test("upgrading the operator restarts no pod until spec.version is set to the new version", async () => {
     await begin({ replicas: 2 }, {});
     const before = await uidsOf();
     const { status } = await place.custom("pikaclusters", "shop");
@@ -127,7 +127,7 @@ describe.runIf(hasControlPlane())("rolling restarts", () => {
     for (const [name, uid] of Object.entries(after)) expect(uid, name).not.toBe(before[name]);
   }, 200_000);
 
-  test("no pod restarts while updates are paused, or if slots would go down and allowInterruption is false", async () => {
+  test("update.paused blocks all restarts, and allowInterruption: false blocks a restart that would make slots refuse writes", async () => {
     await begin({ replicas: 1 }, { replicas: 1 });
     const before = await uidsOf();
     await edit({ update: { paused: true, allowInterruption: false }, nodes: { config: { cacheBytes: "65Mi" } } });
@@ -182,7 +182,7 @@ describe.runIf(hasControlPlane())("rolling restarts", () => {
     expect(after).toMatchObject({ "shop-etcd-0": before["shop-etcd-0"], "shop-manager-0": before["shop-manager-0"] });
   }, 200_000);
 
-  test("with maxUnavailable, one pod restarts first and then a zone at a time, while drains can evict no other pod", async () => {
+  test("with update.maxUnavailable, one node pod restarts alone first, and the others then restart one zone at a time", async () => {
     place.kubelet.isPatient = true;
     await begin({ replicas: 6, zones: [{ name: "a" }, { name: "b" }, { name: "c" }] }, { slots: 16, replicas: 3 });
     const names = (await podsOf("node")).map(({ metadata }) => metadata.name).toSorted();

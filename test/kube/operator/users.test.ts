@@ -79,7 +79,7 @@ describe.runIf(hasControlPlane())("users and certificates", () => {
   afterEach(() => ground.end(), 60_000);
   afterAll(() => ground?.close());
 
-  test("declared users reach the nodes and get Secrets, and a refused field does not delay a user's removal", async () => {
+  test("users in spec.users are sent to the nodes and get connection Secrets, and can be removed while another field is invalid", async () => {
     const place = await ground.place();
     const { credentials } = await OperatorAccount.create(place);
     const operator = await place.operator({ release: RELEASE, credentials });
@@ -188,7 +188,7 @@ describe.runIf(hasControlPlane())("users and certificates", () => {
     );
   }, 240_000);
 
-  test("invalid fields in the cluster's spec delay neither a user's removal nor the cluster's other changes", async () => {
+  test("while some fields of the cluster's spec are invalid, its valid changes and the removal of a table's user still apply", async () => {
     const place = await ground.place();
     await place.operator({ release: RELEASE });
     const table = () => [...(place.kubelet.topologies().get("demo-nodes-0")?.tables.values() ?? [])][0];
@@ -262,7 +262,7 @@ describe.runIf(hasControlPlane())("users and certificates", () => {
     expect((await place.ready("pikatables", "orders")).status?.userBindings).toBeUndefined();
   }, 240_000);
 
-  test("the quickstart becomes ready on a new cluster, and its table default reports Redis 7.4", async () => {
+  test("on a new cluster, the quickstart's table `default` becomes Ready with redisVersion 7.4", async () => {
     const place = await ground.place();
     await place.operator({ release: RELEASE });
     await place.apply(readExample("quickstart.yaml"));

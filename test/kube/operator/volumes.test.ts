@@ -34,7 +34,7 @@ describe.runIf(hasControlPlane())("the operator's volumes", () => {
     await ground?.close();
   });
 
-  test("are reported if their class forbids expansion, block no other change, and grow once it is allowed", async () => {
+  test("report a size increase that their StorageClass forbids, and grow once the class allows expansion", async () => {
     const place = await ground.place({ hasVolumes: true });
     await place.operator();
     const storage = { size: "1Gi", storageClassName };
@@ -75,7 +75,7 @@ describe.runIf(hasControlPlane())("the operator's volumes", () => {
     await place.ready("pikaclusters", "demo");
   }, 180_000);
 
-  test("grow automatically up to maxSize once their class allows it, one step per reported disk size", async () => {
+  test("grow automatically in steps up to maxSize, once their StorageClass allows expansion", async () => {
     await ground.api.patch(`${CLASSES}/${storageClassName}`, { allowVolumeExpansion: false });
     const place = await ground.place({ hasVolumes: true });
     const report = (sizeMi: number) => {
@@ -124,7 +124,7 @@ describe.runIf(hasControlPlane())("the operator's volumes", () => {
     expect(await size()).toBe("400Mi");
   }, 180_000);
 
-  test("cause a scale-out while their class forbids expansion, but not once it is allowed", async () => {
+  test("cause a scale-out when they fill up and cannot be expanded, but grow instead once their StorageClass allows expansion", async () => {
     const allow = (allowVolumeExpansion: boolean) =>
       ground.api.patch(`${CLASSES}/${storageClassName}`, { allowVolumeExpansion });
     await allow(false);

@@ -159,7 +159,7 @@ describe.runIf(hasControlPlane())("the runtime behind a fault-injecting proxy", 
       expect(subject.listCount).toBe(1);
     });
 
-    test("an apply whose response is lost takes effect once, and the writer learns the result", async () => {
+    test("an apply is retried until a response arrives, and the next apply finds the object unchanged", async () => {
       await subject.start();
       await subject.watching();
       const owner = await subject.create("owner");

@@ -167,7 +167,7 @@ describe.runIf(hasControlPlane())("the operator's runtime on a real API server",
     });
   });
 
-  test("a status is written once, and not to another object of that name", async () => {
+  test("an unchanged status is not written twice, and no status is written to an object with the same name but another UID", async () => {
     const { runtime } = ground.runtime(namespace, { leaseName: "status" });
     const store = runtime.cache({ resource: SERVICES, namespace });
     await runtime.start();
@@ -215,7 +215,7 @@ describe.runIf(hasControlPlane())("the operator's runtime on a real API server",
     await runtime.start();
   });
 
-  test("only one of two operators reconciles, the other takes over all keys when it stops, and neither writes when idle", async () => {
+  test("only the leader of two operators reconciles, and the standby takes over when the leader stops", async () => {
     const worked: string[] = [];
     const start = async (who: string) => {
       const { runtime, metrics } = ground.runtime(namespace, { leaseName: "two" });
