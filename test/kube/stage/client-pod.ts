@@ -16,7 +16,14 @@ const FOLDER = "/work";
 const CLIENT_PACKAGE = "node_modules/ioredis";
 const [LOAD, BANK] = ["test/kube/stage/pod-load.ts", "test/kube/stage/pod-transfers.ts"];
 /** The scripts, and what they import. */
-const SOURCES = [LOAD, BANK, "test/support/clients/list-writers.ts", "test/support/wait-for.ts", "node/base/clock.ts"];
+const SOURCES = [
+  LOAD,
+  BANK,
+  "test/support/clients/list-writers.ts",
+  "test/support/clients/swinging-values.ts",
+  "test/support/wait-for.ts",
+  "node/base/clock.ts",
+];
 
 /** Runs kubectl in the pod's namespace; gives what it printed. */
 export type Kubectl = (args: readonly string[], input?: string) => Promise<string>;
