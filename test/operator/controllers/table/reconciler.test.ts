@@ -271,15 +271,18 @@ test("a PikaTable keeps its other conditions while the operator may not list Pik
     { type: "ReplicationHealthy", status: "False", reason: "ReplicasBehind" },
     { type: "ReadOnly", status: "True", reason: "WritesStopped" },
   ].map((condition) => ({ ...condition, message: "", lastTransitionTime: "2026-01-01T00:00:00Z" }));
+  const [available, replication, readOnly] = kept;
   const ready = { type: "Ready", status: "True", reason: "Ready", message: "" };
   const { clusters, events, step, now } = scene({ status: { conditions: [ready, ...kept] } });
   clusters.forbid("the role is missing");
   await step();
   await step();
   expect(now()?.status?.conditions).toMatchObject([
+    available,
+    readOnly,
     { type: "Ready", status: "False", reason: "Forbidden" },
     { type: "Reconciling", reason: "Forbidden" },
-    ...kept,
+    replication,
   ]);
   expect(events).toEqual(["Forbidden"]);
 });
