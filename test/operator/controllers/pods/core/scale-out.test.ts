@@ -97,7 +97,7 @@ class Growing {
     const refused = plan.claims.filter(({ body }) => this.isRefusing && body.spec);
     const claims = {
       refused: new Set(refused.map(({ claim }) => claim.metadata.name ?? "")),
-      unchangedMs: this.#watch.watch("demo", this.claims),
+      unchangedMs: this.#watch.watch(this.claims),
     };
     const { status } = reportCluster({ observation, plan, settings, blocker: undefined, claims });
     const news = eventsOfCluster(this.status, status).filter(({ reason }) => reason === "NodesAdded");
