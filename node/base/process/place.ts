@@ -22,7 +22,7 @@ export interface Place {
 /** Gives a file's text; undefined where it cannot be read. */
 export type Read = (path: string) => string | undefined;
 
-/** The usable share of a machine without cgroups. The system and other programs need memory too. */
+/** The usable share of a machine, for a process without a limit of its own. The system and other programs need memory too. */
 const MACHINE_SHARE = 3 / 4;
 
 export function measurePlace(
@@ -51,20 +51,30 @@ function reportedLimit(): string {
   return String(limits.open_files?.soft ?? "unlimited");
 }
 
+/**
+ * A container's own limit is used in full. A parent group's limit, such as the one for all pods of a machine, is shared with
+ * other programs, and a limit that exceeds the machine's memory limits nothing. Neither raises the share of the machine.
+ */
 function readMemoryLimit(read: Read, machineBytes: number): number {
-  return Math.min(MACHINE_SHARE * machineBytes, readMemoryGroups(read).limitBytes);
+  const { folders, limitBytes } = readMemoryGroups(read);
+  const own = folders.filter((folder) => !folders.some((other) => other.startsWith(`${folder}/`)));
+  return readLowestLimit(read, own) <= machineBytes ? limitBytes : Math.min(MACHINE_SHARE * machineBytes, limitBytes);
 }
 
 /** The folders of the memory cgroups of this process, from the root down to its own, and the lowest of their limits. */
 export function readMemoryGroups(read: Read): { readonly folders: readonly string[]; readonly limitBytes: number } {
   const folders = groupFolders(read, "memory");
+  return { folders, limitBytes: readLowestLimit(read, folders) };
+}
+
+function readLowestLimit(read: Read, folders: readonly string[]): number {
   const limits = folders.flatMap((folder) =>
     ["memory.max", "memory.high", "memory.limit_in_bytes"].map((name) =>
       Number.parseInt(read(`${folder}/${name}`) ?? "", 10),
     ),
   );
   // No limit is `max` in version 2, and a number beyond any memory in version 1.
-  return { folders, limitBytes: Math.min(...limits.filter((limit) => limit > 0)) };
+  return Math.min(...limits.filter((limit) => limit > 0));
 }
 
 function readCpuLimit(read: Read, machineCores: number): number {

@@ -43,6 +43,24 @@ describe("memory", () => {
     expect(measure({ ...files, "/sys/fs/cgroup/pods/pod1/node/memory.high": `${GIB / 2}\n` })).toBe(GIB / 2);
   });
 
+  test.each([
+    ["the container's limit of 60 GiB", "pods/node", 60, 60],
+    ["a limit of 60 GiB for all pods", "pods", 60, 48],
+    ["a limit above the machine's 64 GiB", "pods/node", 100, 48],
+  ])("exceeds three quarters of the machine only under a limit of its own: %s", (_, group, limitGib, usableGib) => {
+    const second = {
+      "/proc/self/mountinfo": v2("/"),
+      "/proc/self/cgroup": "0::/pods/node\n",
+      [`/sys/fs/cgroup/${group}/memory.max`]: `${limitGib * GIB}\n`,
+    };
+    const hybrid = {
+      "/proc/self/mountinfo": v1("/") + v2("/").replace("/cgroup ", "/cgroup/unified "),
+      "/proc/self/cgroup": "4:memory:/pods/node\n0::/\n",
+      [`/sys/fs/cgroup/memory/${group}/memory.limit_in_bytes`]: `${limitGib * GIB}\n`,
+    };
+    expect([measure(second), measure(hybrid)]).toEqual([usableGib * GIB, usableGib * GIB]);
+  });
+
   test("is that of the container where its own group is all that it sees, in version 1 and 2", () => {
     const own = { "/proc/self/cgroup": "4:memory:/docker/abc\n0::/\n" };
     const first = {
