@@ -125,7 +125,7 @@ release: install ## build all that users install from a tag into out/: REPOSITOR
 	  --previous-index="$(PREVIOUS_INDEX)" --build-image="$(BUILD_IMAGE)" --base-image="$(BASE_IMAGE)"
 
 .PHONY: release-publish
-release-publish: ## push the image and the chart in out/ to their REPOSITORY (needs skopeo, helm and a login)
+release-publish: ## push the image and the charts in out/ to their REPOSITORY (needs skopeo, helm and a login)
 	@HELM="$(HELM)" packaging/publish.sh
 
 .PHONY: release-notes

@@ -1,9 +1,9 @@
-/** What is made from the Helm chart: its archive, the index of a chart repository, and install.yaml for people without Helm. */
+/** What is made from the Helm charts: their archives, the index of a chart repository, and install.yaml for people without Helm. */
 
 import { copyFileSync, cpSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { parseDocument } from "yaml";
-import { CHART_FOLDER, inTemporaryFolder, ROOT, readVersion } from "./checkout.ts";
+import { CHARTS, inTemporaryFolder, ROOT, readVersion } from "./checkout.ts";
 import type { Destination } from "./destination.ts";
 
 /** Runs helm and returns its output. */
@@ -18,7 +18,7 @@ metadata:
 `;
 
 /** The rendered chart, after its namespace. @param image `repository[:tag][@digest]`, or "" for the chart's own. */
-export function installManifest(helm: Helm, image: string, chart: string = join(ROOT, CHART_FOLDER)): string {
+export function installManifest(helm: Helm, image: string, chart: string = join(ROOT, "charts/pika-operator")): string {
   const [, repository = "", tag = "", digest = ""] = /^(.+?)(?::([^:/@]+))?(?:@(sha256:.+))?$/.exec(image) ?? [];
   const values = repository === "" ? [] : ["--set-json", `image=${JSON.stringify({ repository, tag, digest })}`];
   const objects = helm(["template", "pika-operator", chart, "--namespace", "pika-system", "--skip-tests", ...values]);
@@ -31,21 +31,24 @@ interface ChartOptions extends Destination {
   readonly previousIndex: string;
 }
 
-/** Writes the archive, index.yaml and install.yaml. The archive's default image is the release's. */
-export function writeChart(helm: Helm, { out, repository, url, previousIndex }: ChartOptions): void {
-  const name = `pika-operator-${readVersion()}.tgz`;
+/** Writes the archives, index.yaml and install.yaml. Each archive's default image is the release's. */
+export function writeCharts(helm: Helm, { out, repository, url, previousIndex }: ChartOptions): void {
+  const archiveOf = (name: string): string => `${name}-${readVersion()}.tgz`;
   inTemporaryFolder((stage) => {
-    const chart = join(stage, "chart");
-    cpSync(join(ROOT, CHART_FOLDER), chart, { recursive: true });
-    copyFileSync(join(ROOT, "LICENSE"), join(chart, "LICENSE"));
-    const values = parseDocument(readFileSync(join(chart, "values.yaml"), "utf8"));
-    values.setIn(["image", "repository"], repository);
-    writeFileSync(join(chart, "values.yaml"), values.toString({ lineWidth: 0 }));
-    helm(["package", chart, "--destination", stage]);
+    for (const [name, repositoryPath] of Object.entries(CHARTS)) {
+      const chart = join(stage, name);
+      cpSync(join(ROOT, "charts", name), chart, { recursive: true });
+      copyFileSync(join(ROOT, "LICENSE"), join(chart, "LICENSE"));
+      const values = parseDocument(readFileSync(join(chart, "values.yaml"), "utf8"));
+      values.setIn(repositoryPath, repository);
+      writeFileSync(join(chart, "values.yaml"), values.toString({ lineWidth: 0 }));
+      helm(["package", chart, "--destination", stage]);
+    }
     const previous = join(stage, "previous.yaml");
     writeFileSync(previous, previousIndex);
     helm(["repo", "index", stage, "--url", url, ...(previousIndex === "" ? [] : ["--merge", previous])]);
-    for (const file of [name, "index.yaml"]) copyFileSync(join(stage, file), join(out, file));
+    for (const file of [...Object.keys(CHARTS).map(archiveOf), "index.yaml"])
+      copyFileSync(join(stage, file), join(out, file));
   });
-  writeFileSync(join(out, "install.yaml"), installManifest(helm, "", join(out, name)));
+  writeFileSync(join(out, "install.yaml"), installManifest(helm, "", join(out, archiveOf("pika-operator"))));
 }

@@ -6,7 +6,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 
 export const ROOT = join(import.meta.dirname, "..");
-export const CHART_FOLDER = "charts/pika-operator";
+/** The charts in charts/, each with the path of the value that names the image's repository. publish.sh lists them too. */
+export const CHARTS: Readonly<Record<string, readonly string[]>> = {
+  "pika-operator": ["image", "repository"],
+  pika: ["test", "image", "repository"],
+};
 
 /** A failure that the person who runs make can fix. It is printed without a stack. */
 export class PackagingError extends Error {}

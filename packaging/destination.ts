@@ -1,9 +1,9 @@
-/** Where a release will be published. The chart, install.yaml, index.yaml and the krew manifest contain these addresses. */
+/** Where a release will be published. The charts, install.yaml, index.yaml and the krew manifest contain these addresses. */
 
 import { PackagingError } from "./checkout.ts";
 
 export interface Destination {
-  /** The image's name without a tag, such as `ghcr.io/owner/name`. The chart goes to `charts/` below it. */
+  /** The image's name without a tag, such as `ghcr.io/owner/name`. The charts go to `charts/` below it. */
   readonly repository: string;
   /** The directory that will serve the release's files, without a final slash. */
   readonly url: string;

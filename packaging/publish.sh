@@ -1,5 +1,5 @@
 #!/bin/sh
-# `make release-publish`: pushes the image and the chart in out/ to the repository that they were built for. It prints
+# `make release-publish`: pushes the image and the charts in out/ to the repository that they were built for. It prints
 # their names and digests as name=value lines. It is a shell script so that the job with the credentials runs no npm package.
 set -eu
 
@@ -20,7 +20,6 @@ digest=${image#*@}
 tagged=${image%@*}
 repository=${tagged%:*}
 version=${tagged##*:}
-chart=$repository/charts/pika-operator
 
 # Only a registry on this machine is reached without TLS.
 verify=true plain=false
@@ -42,19 +41,31 @@ fetch_manifest() {
 if fetch_manifest "$repository" && [ "$(sum "$scratch/manifest")" != "$digest" ]; then
   fail "$tagged is already published with other contents. Release a new version"
 fi
-has_chart=false
-if fetch_manifest "$chart"; then
-  has_chart=true
-  grep -qF "$(sum "pika-operator-$version.tgz")" "$scratch/manifest" ||
-    fail "$chart:$version is already published with other contents. Release a new version"
-fi
+unpublished=
+for name in pika-operator pika; do
+  if fetch_manifest "$repository/charts/$name"; then
+    grep -qF "$(sum "$name-$version.tgz")" "$scratch/manifest" ||
+      fail "$repository/charts/$name:$version is already published with other contents. Release a new version"
+  else
+    unpublished="$unpublished $name"
+  fi
+done
 
 # The image goes first, so that no published chart names a missing image.
 skopeo copy --all --preserve-digests --dest-tls-verify=$verify "oci-archive:pika-$version.oci.tar" "docker://$tagged" >&2
-$has_chart || "$helm" push --plain-http=$plain "pika-operator-$version.tgz" "oci://$repository/charts" >&2
-fetch_manifest "$chart" || fail "the registry does not have $chart:$version after the push"
+for name in $unpublished; do
+  "$helm" push --plain-http=$plain "$name-$version.tgz" "oci://$repository/charts" >&2
+done
+
+# Prints the address and the digest of the chart $2 under the key $1.
+print_chart() {
+  chart=$repository/charts/$2
+  fetch_manifest "$chart" || fail "the registry does not have $chart:$version after the push"
+  echo "$1=$chart"
+  echo "$1-digest=$(sum "$scratch/manifest")"
+}
 
 echo "image=$repository"
 echo "image-digest=$digest"
-echo "chart=$chart"
-echo "chart-digest=$(sum "$scratch/manifest")"
+print_chart chart pika-operator
+print_chart cluster-chart pika

@@ -5,7 +5,7 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync
 import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { HOST_ARCHITECTURE } from "./binaries.ts";
-import { type Helm, installManifest, writeChart } from "./chart.ts";
+import { type Helm, installManifest, writeCharts } from "./chart.ts";
 import { PackagingError, ROOT, run } from "./checkout.ts";
 import { parseDestination, parseDownloadUrl } from "./destination.ts";
 import { writeImage } from "./image.ts";
@@ -57,8 +57,8 @@ async function release(): Promise<void> {
   run("buildah", ["--version"]);
   const out = createEmptyFolder("out");
 
-  say("packing the chart, the SBOM and the npm package");
-  writeChart(helm, { out, repository, url, previousIndex });
+  say("packing the charts, the SBOM and the npm package");
+  writeCharts(helm, { out, repository, url, previousIndex });
   writeFileSync(join(out, `pika-${version}.cdx.json`), createSbom());
   // The package's script `prepare` builds dist/, which the krew archives use too.
   run("npm", ["pack", "--ignore-scripts=false", "--pack-destination", out]);

@@ -3,7 +3,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { parse } from "yaml";
-import { CHART_FOLDER, PackagingError, readVersion, run } from "./checkout.ts";
+import { CHARTS, PackagingError, readVersion, run } from "./checkout.ts";
 
 /** Returns the version, without the tag's `v`. @throws PackagingError that lists what is wrong. */
 export function readTaggedVersion(root: string): string {
@@ -17,13 +17,16 @@ export function readTaggedVersion(root: string): string {
 
   const version = tag.slice(1);
   const read = (path: string): string => readFileSync(join(root, path), "utf8");
-  const chart = parse(read(`${CHART_FOLDER}/Chart.yaml`)) as Readonly<Record<string, unknown>>;
+  const inCharts = Object.keys(CHARTS).flatMap((name) => {
+    const path = `charts/${name}/Chart.yaml`;
+    const chart = parse(read(path)) as Readonly<Record<string, unknown>>;
+    return ["version", "appVersion"].map((field) => [`the ${field} in ${path}`, chart[field]] as const);
+  });
   const [heading = "", newest] = /^## (\S+).*$/m.exec(read("CHANGELOG.md")) ?? [];
   const stated = {
     "package.json": readVersion(root),
     "package-lock.json": (JSON.parse(read("package-lock.json")) as { readonly version: string }).version,
-    "the version in Chart.yaml": chart.version,
-    "the appVersion in Chart.yaml": chart.appVersion,
+    ...Object.fromEntries(inCharts),
     "the first section of CHANGELOG.md": newest,
   };
   const problems = Object.entries(stated)

@@ -9,7 +9,7 @@ permissions:
 # Each index.yaml extends the previous one.
 concurrency: release
 env:
-  # Where the image and the chart go. The build writes it in lower case, as registries require.
+  # Where the image and the charts go. The build writes it in lower case, as registries require.
   REPOSITORY: ghcr.io/${{ github.repository }}
 jobs:
   test:
@@ -52,7 +52,7 @@ jobs:
     timeout-minutes: 30
     permissions:
       contents: write # the GitHub release
-      packages: write # the image and the chart
+      packages: write # the image and the charts
       id-token: write # keyless signing
       attestations: write
     env:
@@ -83,6 +83,12 @@ jobs:
         with:
           subject-name: ${{ steps.pushed.outputs.chart }}
           subject-digest: ${{ steps.pushed.outputs.chart-digest }}
+          push-to-registry: true
+      - if: env.IS_SIGNED == 'true'
+        uses: actions/attest-build-provenance@v3
+        with:
+          subject-name: ${{ steps.pushed.outputs.cluster-chart }}
+          subject-digest: ${{ steps.pushed.outputs.cluster-chart-digest }}
           push-to-registry: true
       - if: env.IS_SIGNED == 'true'
         uses: actions/attest-build-provenance@v3

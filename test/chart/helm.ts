@@ -7,6 +7,7 @@ import { missingPrograms, programPath } from "../kube/tool-cache.ts";
 import { canRun } from "../support/not-run.ts";
 
 export const CHART = join(import.meta.dirname, "../../charts/pika-operator");
+export const CLUSTER_CHART = join(import.meta.dirname, "../../charts/pika");
 
 /** What a chart renders, as far as tests look at it. */
 export interface Rendered {

@@ -6,10 +6,12 @@ import { run } from "../../packaging/checkout.ts";
 import { readTaggedVersion } from "../../packaging/tagged-version.ts";
 
 const CHART = "charts/pika-operator/Chart.yaml";
+const CLUSTER_CHART = "charts/pika/Chart.yaml";
 const FILES = {
   "package.json": '{"version": "1.2.3"}',
   "package-lock.json": '{"version": "1.2.3"}',
   [CHART]: "version: 1.2.3\nappVersion: 1.2.3\n",
+  [CLUSTER_CHART]: "version: 1.2.3\nappVersion: 1.2.3\n",
   "CHANGELOG.md": "# Changelog\n## 1.2.3 (2030-01-02)\n## 1.2.2 (2030-01-01)\n",
 };
 
@@ -43,8 +45,9 @@ test("a commit without a version tag is refused", () => {
 test.each([
   ["package.json", '{"version": "1.2.4"}', "package.json says 1.2.4"],
   ["package-lock.json", '{"version": "1.2.2"}', "package-lock.json says 1.2.2"],
-  [CHART, "version: 1.2.2\nappVersion: 1.2.3\n", "the version in Chart.yaml says 1.2.2"],
-  [CHART, "version: 1.2.3\n", "the appVersion in Chart.yaml says nothing"],
+  [CHART, "version: 1.2.2\nappVersion: 1.2.3\n", `the version in ${CHART} says 1.2.2`],
+  [CLUSTER_CHART, "version: 1.2.2\nappVersion: 1.2.3\n", `the version in ${CLUSTER_CHART} says 1.2.2`],
+  [CHART, "version: 1.2.3\n", `the appVersion in ${CHART} says nothing`],
   ["CHANGELOG.md", "## 1.2.30\n## 1.2.3\n", "the first section of CHANGELOG.md says 1.2.30"],
   ["CHANGELOG.md", "## 1.2.3 (unreleased)\n", 'CHANGELOG.md says "## 1.2.3 (unreleased)"'],
 ])("a tag that differs from %s is refused", (path, text, problem) => {

@@ -116,7 +116,7 @@ describe.runIf(hasImageBuilder() && hasHelm() && canRun("tests of a whole releas
 
   test("has a checksum for each file", async () => {
     const names = readdirSync(inClone("out")).filter((name) => name !== "SHA256SUMS");
-    expect(names).toHaveLength(12);
+    expect(names).toHaveLength(13);
     const checked = await shell(inClone("out"), "sha256sum", "-c", "SHA256SUMS");
     expect(checked).toBe(names.map((name) => `${name}: OK\n`).join(""));
   });
@@ -143,6 +143,13 @@ describe.runIf(hasImageBuilder() && hasHelm() && canRun("tests of a whole releas
       expect(images.length).toBeGreaterThan(1);
       expect(new Set(images)).toEqual(new Set([`${host}/team/pika:${version}`]));
     }
+  });
+
+  test("has a published chart for a cluster, whose test uses that image", () => {
+    const chart = `${host}/team/pika/charts/pika`;
+    expect(published).toContain(`cluster-chart=${chart}\ncluster-chart-digest=sha256:`);
+    const text = helm(["template", "demo", `oci://${chart}`, "--version", version, "--plain-http"]);
+    expect(text).toContain(`image: "${host}/team/pika:${version}"`);
   });
 
   test("has an npm package that installs", async () => {

@@ -57,6 +57,7 @@ const TEST_LONG: Readonly<Record<string, Part>> = {
   },
   prometheus: tests(["prometheus/"], "the dashboard and the alerts in a real Prometheus, under load and faults"),
   "kube-install": onKubernetes("install", "installation and everyday use"),
+  "kube-chart": onKubernetes("cluster-chart", "the chart for a cluster, its notes and its helm test"),
   "kube-data": onKubernetes("data", "data outlive updates, deletion and lost volumes"),
   "kube-faults": onKubernetes(
     "certificates client-load external-etcd faults operator-machine outages refusals rollout",

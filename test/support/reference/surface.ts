@@ -3,7 +3,7 @@
  * shows what came and what left (docs/reference/surface.txt). What a released commit had stays: test/releases/ checks it.
  */
 
-import { readFileSync } from "node:fs";
+import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Command as CommandLine } from "commander";
 import { parse } from "yaml";
@@ -31,7 +31,7 @@ import { conditionLines } from "./surface-conditions.ts";
 import { runningNodeLines } from "./surface-node.ts";
 import { schemaLines } from "./surface-schemas.ts";
 
-const CHART = join(import.meta.dirname, "../../../charts/pika-operator");
+const CHARTS = join(import.meta.dirname, "../../../charts");
 
 /** Options of each long-running process, by its verb. */
 const PROCESSES: Readonly<Record<string, OptionTable>> = {
@@ -57,7 +57,7 @@ export async function surfaceText(metrics: Readonly<Record<string, readonly Desc
     ...routeLines(),
     ...customResourceDefinitions().flatMap((definition) => resourceLines(definition as unknown as Definition)),
     ...conditionLines(join(import.meta.dirname, "../../..")),
-    ...chartLines(),
+    ...readdirSync(CHARTS).flatMap(chartLines),
     ...formatLines(),
     ...(await runningNodeLines()),
   ];
@@ -174,9 +174,9 @@ function resourceLines({ spec: { group, names, versions } }: Definition): readon
   });
 }
 
-function chartLines(): readonly string[] {
-  const schema: unknown = JSON.parse(readFileSync(join(CHART, "values.schema.json"), "utf8"));
-  const { name } = parse(readFileSync(join(CHART, "Chart.yaml"), "utf8")) as { name: string };
+function chartLines(folder: string): readonly string[] {
+  const schema: unknown = JSON.parse(readFileSync(join(CHARTS, folder, "values.schema.json"), "utf8"));
+  const { name } = parse(readFileSync(join(CHARTS, folder, "Chart.yaml"), "utf8")) as { name: string };
   return [`chart ${name}`, ...schemaLines(schema).map(taken(`chart ${name}`))];
 }
 

@@ -1,0 +1,42 @@
+cluster:
+  # The name of the PikaCluster and its Service. Defaults to the release's name. A new name means a new, empty cluster.
+  name: ""
+  # Metadata of the PikaCluster itself. For its pods and volumes, use spec.inheritedMetadata.
+  labels: {}
+  annotations: {}
+  # Any field of a PikaCluster's spec (`kubectl explain pikacluster.spec`). Unless etcd is external,
+  # etcd.managed.storage.size defaults to 8Gi.
+  spec:
+    nodes:
+      replicas: 3
+      storage:
+        size: 10Gi
+
+# The tables, by the name that clients log in with. Each entry may have:
+#   spec                  any field of a PikaTable's spec (`kubectl explain pikatable.spec`), except clusterRef and tableName
+#   name                  the name of the PikaTable. Defaults to <cluster>-<table>
+#   labels, annotations   metadata of the PikaTable
+tables:
+  # The table of clients that send no user name. It has no password until you set spec.passwordSecretRef.
+  # To leave it out, write `default: null`.
+  default:
+    spec:
+      # One node leads all slots, so transactions and scripts can use any keys, as in one Redis.
+      leaders: Together
+      redisVersion: "7.4"
+
+# The pod of `helm test`. It takes imagePullSecrets, imagePullPolicy, nodeSelector and tolerations from
+# cluster.spec.nodes.podTemplate.
+test:
+  # The Pika image. If cluster.spec.image is set, the test uses that instead.
+  image:
+    repository: pika
+    # Defaults to the chart's appVersion.
+    tag: ""
+  # A Secret with tls.crt and tls.key. The test needs it if cluster.spec.tls.clientCertificates is set.
+  clientCertificateSecret: ""
+  # For example, for a service mesh or your own egress policy.
+  podLabels: {}
+  podAnnotations: {}
+  # How long the test retries before it fails.
+  timeoutSeconds: 90

@@ -1,0 +1,132 @@
+/** What the chart for a cluster renders, and its test's script against a real node. */
+
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { describe, expect, onTestFinished, test } from "vitest";
+import { parse } from "yaml";
+import { present } from "../../node/base/assert.ts";
+import { clusterSpec } from "../../operator/api/v1alpha1/pika-cluster.ts";
+import { PORTS, secretNames, selectorOf } from "../../operator/resources/child-names.ts";
+import { ROOT, readVersion } from "../../packaging/checkout.ts";
+import { TestAuthority } from "../support/network/certificates.ts";
+import { createWholeNode } from "../support/nodes/whole-node.ts";
+import { startCommand } from "../support/operator/kubectl-plugin.ts";
+import { CLUSTER_CHART, hasHelm, helm, type Rendered, readObjects, valueFlags } from "./helm.ts";
+
+type Values = Readonly<Record<string, unknown>>;
+
+const readChartFile = (name: string): string => readFileSync(join(CLUSTER_CHART, name), "utf8");
+const render = (values: Values, release = "demo") =>
+  readObjects(helm(["template", release, CLUSTER_CHART, "-n", "shop", ...valueFlags(values)]));
+const ofKind = (objects: readonly Rendered[], wanted: string) => objects.filter(({ kind }) => kind === wanted);
+const specOf = (kind: string, values: Values) => ofKind(render(values), kind)[0]?.spec;
+
+describe.runIf(hasHelm())("the chart for a cluster", () => {
+  test("passes helm lint, and has the program's version", () => {
+    helm(["lint", "--strict", CLUSTER_CHART]);
+    expect(parse(readChartFile("Chart.yaml"))).toMatchObject({ version: readVersion(), appVersion: readVersion() });
+  });
+
+  test("by default sets no version, creates no Secret, keeps volumes, and exceeds Hyperdisk's minimum of 4Gi", () => {
+    const objects = render({});
+    const names = objects.map(({ kind, metadata }) => `${kind} ${metadata.name}`);
+    expect(names).toEqual(["PikaCluster demo", "PikaTable demo-default", "Pod demo-pika-test"]);
+    expect(clusterSpec.parse(objects[0]?.spec)).toMatchObject({
+      version: "",
+      deletionPolicy: "Retain",
+      nodes: { storage: { size: "10Gi" } },
+      etcd: { managed: { storage: { size: "8Gi" } } },
+    });
+  });
+
+  test("passes specs through, including false, large numbers and fields that it does not know", () => {
+    const example = readObjects(readFileSync(join(ROOT, "examples/production.yaml"), "utf8"));
+    const spec = { ...(ofKind(example, "PikaCluster")[0]?.spec as object), future: { isOn: false, bytes: 2 ** 33 } };
+    const orders = { readOnly: false, minInSyncReplicas: 0, splitKeys: ["1e3", "no"], quota: { maxOpsPerSecond: 2e6 } };
+    const metadata = { name: "own", labels: { team: "a" }, annotations: { note: "1" } };
+    const tables = { default: null, gone: null, bare: {}, orders: { ...metadata, spec: orders } };
+    const objects = render({ cluster: { name: "main", spec }, tables });
+    expect(objects[0]?.spec).toEqual(spec);
+    const rendered = ofKind(objects, "PikaTable");
+    expect(rendered.map((table) => table.metadata)).toMatchObject([{ name: "main-bare" }, metadata]);
+    expect(rendered[1]?.spec).toEqual({ ...orders, clusterRef: { name: "main" }, tableName: "orders" });
+  });
+
+  test.each([{ external: { endpoints: ["https://etcd.example:2379"] } }, { managed: { storage: { size: "1Gi" } } }])(
+    "adds no default to the etcd %j",
+    (etcd) => expect(specOf("PikaCluster", { "cluster.spec.etcd": etcd })).toHaveProperty("etcd", etcd),
+  );
+
+  test.each([
+    [{ "cluster.nodes": {} }, "demo", /'\/cluster'.*nodes/],
+    [{ "tables.orders.slots": 4 }, "demo", /'\/tables\/orders'.*slots/],
+    [{ "tables.Orders": {} }, "demo", /Orders/],
+    [{ "tables.orders.spec.tableName": "other" }, "demo", /sets tables.orders.spec.tableName to "orders"/],
+    [{ "tables.orders.spec.clusterRef.name": "other" }, "demo", /sets tables.orders.spec.clusterRef/],
+    [{ "tables.orders.name": "demo-default" }, "demo", /default and orders would both be/],
+    [{}, "a".repeat(40), /set tables.default.name/],
+    [{}, "my.shop", /set cluster.name/],
+  ])("refuses %j for the release %s", (values, release, message) => {
+    expect(() => render(values, release)).toThrow(message);
+  });
+
+  test("admits its test pod only where the operator's NetworkPolicy would block it", () => {
+    const policyFor = (policy: object) => specOf("NetworkPolicy", { "cluster.spec.networkPolicy": policy });
+    expect(policyFor({ enabled: false, clients: [] })).toBeUndefined();
+    expect(policyFor({ clients: [] })).toMatchObject({
+      podSelector: { matchLabels: selectorOf("demo", "node") },
+      ingress: [{ ports: [{ port: PORTS.client }, { port: PORTS.external }] }],
+    });
+  });
+
+  test("gives its test pod the passwords and the nodes' certificate, but not their key", () => {
+    const [, example = ""] = /```yaml\n(.*?)```/s.exec(readChartFile("README.md")) ?? [];
+    expect(specOf("Pod", parse(example))).toHaveProperty("volumes.0.projected.sources", [
+      { secret: { name: "orders-password", items: [{ key: "password", path: "orders.password" }] } },
+      { secret: { name: secretNames.clients("demo"), items: [{ key: "tls.crt", path: "server.crt" }] } },
+    ]);
+  });
+
+  test("has a test that passes only with the right password and certificates", async () => {
+    const directory = mkdtempSync(join(tmpdir(), "pika-chart-"));
+    const write = (files: Readonly<Record<string, string>>): void => {
+      for (const [name, text] of Object.entries(files)) writeFileSync(join(directory, name), text);
+    };
+    const authority = await TestAuthority.create("ca");
+    const [server, client] = [await authority.issue("nodes", { names: ["a.example"] }), await authority.issue("app")];
+    const password = 'pä$$ "word"';
+    write({ "tls.crt": server.cert, "tls.key": server.key, "ca.crt": authority.ca, password });
+    const node = createWholeNode({
+      dataDir: join(directory, "data"),
+      passwordFile: join(directory, "password"),
+      tlsMode: "required",
+      tlsDir: directory,
+      tlsClientCaFile: join(directory, "ca.crt"),
+    });
+    onTestFinished(async () => {
+      await node.stop();
+      rmSync(directory, { recursive: true });
+    });
+    await node.start();
+    const pod = specOf("Pod", { "cluster.spec.tls.clientCertificates.caSecretRef": { name: "ca", key: "ca.crt" } });
+    const [{ args }] = (pod as { containers: [{ args: string[] }] }).containers;
+    // Kubernetes would expand these.
+    expect(args.join()).not.toMatch(/\$[$(]/);
+    const run = async (changes: object = {}): Promise<string> => {
+      const local = { host: "127.0.0.1", port: node.clientPort, directory, timeoutSeconds: 0 };
+      const settings = JSON.stringify({ ...JSON.parse(present(args.at(-1), "the settings")), ...local, ...changes });
+      const { code, stdout, stderr } = await startCommand([process.execPath, ...args.with(-1, settings)]).ended;
+      return `${code} ${stdout}${stderr}`;
+    };
+
+    expect(await run()).toMatch(/^1 .*set the value test.clientCertificateSecret/);
+    write({ "server.crt": server.cert, "client.crt": client.cert, "client.key": client.key });
+    expect(await run()).toMatch(/^1 table default at .*WRONGPASS/);
+    expect(await run({ tables: [] })).toBe("0 the Service: ok\n");
+    write({ "default.password": password });
+    expect(await run()).toBe("0 table default: ok\n");
+    write({ "server.crt": `${client.cert}\n${authority.ca}` });
+    expect(await run()).toMatch(/^1 table default at .*certificate/);
+  });
+});
