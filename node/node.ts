@@ -330,6 +330,7 @@ class PikaNode implements RunningNode {
         fatal: this.#fatal,
       },
     );
+    plane.room.dataBytes = () => storage.diskBytes;
     const sockets = new SocketMemory(this.#limits.memoryLimit, this.#clock);
     // A recovery replays large entries too, so the cache must give way from the start.
     await this.#run(new MemoryGuard(this.#limits.memory, { clock: this.#clock, plane, sockets, sweeper }));
@@ -337,7 +338,6 @@ class PikaNode implements RunningNode {
     await this.#wait.until("its data to be recovered", this.#run(plane));
     directory.noteData();
     this.#plane = plane;
-    plane.room.health.dataBytes = () => storage.diskBytes;
     for (const keeper of storage.keepers(plane)) await this.#run(keeper);
     return plane;
   }

@@ -1,7 +1,7 @@
 /** How much scratch space a restore needs, and the check that it has that much. */
 
-import { statfsSync } from "node:fs";
 import { OperatingError } from "../../node/base/errors.ts";
+import { measureFileSystem } from "../../node/base/files/file-system-space.ts";
 import { formatBytes } from "../../node/base/text/format-bytes.ts";
 import type { PlannedSlot } from "./archive-reader.ts";
 import { scratchError } from "./scratch-directory.ts";
@@ -44,9 +44,9 @@ function sumLogBytes(slots: readonly PlannedSlot[]): number {
 /** @throws OperatingError ScratchFailed */
 export function measureFreeBytes(directory: string): number {
   try {
-    const { bavail, blocks, bsize } = statfsSync(directory);
+    const { availableBytes, sizeBytes } = measureFileSystem(directory);
     // Some network file systems report no size.
-    return blocks === 0 ? Number.POSITIVE_INFINITY : bavail * bsize;
+    return sizeBytes === 0 ? Number.POSITIVE_INFINITY : availableBytes;
   } catch (error) {
     throw scratchError(error, directory);
   }

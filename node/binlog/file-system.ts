@@ -14,12 +14,12 @@ import {
   readdirSync,
   readSync,
   renameSync,
-  statfsSync,
   unlinkSync,
   writeSync,
 } from "node:fs";
 import { unlink } from "node:fs/promises";
 import { makeDirectory } from "../base/files/directories.ts";
+import { type FileSystemSpace, measureFileSystem } from "../base/files/file-system-space.ts";
 import { syncDirectory, syncDirectoryInBackground } from "../base/files/whole-file.ts";
 
 export interface LogFile {
@@ -52,7 +52,7 @@ export interface FileSystem {
   /** The same on another thread. */
   syncDirectoryInBackground(directory: string): Promise<void>;
   /** Bytes that this process may still write to the directory's disk, and the disk's size. */
-  room(directory: string): { readonly availableBytes: number; readonly sizeBytes: number };
+  room(directory: string): FileSystemSpace;
 }
 
 const OPEN_FLAGS = { create: "wx+", write: "r+", read: "r" } as const;
@@ -150,9 +150,8 @@ export class NodeFileSystem implements FileSystem {
     renameSync(from, to);
   }
 
-  room(directory: string): { readonly availableBytes: number; readonly sizeBytes: number } {
-    const { bavail, blocks, bsize } = statfsSync(directory);
-    return { availableBytes: bavail * bsize, sizeBytes: blocks * bsize };
+  room(directory: string): FileSystemSpace {
+    return measureFileSystem(directory);
   }
 
   readonly syncDirectory = (directory: string): void => whileWriting(this.#onWriting, () => syncDirectory(directory));

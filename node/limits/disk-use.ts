@@ -1,8 +1,10 @@
 /** How many bytes the data in a node's directory take, the reserve for a full disk left out, measured now and then: a file at a time, so that nothing waits for it. */
 
+import type { Dirent } from "node:fs";
 import { readdir, stat } from "node:fs/promises";
 import { join } from "node:path";
 import { type Clock, every, type RepeatingTimer } from "../base/clock.ts";
+import { codeOf } from "../base/errors.ts";
 import type { Service } from "../base/lifecycle.ts";
 import type { Logger } from "../base/log.ts";
 import { RESERVE_NAME } from "../shard/disk/reserve.ts";
@@ -35,8 +37,8 @@ export class DiskUse implements Service {
 
   /** Begins to measure; waits for nothing. */
   async start(): Promise<void> {
-    this.#firstMeasure = this.#measure().then(() => {
-      if (!this.#isStopped) this.#timer = every(this.#clock, MEASURE_EVERY_MS, () => this.#measure());
+    this.#firstMeasure = this.measure().then(() => {
+      if (!this.#isStopped) this.#timer = every(this.#clock, MEASURE_EVERY_MS, () => this.measure());
     });
   }
 
@@ -46,14 +48,16 @@ export class DiskUse implements Service {
     await this.#firstMeasure;
   }
 
-  async #measure(): Promise<void> {
+  /** Keeps the last size if the files cannot be listed, because a size that is too small would lower the watermark. */
+  async measure(): Promise<void> {
     let total = 0;
-    const entries = await readdir(this.#directory, { recursive: true, withFileTypes: true }).catch(() => []);
+    const entries = await listFiles(this.#directory).catch(() => undefined);
+    if (entries === undefined) return;
     for (const entry of entries) {
       if (this.#isStopped) return;
       if (entry.name === RESERVE_NAME && entry.parentPath === this.#directory) continue;
       // A file may have gone since: the database and the log remove theirs all the time.
-      if (entry.isFile()) total += (await stat(join(entry.parentPath, entry.name)).catch(() => undefined))?.size ?? 0;
+      total += (await stat(join(entry.parentPath, entry.name)).catch(() => undefined))?.size ?? 0;
     }
     this.sizeBytes = total;
     const database = join(this.#directory, "database");
@@ -71,4 +75,18 @@ export class DiskUse implements Service {
       "the database has more SST files than this node can keep open, so uncached reads are slow: raise its memory limit",
     );
   }
+}
+
+/** The files below a directory. Skips a subdirectory that has just been removed, or that is private, as `lost+found` is. */
+async function listFiles(directory: string): Promise<Dirent[]> {
+  const entries = await readdir(directory, { withFileTypes: true });
+  const lists = [entries.filter((entry) => entry.isFile())];
+  for (const { name } of entries.filter((entry) => entry.isDirectory())) {
+    try {
+      lists.push(await listFiles(join(directory, name)));
+    } catch (error) {
+      if (!["ENOENT", "EACCES", "EPERM"].includes(codeOf(error) ?? "")) throw error;
+    }
+  }
+  return lists.flat();
 }

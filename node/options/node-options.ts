@@ -152,7 +152,7 @@ export const nodeOptions = {
     default: 0,
     min: 0,
     max: 1024 * GIB,
-    help: "memory limit of this node; 0: the container's limit, or the machine's memory",
+    help: "memory limit of this node; 0: the container's limit, or three quarters of the machine's memory",
   },
   ioThreads: {
     kind: "count",
@@ -203,7 +203,7 @@ export const nodeOptions = {
     default: 0,
     min: 0,
     max: 1024 * GIB,
-    help: "writes are refused when less disk space is free; 0: 512Mi or 5% of the disk, whichever is more",
+    help: "writes are refused when less disk space is free; 0: 5% of the node's part of the disk, and at least 512Mi",
     ...live("disk-watermark-bytes"),
   },
   dataCheckSeconds: {

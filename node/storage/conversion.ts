@@ -3,9 +3,10 @@
  * Invariant: the source is not changed, and stays the directory's database until the copy is complete and durable.
  */
 
-import { readdir, stat, statfs } from "node:fs/promises";
+import { readdir, stat } from "node:fs/promises";
 import { join } from "node:path";
 import { OperatingError } from "../base/errors.ts";
+import { measureFileSystem } from "../base/files/file-system-space.ts";
 import { formatBytes } from "../base/text/format-bytes.ts";
 import type { DataDirectory } from "../engine/data-directory.ts";
 import type { DiskStore } from "../engine/store/disk-store.ts";
@@ -33,9 +34,9 @@ export interface ConversionDeps {
 /** Why the disk has no room for a copy of the database, with the remedy. Undefined if it has. */
 export async function refuseForRoom({ databasePath }: DataDirectory): Promise<string | undefined> {
   const neededBytes = ROOM_FACTOR * (await sizeOfFiles(databasePath)) + ROOM_MARGIN_BYTES;
-  const { bavail, bsize } = await statfs(databasePath);
-  if (bavail * bsize >= neededBytes) return undefined;
-  const [needed, free] = [neededBytes, bavail * bsize].map(formatBytes);
+  const { availableBytes } = measureFileSystem(databasePath);
+  if (availableBytes >= neededBytes) return undefined;
+  const [needed, free] = [neededBytes, availableBytes].map(formatBytes);
   return `the conversion needs ${needed} of free disk space, and ${free} are free: enlarge the volume, then restart the node`;
 }
 

@@ -6,9 +6,9 @@
  *   for (const part of storage.keepers(plane)) await part.start()
  */
 
-import { statfsSync } from "node:fs";
 import { present } from "../base/assert.ts";
 import type { Clock } from "../base/clock.ts";
+import { measureFileSystem } from "../base/files/file-system-space.ts";
 import type { Service } from "../base/lifecycle.ts";
 import type { Logger } from "../base/log.ts";
 import type { DataPlane } from "../data-plane.ts";
@@ -24,6 +24,7 @@ import { DiskUse } from "../limits/disk-use.ts";
 import { indexLimitBytes } from "../limits/index-limit.ts";
 import type { NodeLimits } from "../limits/node-limits.ts";
 import { DATABASE_FILES } from "../limits/open-files.ts";
+import { WATERMARK_SHARE } from "../meta/reports/disk-report.ts";
 import type { StorageEngine, StorageReport } from "../meta/storage-engine.ts";
 import type { NodeOptions } from "../options/node-options.ts";
 import { DamageWatch, type DamageWatchDeps } from "./damage-watch.ts";
@@ -56,7 +57,7 @@ export class NodeStorage {
   readonly #choice: EngineChoice;
   #store: NodeStore | undefined;
   #plane: DataPlane | undefined;
-  #disk: DiskUse | undefined;
+  readonly #disk: DiskUse;
   #indexes: IndexMemory | undefined;
   #space: DiskSpace | undefined;
 
@@ -65,6 +66,8 @@ export class NodeStorage {
     this.#options = options;
     this.#deps = deps;
     this.#choice = new EngineChoice(options.engine, { ...deps, createStore: this.#createStore });
+    const openTables = openTablesWithin(options.limits.memory.indexBytes);
+    this.#disk = new DiskUse(directory.path, clock, { openTables, log });
     this.damage = new DamageWatch(deps);
     this.check = new DataCheck(1000 * options.dataCheckSeconds, {
       directory: directory.path,
@@ -110,7 +113,7 @@ export class NodeStorage {
 
   /** The size of the data directory at the last measurement. */
   get diskBytes(): number {
-    return this.#disk?.sizeBytes ?? 0;
+    return this.#disk.sizeBytes;
   }
 
   get isCompacting(): boolean {
@@ -122,8 +125,12 @@ export class NodeStorage {
     return present(this.#space, "the keeper of a started node's disk space").compact();
   }
 
-  prepare(): Promise<void> {
-    return this.#choice.atStart();
+  async prepare(): Promise<void> {
+    await this.#choice.atStart();
+    // On a nearly full disk, the size of the data decides whether the first write is accepted. With more free space,
+    // the start does not wait for a walk over all files.
+    const { availableBytes, sizeBytes } = measureFileSystem(this.#deps.directory.path);
+    if (availableBytes < 2 * WATERMARK_SHARE * sizeBytes) await this.#disk.measure();
   }
 
   /** The services that run beside a started data plane, in the order of their start. */
@@ -132,7 +139,6 @@ export class NodeStorage {
     const { store } = this;
     const { memory, openFiles, ioThreads } = this.#options.limits;
     this.#plane = plane;
-    this.#disk = new DiskUse(directory.path, clock, { openTables: openTablesWithin(memory.indexBytes), log });
     const budget = { memory, ioThreads, chosenCacheBytes: this.#options.cacheBytes };
     this.#indexes = new IndexMemory(budget, {
       clock,
@@ -166,9 +172,9 @@ export class NodeStorage {
       const maxOpenFiles = openTablesWithin(memory.indexBytes);
       return new LevelStore({ location, writeBufferBytes, blockCacheBytes, maxOpenFiles, onIterated, onAbandoned });
     }
-    const { blocks, bsize } = statfsSync(this.#deps.directory.path);
+    const { sizeBytes } = measureFileSystem(this.#deps.directory.path);
     const tuning = {
-      writeBufferBytes: fitWriteBuffer(memory.rocks.writeBufferBytes, blocks * bsize),
+      writeBufferBytes: fitWriteBuffer(memory.rocks.writeBufferBytes, sizeBytes),
       blockCacheBytes,
       indexBytes: indexLimitBytes(memory),
       descriptors: openFiles.database - DATABASE_FILES,

@@ -229,7 +229,7 @@ const ROWS = {
     about: "node",
     condition: "DiskSpaceLow",
     manual: "operations/troubleshoot.md#pikadiskspacelow",
-    meaning: "A node has used 80 % of the space above its watermark, or less than 5 % of its volume is left above it.",
+    meaning: "A node has used 80 % of the space above its watermark, or other files have left it almost none.",
   },
   DiskFillingUp: {
     severity: "warning",

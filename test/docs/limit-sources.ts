@@ -273,7 +273,7 @@ export const LIMIT_SOURCES: Record<string, readonly (string | number | typeof ME
   ],
 
   // Disk
-  "`diskWatermarkBytes`": ["room: {Math.max(# * MIB, diskBytes} * MIB", "room: 1 / {MIB, diskBytes / #}"],
+  "`diskWatermarkBytes`": ["room: {Math.max(# * MIB, diskBytes} * MIB", "WATERMARK_SHARE"],
   "open SST files of RocksDB": ["tuning: SHARDS"],
   "open SST files of LevelDB": [
     "1 / {leftBytes / #, MAX_INDEX_BYTES}",

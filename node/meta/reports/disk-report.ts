@@ -15,9 +15,26 @@ export const diskReportSchema = z.object({
 });
 export type DiskReport = z.infer<typeof diskReportSchema>;
 
+/** The default watermark, as a share of `effectiveVolumeBytes`. */
+export const WATERMARK_SHARE = 1 / 20;
+/** A smaller effective size would leave no time between the warning and the first refused write. */
+const LEAST_EFFECTIVE_BYTES = 10 * 1024 ** 3;
+
+/**
+ * The volume size from which the default watermark and the warning are derived. On a shared disk, it leaves out most of
+ * other programs' files. The data count twice, so a node's own volume counts in full despite reserved blocks, deleted files
+ * that are still open, and writes since the data were measured.
+ */
+export function effectiveVolumeBytes(
+  dataBytes: number,
+  disk: Pick<DiskReport, "sizeBytes" | "availableBytes">,
+): number {
+  return Math.min(disk.sizeBytes, Math.max(LEAST_EFFECTIVE_BYTES, disk.availableBytes + 2 * dataBytes));
+}
+
 /**
  * Disk space is low when clients may write less than this: the node's data take 80 % of the space that it can use,
- * or less than 5 % of the volume is left. The second rule covers volumes that other programs fill.
+ * or less than 5 % of the effective volume size is left. The second rule covers volumes that other programs fill.
  */
 export function lowRoomBytes(dataBytes: number, volumeBytes: number): number {
   return Math.max(dataBytes / 4, volumeBytes / 20);

@@ -11,7 +11,7 @@
 
 import type { Clock } from "../../base/clock.ts";
 import type { Logger } from "../../base/log.ts";
-import { type DiskReport, type DiskState, lowRoomBytes } from "../../meta/reports/disk-report.ts";
+import type { DiskReport, DiskState } from "../../meta/reports/disk-report.ts";
 
 /** How long a better state must last if the disk has plenty of room again. */
 const QUICK_RECOVERY_MS = 5000;
@@ -29,6 +29,8 @@ export interface DiskMeasure {
   readonly roomBytes: number;
   /** Clients' writes are refused below this much available space. */
   readonly floorBytes: number;
+  /** Disk space is low if `roomBytes` is below this. */
+  readonly lowBytes: number;
   readonly isFull: boolean;
 }
 
@@ -43,8 +45,6 @@ export class DiskHealth {
   state: DiskState = "Ok";
   /** Failed writes of the log or the database since the start. */
   failureCount = 0;
-  /** The size of the node's own files. */
-  dataBytes: () => number = () => 0;
   readonly #deps: DiskHealthDeps;
   /** The error code of the last failed write, until the state has recovered. */
   #errorCode: string | undefined;
@@ -81,8 +81,7 @@ export class DiskHealth {
   /** To be called once a second. */
   update(measure: DiskMeasure): void {
     this.#measure = measure;
-    const lowBytes = lowRoomBytes(this.dataBytes(), measure.sizeBytes);
-    const isLow = measure.roomBytes < (this.state === "Ok" ? 1 : LOW_HYSTERESIS) * lowBytes;
+    const isLow = measure.roomBytes < (this.state === "Ok" ? 1 : LOW_HYSTERESIS) * measure.lowBytes;
     // The full disk explains the error, and the free space will show when it is over.
     if (measure.isFull && stateOfError(this.#errorCode ?? "") === "Full") this.#errorCode = undefined;
     const state = measure.isFull ? "Full" : (this.#probe() ?? (isLow ? "Low" : "Ok"));

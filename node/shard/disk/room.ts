@@ -9,6 +9,7 @@ import { type Clock, every, type Timer } from "../../base/clock.ts";
 import type { Logger } from "../../base/log.ts";
 import { formatBytes } from "../../base/text/format-bytes.ts";
 import type { FileSystem } from "../../binlog/file-system.ts";
+import { effectiveVolumeBytes, lowRoomBytes, WATERMARK_SHARE } from "../../meta/reports/disk-report.ts";
 import { DiskHealth } from "./health.ts";
 import { DiskReserve, probeDisk } from "./reserve.ts";
 import { SourceRoom, type SourceSpace } from "./source-room.ts";
@@ -32,12 +33,12 @@ const REOPEN_AGAIN_MS = 30_000;
 
 /** What the database needs to compact, and the log to go on, while nobody may write. */
 function defaultWatermarkBytes(diskBytes: number): number {
-  return Math.max(512 * MIB, diskBytes / 20);
+  return Math.max(512 * MIB, diskBytes * WATERMARK_SHARE);
 }
 
 export interface DiskRoomOptions {
   readonly directory: string;
-  /** Bytes that must be available for writes; by default 512 MiB or a twentieth of the disk, whichever is more. */
+  /** Bytes that must be available for writes; by default 512 MiB or a twentieth of `effectiveVolumeBytes`, whichever is more. */
   readonly watermarkBytes: number | undefined;
   /** The largest reserve. A small disk gets less, and 0 means none. */
   readonly reserveLimitBytes: number;
@@ -55,6 +56,8 @@ export class DiskRoom {
   readonly sources = new SourceRoom(() => this.#measureSpace());
   availableBytes = 0;
   sizeBytes = 0;
+  /** The size of the node's own files. */
+  dataBytes: () => number = () => 0;
   /** What the database says that its largest compaction needs. It raises the default watermark. */
   compactionBytes = 0;
   /** The part of that which may soon be written to blob files. Copies leave it free, whatever the watermark. */
@@ -187,7 +190,9 @@ export class DiskRoom {
   #check(): void {
     this.#measure();
     const { availableBytes, sizeBytes } = this;
-    const wantedBytes = this.#watermarkBytes ?? Math.max(defaultWatermarkBytes(sizeBytes), this.compactionBytes);
+    const dataBytes = this.dataBytes();
+    const volumeBytes = effectiveVolumeBytes(dataBytes, this);
+    const wantedBytes = this.#watermarkBytes ?? Math.max(defaultWatermarkBytes(volumeBytes), this.compactionBytes);
     const targetBytes = this.#reserveTargetBytes(sizeBytes);
     const lackingBytes = Math.max(0, targetBytes - (this.#reserve?.heldBytes ?? targetBytes));
     this.#floorBytes = wantedBytes + lackingBytes;
@@ -203,7 +208,14 @@ export class DiskRoom {
     }
     this.sources.check(this.#space);
     const { roomBytes } = this;
-    this.health.update({ availableBytes, sizeBytes, roomBytes, floorBytes: this.#floorBytes, isFull: !this.#hasRoom });
+    this.health.update({
+      availableBytes,
+      sizeBytes,
+      roomBytes,
+      lowBytes: lowRoomBytes(dataBytes, volumeBytes),
+      floorBytes: this.#floorBytes,
+      isFull: !this.#hasRoom,
+    });
   }
 
   #reserveTargetBytes(diskBytes: number): number {

@@ -96,7 +96,8 @@ function healthPanels(): Panel[] {
   const down = `clamp_min(${count("nodes_desired_count")} - ${count("nodes_alive_count")}, 0)`;
   const leads = `${count("is_leading")} or 0 * group by (${CLUSTER}) (${ofCluster("pika_node_ready")})`;
   const failed = rateBy(CLUSTER, ofCluster("pika_table_errors_total", IS_FAILURE));
-  const disk = `1 - ${ofCluster("pika_node_disk_available_bytes")} / (${ofCluster("pika_node_disk_size_bytes")} > 0)`;
+  const data = ofCluster("pika_node_data_bytes");
+  const disk = `${data} / (${data} + ${ofCluster("pika_node_disk_writable_bytes")} > 0)`;
   return [
     stat("Slots not served", `sum(${count("slots_without_leader_count")})`, {
       description: "Slots without a leader. Their commands get CLUSTERDOWN.",
@@ -129,7 +130,7 @@ function healthPanels(): Panel[] {
       limits: { warning: 0.025, critical: 0.1 },
     }),
     stat("Fullest disk", `max(${disk})`, {
-      description: "The used share of the fullest volume. By default, a node refuses writes at 95 %.",
+      description: "A node's data as a share of the space that it can use. At 100 %, the node refuses writes.",
       unit: "percentunit",
       limits: { warning: 0.8, critical: 0.9 },
     }),

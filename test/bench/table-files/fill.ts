@@ -39,6 +39,6 @@ export async function fillInOrder({ location, records, valueBytes, timeoutMs }: 
 }
 
 function freeBytes(location: string): number {
-  const { bavail, bsize } = statfsSync(location);
-  return bavail * bsize;
+  const { bavail, frsize } = statfsSync(location);
+  return bavail * frsize;
 }

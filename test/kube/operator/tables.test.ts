@@ -122,8 +122,8 @@ describe.runIf(hasControlPlane())("PikaTables", () => {
   }, 90_000);
 
   test("with leaders Together get an event when a real node's disk is nearly full", async ({ skip }) => {
-    const { bavail, bsize } = await statfs(tmpdir());
-    skip(!canRun("a node without room", bavail * bsize < WATERMARK_BYTES ? "" : "set TMPDIR to a disk below 1 TiB"));
+    const { bavail, frsize } = await statfs(tmpdir());
+    skip(!canRun("a node without room", bavail * frsize < WATERMARK_BYTES ? "" : "set TMPDIR to a disk below 1 TiB"));
     place.kubelet.hold("demo-nodes-0");
     await place.apply([{ ...cluster, spec: { nodes: { replicas: 1 } } }, table("default", { leaders: "Together" })]);
     const manager = await waitFor(() => place.kubelet.manager("demo"), { timeoutMs: 60_000 });

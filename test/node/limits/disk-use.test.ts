@@ -42,3 +42,13 @@ test.each([
   rmSync(directory, { recursive: true });
   expect(warned).toEqual(wanted);
 });
+
+test("keeps the last size while the directory cannot be listed", async () => {
+  const directory = mkdtempSync(join(tmpdir(), "pika-disk-use-"));
+  const use = new DiskUse(directory, new VirtualClock());
+  writeFileSync(join(directory, "a"), "x".repeat(10));
+  await use.measure();
+  rmSync(directory, { recursive: true });
+  await use.measure();
+  expect(use.sizeBytes).toBe(10);
+});

@@ -14,8 +14,13 @@ import { growSpread, totalOf } from "../../../resources/node-spread.ts";
 import type { ClusterObservation, LeadingManager } from "../../core/cluster-observation.ts";
 import { makeCondition, type Why } from "../../core/conditions.ts";
 import { keepConditions, type Report } from "../../core/health/notices.ts";
-import { findDiskNeed } from "../../volumes/core/disk-need.ts";
-import { type ClaimFacts, EXPANSION_DEADLINE_MINUTES, isShort, judgeGrowth } from "../../volumes/core/volume-growth.ts";
+import {
+  type ClaimFacts,
+  EXPANSION_DEADLINE_MINUTES,
+  findVolumeNeed,
+  isShort,
+  judgeGrowth,
+} from "../../volumes/core/volume-growth.ts";
 import { wantedNodeCount } from "./node-count.ts";
 import { isReady, podsOf } from "./node-sets.ts";
 import type { SpreadPlan } from "./plan-spread.ts";
@@ -120,7 +125,7 @@ function reportWait(
   const { conditions } = keepConditions(observation.live.status, (type) => CONDITIONS.includes(type));
   const kept = conditions.filter(({ reason }) => reason !== NOT_SETTLED);
   const full = listMembers(manager).filter(
-    (node) => isFull(node) && findDiskNeed(node) && judgeGrowth(observation, node, facts) !== "grows",
+    (node) => isFull(node) && findVolumeNeed(observation, node) && judgeGrowth(observation, node, facts) !== "grows",
   );
   if (full.length === 0 || kept.some(({ reason }) => !SCALE_OUT_WAITS.includes(reason))) return { conditions: kept };
   const message = `the disk is full on ${listSome(full.map(({ name }) => name))}, but no node is added until ${until}`;
@@ -158,7 +163,7 @@ function listDiskNeeds(observation: ClusterObservation, manager: LeadingManager,
   const members = listMembers(manager);
   const holders = members.filter(({ replicas }) => replicas > 0);
   const filling = holders.flatMap((node) => {
-    const need = findDiskNeed(node);
+    const need = findVolumeNeed(observation, node);
     return need && need.usedBytes >= FORECAST_FROM_SHARE * need.usableBytes ? { node, need } : [];
   });
   // After moves, a scale-out normally waits for compaction to free space on the old nodes.

@@ -44,12 +44,23 @@ export function hasOptions({ cluster, status }: LeadingManager, { name }: NodeRe
   return cluster.spec !== null && !status.behind?.config.includes(name);
 }
 
+/** Like `measureDisk`, but other programs' files count neither as used nor as usable. */
+export function measureOwnData(node: NodeReply): DiskMeasure | undefined {
+  const measure = measureDisk(node);
+  if (measure === undefined) return undefined;
+  const otherBytes = Math.max(0, measure.usedBytes - (node.load?.diskBytes ?? measure.usedBytes));
+  return { ...measure, usedBytes: measure.usedBytes - otherBytes, usableBytes: measure.usableBytes - otherBytes };
+}
+
 /**
  * Returns the node's disk figures if it has used `share` of its usable space, or is forecast to within a day.
  * Otherwise returns undefined.
  */
-export function findDiskNeed(node: NodeReply, share: number = NEED_SHARE): DiskNeed | undefined {
-  const measure = measureDisk(node);
+export function findDiskNeed(
+  node: NodeReply,
+  share: number = NEED_SHARE,
+  measure: DiskMeasure | undefined = measureDisk(node),
+): DiskNeed | undefined {
   if (measure === undefined) return undefined;
   const { usedBytes, usableBytes } = measure;
   const { bytesPerDay = 0, basisSeconds = 0 } = node.diskForecast ?? {};

@@ -10,8 +10,14 @@ import type { Claim, ClusterObservation } from "../../core/cluster-observation.t
 import { makeCondition } from "../../core/conditions.ts";
 import { keepConditions, type Report } from "../../core/health/notices.ts";
 import { claimNameOf, memberNamed } from "../../pods/core/node-places.ts";
-import { findDiskNeed, measureDisk, NEED_SHARE, RELIEF_SHARE } from "./disk-need.ts";
-import { EXPANSION_DEADLINE_MINUTES, findGrowthBlocker, findNodeClaim, type GrowthBlocker } from "./volume-growth.ts";
+import { measureDisk, NEED_SHARE, RELIEF_SHARE } from "./disk-need.ts";
+import {
+  EXPANSION_DEADLINE_MINUTES,
+  findGrowthBlocker,
+  findNodeClaim,
+  findVolumeNeed,
+  type GrowthBlocker,
+} from "./volume-growth.ts";
 
 const CONDITION = "VolumeGrowthBlocked";
 
@@ -33,7 +39,8 @@ export function reportGrowth(observation: ClusterObservation): Report {
   if (manager.kind === "Unavailable" || live.status?.clusterID === undefined || [...named].some(isSilent))
     return keepConditions(live.status, (one) => one === CONDITION);
   const blocked = manager.nodes.flatMap((node): Blocked[] => {
-    if (node.state !== "active" || !findDiskNeed(node, named.has(node.name) ? RELIEF_SHARE : NEED_SHARE)) return [];
+    const share = named.has(node.name) ? RELIEF_SHARE : NEED_SHARE;
+    if (node.state !== "active" || !findVolumeNeed(observation, node, share)) return [];
     const claim = findNodeClaim(observation, node.name);
     const blocker = findGrowthBlocker(observation, claim);
     return blocker ? [{ node: node.name, claim, blocker }] : [];

@@ -14,7 +14,15 @@ import { CLUSTER_ID, COMPONENT_LABEL } from "../../../resources/child-names.ts";
 import { toBytes } from "../../../resources/stateful-sets.ts";
 import type { Claim, ClusterObservation } from "../../core/cluster-observation.ts";
 import { claimNameOf, memberNamed } from "../../pods/core/node-places.ts";
-import { findDiskNeed, hasOptions, measureDisk, NEED_SHARE, RELIEF_SHARE } from "./disk-need.ts";
+import {
+  type DiskNeed,
+  findDiskNeed,
+  hasOptions,
+  measureDisk,
+  measureOwnData,
+  NEED_SHARE,
+  RELIEF_SHARE,
+} from "./disk-need.ts";
 import { GROWTH_REFUSED, LAST_GROWTH, type LastGrowth, lastGrowthOf, refusalOf } from "./growth-marks.ts";
 
 const MIB = 1024 ** 2;
@@ -88,6 +96,17 @@ export function judgeGrowth(observation: ClusterObservation, node: NodeReply, fa
 /** Returns the node's data claim, or undefined if the claim is missing or lacks the operator's labels. */
 export function findNodeClaim({ claims }: ClusterObservation, nodeName: string): Claim | undefined {
   return claims.find((claim) => claim.metadata.name === claimNameOf(nodeName) && isNodeClaim(claim));
+}
+
+/** Whether a node needs more space. On a shared file system, other programs' files count only once the node is short of space. */
+export function findVolumeNeed(
+  observation: ClusterObservation,
+  node: NodeReply,
+  share: number = NEED_SHARE,
+): DiskNeed | undefined {
+  const claim = findNodeClaim(observation, node.name);
+  const ignoresOthers = claim !== undefined && isShared(claim, node) && !isShort(node);
+  return findDiskNeed(node, share, ignoresOthers ? measureOwnData(node) : measureDisk(node));
 }
 
 /** Returns the reason why the claim cannot be expanded again, whether or not an expansion is due. */

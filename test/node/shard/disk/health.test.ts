@@ -16,7 +16,7 @@ function startDisk() {
   const line = (level: string) => (_: unknown, message: string) => lines.push(`${level} ${message.split(":")[0]}`);
   const logger = { info: line("info"), warn: line("warn"), error: line("error") };
   const room = new DiskRoom({ directory: "/data", watermarkBytes: GB, reserveLimitBytes: 0 }, { files, clock, logger });
-  room.health.dataBytes = () => dataBytes;
+  room.dataBytes = () => dataBytes;
   room.start();
   const hold = (gigabytes: number, seconds = 1): string => {
     dataBytes = gigabytes * GB;

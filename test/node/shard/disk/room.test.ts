@@ -25,7 +25,7 @@ test("refuses below the watermark, and takes writes again above it", () => {
   expect(clock.pendingCount).toBe(0);
 });
 
-test("the default watermark is 512 MiB or a twentieth of the disk", () => {
+test("the default watermark is 512 MiB or a twentieth of a volume that the node has filled", () => {
   for (const [sizeBytes, watermarkBytes] of [
     [1e9, 512 * 1024 * 1024],
     [1e12, 5e10],
@@ -40,11 +40,46 @@ test("the default watermark is 512 MiB or a twentieth of the disk", () => {
         { directory: "/", watermarkBytes: undefined, reserveLimitBytes: 0 },
         { files, clock: new VirtualClock(), logger },
       );
+      room.dataBytes = () => sizeBytes - availableBytes;
       room.start();
       expect(room.hasRoom).toBe(hasRoom);
       room.stop();
     }
   }
+});
+
+describe("on a disk of 1 TB", () => {
+  const GB = 1e9;
+
+  function measure(dataGb: number, freeGb: number): DiskRoom {
+    const files = new MemoryFileSystem();
+    files.room = () => ({ availableBytes: freeGb * GB, sizeBytes: 1000 * GB });
+    const options = { directory: "/", watermarkBytes: undefined, reserveLimitBytes: 0 };
+    const room = new DiskRoom(options, { files, clock: new VirtualClock(), logger });
+    room.dataBytes = () => dataGb * GB;
+    room.start();
+    room.stop();
+    return room;
+  }
+
+  test.each([
+    [0, 40, "Ok"],
+    [0, 2, "Ok"],
+    [0, 1, "Low"],
+    [0, 0.5, "Full"],
+    [100, 40, "Ok"],
+    [100, 30, "Low"],
+    [100, 10, "Full"],
+    [900, 40, "Full"],
+  ])("a node with %d GB of data and %d GB free is %s", (dataGb, freeGb, state) => {
+    const { health, hasRoom } = measure(dataGb, freeGb);
+    expect([health.state, hasRoom]).toEqual([state, state !== "Full"]);
+  });
+
+  test("a node's own volume keeps 5 % free, even if only half of the used space has been measured", () => {
+    for (let usedGb = 0; usedGb <= 950; usedGb += 50)
+      expect(measure(usedGb / 2, 1000 - usedGb).roomBytes).toBe((950 - usedGb) * GB);
+  });
 });
 
 test("a copy leaves room for a compaction, also under a low watermark", () => {

@@ -22,6 +22,8 @@ interface Volume {
   readonly capacity?: string;
   readonly fileSystem?: string;
   readonly usedShare?: number;
+  /** The size of the node's own files. */
+  readonly data?: string;
   readonly annotations?: Record<string, string>;
   readonly ageMinutes?: number;
   readonly status?: object;
@@ -44,7 +46,8 @@ function cluster(volumes: readonly Volume[], storage: object = { maxSize: "100Gi
     const sizeBytes = toBytes(fileSystem);
     const roomBytes = Math.floor((1 - usedShare) * 0.9 * sizeBytes);
     const disk = { state: usedShare < 0.8 ? "Ok" : "Low", sizeBytes, availableBytes: roomBytes + sizeBytes / 10 };
-    const over = { silentMs: 500, load: { disk, roomBytes }, ...volume.node } as Partial<NodeReply>;
+    const diskBytes = volume.data === undefined ? sizeBytes - disk.availableBytes : toBytes(volume.data);
+    const over = { silentMs: 500, load: { disk, roomBytes, diskBytes }, ...volume.node } as Partial<NodeReply>;
     return { claim, members: volume.node === null ? [] : [memberReply(`demo-nodes-${i}`, over)] };
   });
   const manager = leads(3, { members: parts.flatMap(({ members }) => members) });
@@ -238,4 +241,11 @@ test("under random delays, a volume grows by at least half per step until maxSiz
     }),
     { numRuns: budget(50) },
   );
+});
+
+test("other files on a shared disk are reported only once the node is short of space, and its own volume grows for them", () => {
+  const reasonsAt = (usedShare: number) =>
+    reportGrowth(cluster([{ fileSystem: "1Ti", data: "1Gi", usedShare }])).conditions.map(({ reason }) => reason);
+  expect([reasonsAt(0.79), reasonsAt(0.9999)]).toEqual([[], ["SharedFileSystem"]]);
+  expect(sizes(cluster([{ ...FULL, data: "1Gi" }]))).toEqual(["15Gi"]);
 });

@@ -1,0 +1,37 @@
+/** A whole node on a file system that reports 1 TB, of which 40 GB are free. */
+
+import fs from "node:fs";
+import { syncBuiltinESMExports } from "node:module";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { Redis } from "ioredis";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { createWholeNode } from "../../support/nodes/whole-node.ts";
+
+async function startAndWrite(dataDir: string): Promise<string> {
+  const node = createWholeNode({ dataDir });
+  await node.start();
+  const redis = new Redis(node.clientPort, "127.0.0.1");
+  const reply = await redis.set("hello", "world").catch((error: Error) => error.message);
+  redis.disconnect();
+  await node.stop();
+  return reply;
+}
+
+test("the first write is accepted if other programs have filled the disk, and refused if the node has", async () => {
+  const dataDir = fs.mkdtempSync(join(tmpdir(), "pika-shared-disk-"));
+  const space = { ...fs.statfsSync(dataDir), frsize: 1000, blocks: 1e9, bavail: 4e7 };
+  const statfs = vi.spyOn(fs, "statfsSync").mockReturnValue(space);
+  syncBuiltinESMExports();
+  onTestFinished(() => {
+    statfs.mockRestore();
+    syncBuiltinESMExports();
+    fs.rmSync(dataDir, { recursive: true });
+  });
+  expect(await startAndWrite(dataDir)).toBe("OK");
+
+  // A sparse file stands for the node's data.
+  fs.writeFileSync(join(dataDir, "sparse"), "");
+  fs.truncateSync(join(dataDir, "sparse"), 900e9);
+  expect(await startAndWrite(dataDir)).toMatch(/^OOM .* less than 46.6 GiB/);
+});
