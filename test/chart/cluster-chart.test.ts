@@ -71,6 +71,28 @@ describe.runIf(hasHelm())("the chart for a cluster", () => {
     expect(() => render(values, release)).toThrow(message);
   });
 
+  test.each([
+    [{}, "redis://demo.shop.svc:6379\n    WARNING", "\n  redis-cli -p 16379 dbsize\n"],
+    [
+      { tables: { default: null, a: {} } },
+      "redis://a:any@demo",
+      "REDISCLI_AUTH=any redis-cli -p 16379 --user a dbsize",
+    ],
+    [
+      {
+        "cluster.spec.tls": { mode: "Required", certManager: { issuerRef: { name: "ca" } } },
+        "tables.default.spec.passwordSecretRef": { name: "s", key: "a.b" },
+      },
+      "rediss://default:PASSWORD@demo",
+      `'{{index .data "a.b" | base64decode}}')" redis-cli -p 16379 --tls --cacert ca.crt dbsize`,
+    ],
+    [{ "tables.default": null }, "demo.shop.svc:6379", "has no tables"],
+  ])("has notes that say how to connect with %j", (values, address, advice) => {
+    const printed = helm(["install", "demo", CLUSTER_CHART, "-n", "shop", "--dry-run=client", ...valueFlags(values)]);
+    expect(printed).toContain(address);
+    expect(printed).toContain(advice);
+  });
+
   test("admits its test pod only where the operator's NetworkPolicy would block it", () => {
     const policyFor = (policy: object) => specOf("NetworkPolicy", { "cluster.spec.networkPolicy": policy });
     expect(policyFor({ enabled: false, clients: [] })).toBeUndefined();

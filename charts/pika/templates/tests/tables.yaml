@@ -53,6 +53,13 @@ spec:
         - --eval
         - | {{- .Files.Get "files/check-tables.mjs" | trim | nindent 10 }}
         - {{ toJson $settings | quote }}
+      # AKS Automatic refuses a container without both probes.
+      {{- range list "readinessProbe" "livenessProbe" }}
+      {{ . }}:
+        exec: {command: [/usr/local/bin/node, --version]}
+        periodSeconds: 30
+        timeoutSeconds: 30
+      {{- end }}
       resources:
         requests: {cpu: 10m, memory: 64Mi}
         limits: {memory: 128Mi}

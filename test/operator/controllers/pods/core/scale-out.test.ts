@@ -511,3 +511,19 @@ test.each(seeds({ first: 4, count: 6 }))(
     expect(cluster.settle()).toBe(count);
   },
 );
+
+test.each([
+  [1, ""],
+  [100, "DisksFilling"],
+])("a node with %i GiB of data and 40 GiB free on a shared disk of 1 TiB reports %j", (dataGib, says) => {
+  const cluster = new Growing(3, 8);
+  cluster.claims = [0, 1, 2].map((i) => ({
+    metadata: { name: `data-demo-nodes-${i}`, labels: { "app.kubernetes.io/component": "node" } },
+    spec: { resources: { requests: { storage: "10Gi" } } },
+  }));
+  const disk = { state: "Ok", sizeBytes: 1024 * GIB, availableBytes: 40 * GIB };
+  const idle = { tables: [], opsPerSecond: 0, connectedClients: 0, memoryBytes: 0 };
+  cluster.over = () => ({ load: { ...idle, disk, diskBytes: dataGib * GIB, roomBytes: 30 * GIB } });
+  cluster.reconcile();
+  expect(cluster.says).toBe(says);
+});
