@@ -1,11 +1,12 @@
 /**
- * Leader election among the managers. Each manager registers its address under its lease, and tries to create the leader key
- * under the same lease. The key's creation revision is the winner's fencing token.
+ * Leader election among the managers. Each manager takes a lease from the metadata store and registers its address under it.
+ * It then tries to create the leader key under the same lease. The key's creation revision is the winner's fencing token.
+ *
  * Invariants
- * 1. `isLeading` is true only while the lease is valid by this process's monotonic clock, counted from when the last successful
- *    renewal was sent.
- * 2. A manager that lost its lease takes a new one before it campaigns again, and leads only with a key under that new lease.
- * 3. Writes never rely on `isLeading` alone: every transaction compares the token.
+ * 1. `isLeading` is true only while the lease is valid by the local monotonic clock.
+ *    The TTL is counted from when the last successful renewal was sent.
+ * 2. A manager that has lost its lease must take a new one, and write the leader key under it, before it leads again.
+ * 3. Writes never rely on `isLeading` alone: every transaction checks the fencing token.
  */
 
 import { type Clock, every, type Timer } from "../../node/base/clock.ts";
@@ -27,11 +28,11 @@ export interface ElectionDeps {
   readonly keys: MetadataKeys;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** This manager leads from now on, with this fencing token. */
+  /** Called with the fencing token when this manager becomes the leader. */
   readonly onElected: (token: number) => void;
   /** Called when this manager stops being the leader. */
   readonly onDeposed: () => void;
-  /** The leader or the list of managers changed. */
+  /** Called when the leading manager or the list of managers changes. */
   readonly onMembers: () => void;
 }
 
@@ -39,8 +40,8 @@ export interface ElectionDeps {
 const RENEWALS_PER_LEASE = 4;
 
 /**
- * How long a stop waits for the lease to be revoked. When a whole cluster shuts down, etcd may be gone first, and the manager
- * must not wait until it is killed.
+ * The timeout for revoking the election lease when the manager stops. When a whole cluster shuts down, etcd may stop first.
+ * Without a timeout, the manager would then hang until it is killed.
  */
 const STOP_TIMEOUT_MS = 2000;
 
@@ -274,10 +275,9 @@ export class Election implements Service {
   }
 
   /**
-   * Resumes leading with the same fencing token when the leader key still names this manager.
-   * If the key is attached to an earlier lease that could not be revoked, it is rewritten under the current lease. Otherwise it
-   * would expire while this manager leads. A key under the current lease is not rewritten, because a full store would refuse the
-   * write.
+   * Resumes leading with the same fencing token, because the leader key still names this manager.
+   * If the key is attached to an older lease, it is first rewritten under the current lease, so that it does not expire.
+   * In the other case nothing is written, so that the manager can resume even if the store is full.
    */
   async #leadAgain(token: number): Promise<void> {
     if (this.#keyLease === this.#lease) this.#lead(token);

@@ -26,11 +26,14 @@ export interface ExecutorOptions {
   readonly keys: MetadataKeys;
   /** The fencing token: the revision at which the leader key was created. */
   readonly token: number;
-  /** An optional change that is committed before the session's first change (recovery/core/numbers.ts). */
+  /**
+   * A hook that runs once, before the leading manager's first change. Its result is committed first.
+   * It raises the epoch and the id counters (recovery/core/numbers.ts).
+   */
   readonly begin?: (state: ClusterState) => ClusterState;
   /**
-   * Reduces a change to the part that is safe to commit (consensus/core/voter-gate.ts).
-   * Without a guard, the whole change is committed.
+   * Returns the part of a change that is safe to commit (consensus/core/voter-gate.ts).
+   * If `guard` is absent, the whole change is committed.
    */
   readonly guard?: (committed: ClusterState, next: ClusterState) => ClusterState;
   /** Called with each state that was committed or read. */
@@ -113,7 +116,10 @@ export class Executor {
     return this.#enqueue(() => this.#apply(this.#guarded(change)));
   }
 
-  /** Like `mutate`, but skips the guard. Used for changes that the nodes have already applied, but that restored metadata lacks. */
+  /**
+   * Like `mutate`, but skips the safety check `guard`. It is used after a metadata restore, to store changes that the nodes have
+   * already applied.
+   */
   mutateUnguarded(change: Change): Promise<ClusterState> {
     return this.#enqueue(() => this.#apply(change));
   }

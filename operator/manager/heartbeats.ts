@@ -21,7 +21,10 @@ export interface NodeObservation extends NodeReport {
   readonly secretIds: readonly string[] | undefined;
   /** The names of the tables whose data the node still holds, although their ids now belong to other tables. See HeartbeatRequest. */
   readonly displacedTables: readonly string[];
-  /** The last time that one of the node's replicas finished its first catch-up since the node started. −Infinity if none has. */
+  /**
+   * The last time at which one of the node's replicas got in sync, or −Infinity.
+   * Only each replica's first catch-up after the node's start counts.
+   */
   readonly lastSyncMs: number;
 }
 

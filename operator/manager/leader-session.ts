@@ -270,9 +270,10 @@ export class LeaderSession {
   /** Reads or creates the cluster's metadata, and starts planning. @param isRebuilding rebuild an empty store from the nodes. */
   async load(clusterId: ClusterId, isRebuilding?: true): Promise<void> {
     const { gaps, nodes } = await this.#executor.load({ clusterId, nowMs: this.#deps.clock.wallMs(), isRebuilding });
-    // Metadata without epoch gaps was written by 0.1.0 managers, which may have used the current epoch for two different
-    // topologies. Commit an empty change to force a new epoch, so that all nodes get the full topology.
-    // A failure can be ignored, because the session's first real change has the same effect.
+    // An empty `gaps.epochs` shows that 0.1.0 managers wrote the metadata.
+    // They may have used the current epoch for two different topologies.
+    // So commit an empty change, which forces a new epoch and sends all nodes the full topology.
+    // If the commit fails, the session's first real change has the same effect.
     if (gaps.epochs.length === 0 && nodes.size > 0)
       this.#executor.mutate((state) => ({ ...state })).catch(() => undefined);
     this.liveness.begin();
@@ -392,8 +393,8 @@ export class LeaderSession {
     let result: StepResult | undefined;
     let epoch: number | undefined;
     await this.#executor.mutate((current) => {
-      // On a session's first change, the executor raises the epoch and calls this function again.
-      // Show `change` the original epoch, so that the caller's `expectedEpoch` still matches.
+      // This callback runs twice for a newly elected manager's first change, and the executor raises the epoch in between.
+      // Pass the original epoch to `change` both times, so that the request's `expectedEpoch` still matches.
       epoch ??= current.epoch;
       const seen = current.epoch === epoch ? current : { ...current, epoch };
       result = change(seen);
@@ -440,7 +441,10 @@ export class LeaderSession {
     }
   }
 
-  /** Adds an event to the timeline. Before a failover event, checks the nodes, so that the node's failure is listed first. */
+  /**
+   * Adds an event to the time line. For a failover event, it first records any nodes that are down, so that a node's failure is
+   * listed before its failover.
+   */
   #noteIncident(step: EventStep): void {
     const { state, insight } = this;
     if (state !== undefined && step.kind === "Failover") insight.nodes.watch(state, this.leadership.viewOf(state));

@@ -17,7 +17,7 @@ import { findLaterField, findUnstorableField } from "./core/field-levels.ts";
 const HEALTHY_BEFORE_RAISE_MS = 10 * 60 * 1000;
 
 export interface LevelRaiserDeps {
-  /** The highest level that each registered manager knows. */
+  /** The highest feature level that each registered manager supports. */
   readonly managerLevels: () => readonly number[];
   /**
    * Returns the highest feature level that the archivers support. The cluster's level must not rise above it. An older archiver
@@ -49,8 +49,8 @@ export class LevelRaiser {
   }
 
   /**
-   * Raises a new cluster's level immediately if the table could not be stored otherwise.
-   * Older nodes that register later are refused.
+   * Raises a new cluster's feature level at once if the table's spec needs a higher level.
+   * Nodes that register later and do not support that level are refused.
    */
   raiseFor(state: ClusterState, { spec, restoreSource }: PutTableRequest): ClusterState {
     const isSourceLost = restoreSource !== undefined && state.settings.featureLevel < RESTORE_SOURCE_LEVEL;
@@ -60,7 +60,7 @@ export class LevelRaiser {
     return level < needed ? state : withLevel(state, level);
   }
 
-  /** Raises a new cluster's level immediately if the cluster's first spec could not be stored otherwise. */
+  /** Raises a new cluster's feature level at once if the cluster's first spec needs a higher level. */
   raiseForCluster(state: ClusterState, { spec }: PutClusterRequest): ClusterState {
     const isFirst =
       state.settings.desired === undefined && state.assignments.size === 0 && !state.settings.isRebuilding;
@@ -74,10 +74,12 @@ export class LevelRaiser {
 }
 
 /**
- * Whether the cluster is new, so that its feature level may rise at once: no table is placed yet, and all expected nodes have
- * registered.
- * If a table needs a higher level, the cluster counts as new even with nodes missing. Otherwise another table could be placed
- * during the wait for a late node. The level could then rise only after ten healthy minutes.
+ * Whether the cluster is new, so that its feature level may rise at once. No table may be placed yet, and one of these must hold:
+ * - All expected nodes have registered.
+ * - Some table needs a higher level.
+ *
+ * The second case does not wait for late nodes, because another table could be placed meanwhile.
+ * That would delay the rise until the cluster has been healthy for ten minutes.
  */
 function isNew(state: ClusterState): boolean {
   const { desired } = state.settings;

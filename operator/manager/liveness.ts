@@ -12,7 +12,7 @@ import type { HeartbeatBook } from "./heartbeats.ts";
 const SLOWEST_RETRY_MS = 5000;
 
 export class Liveness {
-  /** The longest time for which a running node may stay silent. */
+  /** The longest time that can pass without a heartbeat from a running node, including its search for a new leading manager. */
   readonly longestSilenceMs: number;
   readonly #aliveMs: number;
   readonly #heartbeats: HeartbeatBook;
@@ -46,10 +46,7 @@ export class Liveness {
     return this.#wasHeardWithin(node, this.longestSilenceMs);
   }
 
-  /**
-   * Like `mayBeAlive`, but with the shorter timeout of `isAlive`. That is enough before a node is removed if no data can be lost
-   * with it.
-   */
+  /** Like `mayBeAlive`, but with the shorter timeout of `isAlive`. Used before retiring a node when that cannot lose data. */
   wasHeardLately(node: NodeId): boolean {
     return this.#wasHeardWithin(node, this.#aliveMs);
   }

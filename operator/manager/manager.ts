@@ -40,7 +40,7 @@ import { observeReadOnly } from "./tables/read-only-metric.ts";
 export interface ManagerOptions {
   /** The address that the API listens on. */
   readonly host: string;
-  /** 9230 by convention; 0: any free port. */
+  /** The API's port, normally 9230. With 0, any free port is used. */
   readonly port: number;
   /**
    * The URL at which others reach this manager, such as `https://demo-manager-0.demo-manager:9230`.
@@ -58,12 +58,15 @@ export interface ManagerOptions {
   readonly clusterId?: string;
   /** The id for a cluster that is created in an empty store, random by default. If metadata already exists, it must have this id. */
   readonly newClusterId?: string;
-  /** Like `clusterId`, but an empty store is rebuilt from this cluster's nodes. Overrides `clusterId` and `newClusterId`. */
+  /**
+   * The id of a cluster whose metadata is to be rebuilt from its nodes if the store is empty. Otherwise it acts like `clusterId`.
+   * It overrides `clusterId` and `newClusterId`.
+   */
   readonly rebuildClusterId?: string;
   readonly programVersion: string;
   /** The TTL of the manager's election lease, a multiple of 1,000 ms. Defaults to 5,000. */
   readonly leaseTtlMs?: number;
-  /** How often nodes report; 500 when absent. */
+  /** The interval of the nodes' heartbeats. Defaults to 500. */
   readonly heartbeatMs?: number;
   /** The duration of a lease that is granted to a node. Defaults to 2,000. */
   readonly grantMs?: number;
@@ -270,7 +273,7 @@ export class Manager implements Service {
   async #checkCluster(): Promise<void> {
     const { clusterId, newClusterId, rebuildClusterId, prefix } = this.#options;
     const settings = await this.#deps.store.get(this.#keys.settings);
-    // This throws if the cluster is at a feature level that this program does not know.
+    // This throws if the cluster is at a feature level that this manager does not support.
     if (settings !== undefined) decodeRecord("settings", settings);
     const expected = rebuildClusterId ?? clusterId ?? newClusterId;
     if (expected === undefined) return;

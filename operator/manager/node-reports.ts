@@ -1,4 +1,4 @@
-/** Answers the registrations and heartbeats of nodes, and passes what they report to the parts of the leader's session. */
+/** Answers the nodes' registrations and heartbeats, and passes the reported data to the components of `LeaderSession`. */
 
 import type { Clock } from "../../node/base/clock.ts";
 import { messageOf } from "../../node/base/errors.ts";

@@ -29,7 +29,10 @@ export class PlanPacer {
     this.#deps = deps;
   }
 
-  /** Plans now or, if the last pass was too recent, in one later pass for all waiting requests. Resolves after that pass. */
+  /**
+   * Requests a planning pass, and resolves when it has finished. The pass runs at once unless the previous one was too recent.
+   * All requests that have to wait share one later pass.
+   */
   request(): Promise<void> {
     if (this.#next !== undefined) return this.#next.promise;
     const { clock, countNodes } = this.#deps;

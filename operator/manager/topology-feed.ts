@@ -28,7 +28,10 @@ export class TopologyFeed {
     return this.#history.at(-1);
   }
 
-  /** Publishes a topology. If its epoch is not new, it replaces the current topology, because the list of managers may differ. */
+  /**
+   * Publishes a topology. A topology with an unchanged epoch still replaces the current one, because its list of managers may
+   * differ.
+   */
   publish(topology: Topology): void {
     const isNew = topology.epoch !== this.current?.epoch;
     if (!isNew) this.#history.pop();
@@ -38,7 +41,10 @@ export class TopologyFeed {
     if (isNew) this.#wake();
   }
 
-  /** Resolves once there is an epoch above `epoch`, after `waitMs`, or when the feed is closed or `signal` aborts. */
+  /**
+   * Waits until the topology's epoch is above `epoch`, for at most `waitMs`.
+   * Also resolves if the feed is closed or `signal` aborts.
+   */
   waitAbove(epoch: number, waitMs: number, signal: AbortSignal): Promise<void> {
     if (this.#isClosed || signal.aborted || (this.current?.epoch ?? 0) > epoch) return Promise.resolve();
     const { promise, resolve } = Promise.withResolvers<void>();
@@ -70,7 +76,7 @@ export class TopologyFeed {
     return reply;
   }
 
-  /** Ends all waits. */
+  /** Closes the feed, and resolves all pending calls of `waitAbove`. */
   close(): void {
     this.#isClosed = true;
     this.#wake();
@@ -82,8 +88,9 @@ export class TopologyFeed {
 }
 
 /**
- * Whether a different topology may have the same epoch, in which case a delta could corrupt a node's copy.
- * Managers of 0.1.0 reused epochs after a metadata restore. Their topologies are the only ones without epoch gaps.
+ * Whether the topology was written by a 0.1.0 manager, as shown by an empty `history.epochs`.
+ * Those managers reused epochs after a metadata restore, so a node may have a different topology with the same epoch.
+ * Sending that node a delta could corrupt its copy.
  */
 function hasAmbiguousEpoch({ history }: Topology): boolean {
   return history?.epochs.length === 0;

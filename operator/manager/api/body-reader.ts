@@ -1,7 +1,7 @@
 /**
  * Reads request bodies within two size limits: one for each body, and one for the bodies of all requests in progress.
- * A request's proof of the cluster secret is computed over its body, so the caller is unauthenticated until the whole body has
- * arrived. The limits keep such callers from exhausting the memory.
+ * The limits keep unauthenticated callers from exhausting the memory.
+ * A caller can be authenticated only after its whole body has arrived, because its proof of the cluster secret covers the body.
  * A refused body is discarded, and Node.js drops the rest of it as it arrives.
  */
 

@@ -116,7 +116,7 @@ import { describeLevelRefusal, EXPIRIES_FIELD, type FieldLevel } from "../core/f
 import { RereadSecret } from "./reread-secret.ts";
 
 export interface ManagerClientOptions extends CallerOptions {
-  /** Base URLs; the first that answers is used until it fails. */
+  /** The managers' base URLs. The client uses the first manager that answers, until that manager fails. */
   readonly managers: readonly string[];
   readonly timeoutMs?: number;
   /** The CA and the client certificate in PEM, for managers that use TLS. If absent, the client uses plain HTTP. */
@@ -147,8 +147,9 @@ const nodePath = (node: string) => `/v1/nodes/${encodeURIComponent(node)}`;
 const tablePath = (name: string) => `/v1/tables/${encodeURIComponent(name)}`;
 
 /**
- * Keeps an older manager from silently dropping a spec field that it does not know. If the spec uses such a field, returns the
- * field and a copy of the spec with `slots: 0`. Older managers refuse that copy. Otherwise returns undefined.
+ * Guards against older managers, which would silently drop `replicaOf` or a Range distribution from the spec.
+ * If the spec uses one of these, returns that field and a copy of the spec with `slots: 0`, which older managers reject.
+ * Returns undefined if the spec needs no guard.
  */
 function guardSpec(spec: RequestedSpec): (FieldLevel & { readonly spec: RequestedSpec }) | undefined {
   const { splitKeys, distribution, ...rest } = spec;
@@ -204,22 +205,22 @@ export class ManagerClient {
     return this.#ask({ method: "GET", path: nodePath(node) }, nodeReplySchema);
   }
 
-  /** @param node id or name. */
+  /** Starts or cancels the drain of a node. @param node id or name. */
   drain(node: string, body: DrainRequest): Promise<NodeStepReply> {
     return this.#ask({ method: "POST", path: `${nodePath(node)}/drain`, body }, nodeStepReplySchema);
   }
 
-  /** @param node the node's id. Its name is not reliable, because retiring frees the name for another node. */
+  /** Retires a node. @param node the node's id. A name would be ambiguous, because retiring frees the name for another node. */
   retire(node: string, body: RetireRequest): Promise<NodeStepReply> {
     return this.#ask({ method: "POST", path: `${nodePath(node)}/retire`, body }, nodeStepReplySchema);
   }
 
-  /** @param node id or name. */
+  /** Asks whether a node is safe to restart. @param node id or name. */
   restartSafety(node: string): Promise<RestartSafetyReply> {
     return this.#ask({ method: "GET", path: `${nodePath(node)}/restart-safety` }, restartSafetyReplySchema);
   }
 
-  /** @param node id or name. */
+  /** Evicts a node's leaders by hand-overs, or undoes the eviction. @param node id or name. */
   handOver(node: string, body: HandOverRequest): Promise<HandOverReply> {
     return this.#ask({ method: "POST", path: `${nodePath(node)}/hand-over`, body }, handOverReplySchema);
   }

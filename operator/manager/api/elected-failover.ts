@@ -27,13 +27,14 @@ const POLL_MS = 25;
 
 export class ElectedFailover {
   /**
-   * The slots that the request affects, as they were when it arrived. A slot is affected if the node must stop leading it.
-   * A slot with a replica on the node is also affected if it cannot elect a leader.
+   * The slots that the failover request affects, as they were when it arrived:
+   * - the slots that the node must stop leading;
+   * - the slots that have a replica on the node and cannot elect a leader.
    */
   readonly slots: readonly PlacedSlot[];
   /**
-   * Whether the request recovers a lost majority: some slot cannot elect a leader, and the caller accepts data loss.
-   * In a recovery, the node keeps the slots that it leads, provided that it is reachable.
+   * Whether the request recovers from a lost majority: some slot cannot elect a leader, and the caller accepts data loss.
+   * If the node is reachable, such a request affects only those stuck slots.
    */
   readonly isRecovery: boolean;
   readonly #stuck: readonly PlacedSlot[];
@@ -101,7 +102,8 @@ export class ElectedFailover {
   }
 
   /**
-   * Counts the lost majorities that were replaced and those still missing.
+   * Of the slots that had lost their majority, counts those that got new voters (`replaced`) and those that are still stuck
+   * (`left`).
    * A slot whose voters came back and elected a leader is in neither count.
    */
   #countMajorities(state: ClusterState): FailoverOutcome["majorities"] {

@@ -151,8 +151,8 @@ async function replaceLeader(
 ): Promise<FailoverOutcome> {
   const { leadership } = session;
   const slots = slotsToReplace(state, replacement);
-  // In these slots, the leader is reachable but waits for other replicas before it serves.
-  // The caller accepts data loss, so the leader keeps the slots and resumes serving.
+  // `resumed` are the slots whose leader is reachable, but is waiting for other replicas before it serves.
+  // If the caller accepts data loss, the leader keeps these slots and starts serving without waiting.
   const resumed = slots.filter(({ slot }) => isReachable && replacement.acceptsLoss && !isLed(slot, view));
   if (isReachable && replacement.to === replacement.node) return { moved: resumed.length, left: 0 };
   if (isReachable)
@@ -178,8 +178,8 @@ async function replaceLeader(
 }
 
 /**
- * Names successors for the slots of a reachable leader. If data loss is accepted, a leader that is still waiting for other
- * replicas starts serving without them.
+ * Starts hand-overs for the slots of a reachable leader.
+ * If the leader is not serving a slot yet because it waits for other replicas, a request that accepts data loss ends that wait.
  */
 function askLeader(state: ClusterState, replacement: Replacement, view: FailoverView): ClusterState {
   const slots = slotsToReplace(state, replacement);

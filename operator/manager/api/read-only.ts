@@ -1,7 +1,8 @@
 /**
  * Restricts and redacts the replies to callers with the read-only token.
- * The manager that receives a call must enforce this, because it forwards calls to the leader with the cluster secret.
- * Invariant: a reply has only the fields of its route's schema, so a field added by a newer leader cannot escape redaction.
+ * The manager that first receives a call must do this. The leading manager cannot, because forwarded calls carry the cluster
+ * secret.
+ * Fields that are not in the route's schema are dropped, so a field added by a newer version cannot escape redaction.
  */
 
 import type { SlowCommandsReply } from "../../../node/meta/api/insight-api.ts";
@@ -12,7 +13,10 @@ import type { Route } from "./routes/route.ts";
 /** A placeholder for each password hash, so that a read-only caller still sees whether a password is set. */
 const HIDDEN_HASH = "0".repeat(64);
 
-/** @param ask produces the unredacted reply that a caller with the cluster secret would get. */
+/**
+ * Answers a caller with the read-only token, refusing or redacting as the route specifies.
+ * @param ask produces the unredacted reply that a caller with the cluster secret would get.
+ */
 export async function answerReadOnly(route: Route, ask: () => Promise<ApiReply>): Promise<ApiReply> {
   const { readOnly, method, path } = route;
   if (readOnly === "refused") {

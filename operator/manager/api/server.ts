@@ -1,8 +1,10 @@
 /**
- * The manager's HTTP server. It reads requests, checks their proof of the cluster secret, routes them or forwards them to the
- * leader, and adds a proof to each reply. The routes are in routes.ts, and the rules for the read-only token in read-only.ts.
- * With TLS, a caller with an invalid certificate is refused. A caller without one is accepted, because human users have none.
- * Limits: body sizes (body-reader.ts), 16 KiB of headers (Node's limit), 60 s for a request, 2,048 connections.
+ * The manager's HTTP server. It authenticates each request with the cluster secret, and then routes it or forwards it to the
+ * leading manager.
+ * Each reply carries a proof that the manager knows the secret too.
+ * The routes are in routes.ts, and the rules for the read-only token in read-only.ts.
+ * With TLS, a client certificate is optional, because human users have none. An invalid certificate is refused.
+ * Limits: body sizes (body-reader.ts), 16 KiB of headers (the limit of Node.js), 60 s for a request, 2,048 connections.
  */
 
 import type { IncomingMessage, Server, ServerResponse } from "node:http";
@@ -38,7 +40,7 @@ import { matchRoute } from "./routes.ts";
 
 export interface ApiServerOptions {
   readonly host: string;
-  /** 0: any free port. */
+  /** The port to listen on, or 0 for any free port. */
   readonly port: number;
   /**
    * The accepted cluster secrets: normally one, and two during a rotation.
@@ -79,7 +81,7 @@ export interface ApiServerDeps {
 export const FORWARDED_HEADER = "pika-passed-on";
 
 const REQUEST_TIMEOUT_MS = 60_000;
-/** How long a request waits for a leader if there is none. This covers a hand-over between managers. */
+/** How long a request waits while no manager leads. This is long enough for a planned change of the leading manager. */
 const LEADER_WAIT_MS = 500;
 /** How long `stop` waits for requests in flight. */
 const DRAIN_MS = 1000;

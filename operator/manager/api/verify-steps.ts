@@ -1,4 +1,4 @@
-/** The calls of `pika verify` and of the nodes that work for it (node/meta/api/verify-api.ts). */
+/** Handles the API calls of `pika verify`, and of the nodes that run its steps (node/meta/api/verify-api.ts). */
 
 import { VERIFY_LEVEL, type VerifyStep } from "../../../node/meta/api/verify-api.ts";
 import type { NodeId } from "../../../node/meta/ids.ts";

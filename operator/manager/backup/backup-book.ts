@@ -1,8 +1,7 @@
 /**
- * Keeps the latest reports of archivers and restores in memory. A newly elected manager starts empty, and gets new reports within
- * seconds.
- * It also tracks whether the operator has declared the held backups to this manager, because the stored list may come from
- * restored metadata.
+ * Keeps the latest reports of archivers and restores in memory. A newly elected manager has none, and gets them within seconds.
+ * It also tracks whether the operator has sent this manager the list of held backups.
+ * Until then the stored list is not trusted, because it is outdated if the metadata was restored.
  */
 
 import type { Clock } from "../../../node/base/clock.ts";
@@ -41,7 +40,7 @@ interface Archiver {
 export class BackupBook {
   /** The bytes that all archivers have uploaded since this manager was elected. */
   uploadedBytes = 0;
-  /** Maps a named backup's id to the reason why its moment, the log positions of its slots, has not been recorded yet. */
+  /** For each named backup whose log positions have not been recorded yet, the reason for the delay. Keyed by backup id. */
   readonly momentWaits = new Map<string, BackupProblem>();
   readonly #clock: Clock;
   /** The known archivers, ordered by their last report, newest first. */
@@ -51,9 +50,12 @@ export class BackupBook {
    * `isInherited` is true if backup was already enabled before this manager was elected.
    */
   #expected: { readonly sinceMs: number; readonly isInherited: boolean } | undefined;
-  /** The last reported end of each table's restorable windows. A newly started archiver checks the archive against these times. */
+  /**
+   * For each table, the latest restorable time that an archiver has reported.
+   * A newly started archiver checks the archive against these times.
+   */
   #reported = { url: "", untilMs: new Map<TableId, number>() };
-  /** Since when archivers have reported on each table without interruption, on the monotonic clock. */
+  /** For each table, the monotonic time at which the current unbroken series of archiver reports began. */
   readonly #reportedSinceMs = new Map<TableId, number>();
   #hasState = false;
   #isHeldDeclared = false;
@@ -187,8 +189,8 @@ export class BackupBook {
   }
 
   /**
-   * The archivers that are running. An archiver is left out as replaced if its last report is older than the latest archiver's
-   * first report.
+   * The archivers that are running. An archiver counts as replaced, and is left out, if it has not reported since the latest
+   * archiver began reporting.
    */
   get #running(): Archiver[] {
     const [latest] = this.#archivers;
@@ -200,8 +202,8 @@ export class BackupBook {
 }
 
 /**
- * Merges the archivers' reports on a named backup. It is ready if any archiver says so, and failed only if no archiver still
- * works on it.
+ * Merges the archivers' reports on a named backup. The backup is ready if any archiver reports it as ready.
+ * It counts as failed only if no archiver is still working on it.
  */
 function findReported(archivers: readonly Archiver[], id: string): NamedBackupState | undefined {
   const states = archivers.flatMap(({ backups }) => backups.get(id) ?? []);

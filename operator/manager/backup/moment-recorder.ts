@@ -1,7 +1,7 @@
 /**
- * Asks the slot leaders where their logs end, and stores those positions as the moment of each named backup that has no moment
- * yet. This needs neither the archiver nor the object store.
- * Invariant: a backup's positions are always queried after its request was stored.
+ * Records the moment of each new named backup: it asks the slot leaders where their logs end, and stores those positions.
+ * This needs neither the archiver nor the object store.
+ * Invariant: the leaders are asked only after the backup request has been stored.
  */
 
 import { type Clock, delay } from "../../../node/base/clock.ts";
@@ -82,8 +82,9 @@ export class MomentRecorder {
     for (const id of book.momentWaits.keys()) if (!open.some((one) => one.id === id)) book.momentWaits.delete(id);
     const status = open.length > 0 ? book.status(state) : undefined;
     return open.filter((backup) => {
-      // Skip a held backup until the operator has declared the held backups to this manager.
-      // The backup may already have a point in time that restored metadata has lost, and must not get a new one.
+      // Skip a held backup until the operator has sent this manager the list of held backups.
+      // If the metadata was restored from an older copy, the backup may look pending although its moment was already recorded.
+      // It must not get a second moment.
       if (findBlocker(state, backup) !== undefined || (backup.isHeld && !book.isHeldKnown(state))) return false;
       const copy = findFirstCopy(listTablesOf(state, backup), status);
       if (copy !== undefined) book.momentWaits.set(backup.id, copy);

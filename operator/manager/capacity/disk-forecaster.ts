@@ -22,7 +22,7 @@ interface Moment {
 export class DiskForecaster {
   readonly #heartbeats: HeartbeatBook;
   readonly #histories = new Map<NodeId, DiskHistory>();
-  /** Counts only what tables gain, so that emptying one table does not hide the growth of another. */
+  /** The trend of the tables' total growth. Shrinking is ignored, so that emptying one table does not hide the growth of another. */
   readonly #tableGrowth = new Trend();
   #forecasts: ReadonlyMap<NodeId, DiskForecast> = new Map();
   #last: Moment | undefined;

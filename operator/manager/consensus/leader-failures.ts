@@ -1,8 +1,7 @@
 /**
- * Distinguishes elections caused by a leader's failure from other elections, such as contested ones or those after a restart of
- * all nodes.
- * A leader counts as failed only if its successor was running at the same time and then lost contact with it.
- * This affects only reports to users.
+ * Decides whether an election was caused by a leader's failure. This affects only how the election is reported to users.
+ * The leader counts as failed only if the election's winner was running while it led, and then lost contact with it.
+ * That rules out contested elections, and elections after a restart of all nodes.
  */
 
 import type { NodeId } from "../../../node/meta/ids.ts";
@@ -11,7 +10,10 @@ import { leaderNodeOf, type PlacedSlot } from "../core/slot-changes.ts";
 import type { NodeReports } from "../failover/core/leases.ts";
 import { isUnresponsive } from "../failover/core/witnesses.ts";
 
-/** The last heartbeat time of a node's previous process, and the assignments when its new process registered. */
+/**
+ * A node's restart: when its previous process last sent a heartbeat, and the slot assignments at the time its new process
+ * registered.
+ */
 interface Restart {
   readonly lastHeardMs: number;
   readonly assignments: ClusterState["assignments"];
@@ -27,8 +29,8 @@ export class LeaderFailures {
   }
 
   /**
-   * Records which nodes have restarted. Call this with each committed state. When a restart is committed, the node's last report
-   * is still from its previous process, so it shows when that process was last heard.
+   * Records which nodes have restarted, and when their previous process was last heard from.
+   * Call this with each committed state. At that point, a restarted node's last report still comes from its previous process.
    */
   follow(state: ClusterState): void {
     if (state.nodes === this.#nodes) return;

@@ -100,7 +100,10 @@ export class ConsensusReconciler {
     return planModes(recorded, { view, gate, ages: this.#ages, isFenced });
   }
 
-  /** Must run last in a planning pass, so that no later step starts a hand-over in an epoch that changes the slot's voters. */
+  /**
+   * Plans the changes of voters. This must run last in a planning pass.
+   * A later planner could otherwise start a hand-over in the same epoch that changes the slot's voters.
+   */
   planVoters(committed: ClusterState, planned: ClusterState, isSettled: boolean): ClusterState {
     if (this.#ages.size === 0 || !isSettled) return planned;
     return planVoters(planned, this.gateOf(committed), this.#deps.viewOf(planned));

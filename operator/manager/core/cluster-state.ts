@@ -36,7 +36,7 @@ export interface NodeRecord {
   readonly maxFeatureLevel: number;
   /** The machine that the node runs on. Stored from feature level 3 on (machine-book.ts). */
   readonly machine?: string | undefined;
-  /** Who requested the node's drain: the `owner` of the drain request. Absent if there was none. */
+  /** The `owner` of the request that drained the node. Absent if no such request named an owner. */
   readonly drainedBy?: string | undefined;
   /**
    * Set if a user has cancelled this node's automatic replacement, or has drained the node manually instead.
@@ -64,7 +64,7 @@ export interface TableRecord extends Intent {
   readonly orderedKeysEpoch?: number | undefined;
   /**
    * Set once all nodes with a replica of the table enforce `readOnly`.
-   * `epoch` is the topology that they had all stored, and `atMs` is when the manager confirmed it.
+   * `epoch` is a topology epoch that they had all stored. `atMs` is the time of the confirmation.
    */
   readonly readOnlyConfirmed?: { readonly epoch: number; readonly atMs: number } | undefined;
   /** The epoch of the last ACL SETUSER or DELUSER. */
@@ -141,7 +141,7 @@ export interface ClusterState {
   readonly assignments: ReadonlyMap<TableId, readonly SlotAssignment[]>;
   /** The epochs and table ids that this metadata skipped and never issued. */
   readonly gaps: Gaps;
-  /** Requests for named backups, by id. Absent: none. */
+  /** The requests for named backups, by id. May be absent if there are none. */
   readonly backups?: ReadonlyMap<string, StoredBackup>;
 }
 
@@ -157,7 +157,10 @@ export interface Observations {
   unfitnessOf?(node: NodeId): Unfitness;
 }
 
-/** Returns how unfit the node is to lead because of a full disk or a wrong clock. Returns FIT if nothing is known against it. */
+/**
+ * Returns the degree to which the node is unfit to lead (full disk or wrong clock).
+ * Returns FIT if it has reported no such problem.
+ */
 export function unfitnessOf(node: NodeId | undefined, observed: Observations): Unfitness {
   return (node && observed.unfitnessOf?.(node)) || FIT;
 }
@@ -199,8 +202,8 @@ export function toTopology(state: ClusterState, managers: readonly string[]): To
     if (isAwaitingSource(record)) waiting.push(id);
     else tables.set(id, record.table);
   }
-  // Standbys that wait for their source are left out of the topology, so list their ids as gaps.
-  // Nodes treat a table id as deleted if it is neither in the topology nor in a gap.
+  // A standby that is waiting for its source is left out of the topology. Add its id to `gaps`, the list of unissued ids.
+  // Nodes treat a table as deleted if its id is neither in the topology nor in `gaps`.
   const gaps = { ...state.gaps, tables: withMissing(state.gaps.tables, waiting) };
   const external = externalAccessOf(state.settings);
   return {

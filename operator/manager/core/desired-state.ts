@@ -94,8 +94,8 @@ export function putCluster(stored: ClusterState, request: PutClusterRequest): De
     return { ok: false, fault: { code: "NotSupported", ...refusal } };
   }
   const before = current?.spec;
-  // Below `EXTERNAL_ACCESS_LEVEL`, treat the external addresses as unchanged.
-  // They are not in the topology then, so a change creates no new epoch, and `configEpoch` must not point to one.
+  // Below `EXTERNAL_ACCESS_LEVEL`, the topology omits external addresses, so changing them creates no new epoch.
+  // Treat them as unchanged, or `configEpoch` would refer to an epoch that does not exist.
   const isExternalKept = settings.featureLevel < EXTERNAL_ACCESS_LEVEL || isSameData(before?.external, spec.external);
   const isConfigKept = isExternalKept && isSameData(before?.nodeConfig ?? {}, spec.nodeConfig ?? {});
   const isAdminKept = isSameData(before?.adminPasswordHashes ?? [], spec.adminPasswordHashes);
@@ -216,8 +216,8 @@ export function putTable(stored: ClusterState, input: PutTableInput): DesiredRes
 }
 
 /**
- * Returns the `restoreSource` to store with the table. Below `RESTORE_SOURCE_LEVEL` it is left out, because older managers would
- * erase it. The request still succeeds, because the restore does not need the field.
+ * Returns the `restoreSource` to store with the table. Below `RESTORE_SOURCE_LEVEL`, nothing is stored, because older managers
+ * would erase the field. The restore works without it.
  */
 function sourceToStore(
   { settings }: ClusterState,

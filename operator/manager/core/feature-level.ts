@@ -17,7 +17,10 @@ export function reachableLevel(state: ClusterState, managers: readonly number[])
   return memberIds(state).length === 0 ? state.settings.featureLevel : commonLevel(state, managers);
 }
 
-/** Like `reachableLevel`, but goes by the managers alone if no node has registered yet. */
+/**
+ * Returns the highest feature level that all processes support and the spec allows.
+ * Unlike `reachableLevel`, it does not wait for a node to register: without nodes, only the managers count.
+ */
 export function commonLevel(state: ClusterState, managers: readonly number[]): number {
   const { featureLevel, desired } = state.settings;
   const members = [...state.nodes.values()].filter(({ node }) => node.state !== "retired");

@@ -1,6 +1,6 @@
 /**
- * The fields of a table's spec that need a feature level, and the refusal for a level that is too low. Pure.
- * `pika up` recognizes that refusal and applies the field later, so a new field needs only a row here.
+ * Lists the feature level that each field of a table's spec needs, and builds the error for a level that is too low. Pure.
+ * `pika up` recognizes that error and applies the field later. So to gate a new field, it is enough to add it to the lists here.
  */
 
 import { OperatingError } from "../../../node/base/errors.ts";
@@ -33,8 +33,8 @@ const SPEC_PATH = "spec.";
 const USER_RULES = "users.rules";
 
 /**
- * The feature level that `promote.expiries` needs. Below that level, the whole promotion waits.
- * It does not run without the field, because a promotion cannot be undone.
+ * The feature level that `promote.expiries` needs. Below that level, a promotion with this field waits.
+ * Promoting without the field is not an option, because a promotion cannot be undone.
  */
 export const EXPIRIES_FIELD: FieldLevel = { field: "replicaOf.promote.expiries", level: RETIMING_LEVEL };
 
@@ -89,7 +89,7 @@ export function findFieldAbove(featureLevel: number, spec: RequestedSpec): Field
   return TABLE_FIELDS_BY_LEVEL.find(({ level, isUsed }) => featureLevel < level && isUsed(spec));
 }
 
-/** The first field of the spec that cannot even be stored at the cluster's level. */
+/** Returns the first field of the spec that cannot be stored at the cluster's feature level, or undefined if all can. */
 export function findUnstorableField({ settings }: ClusterState, spec: RequestedSpec): FieldLevel | undefined {
   return UNSTORABLE_FIELDS.find(({ level, isUsed }) => settings.featureLevel < level && isUsed(spec));
 }
@@ -113,8 +113,9 @@ export function withStoredField<Spec extends object>(spec: Spec, stored: Spec | 
 }
 
 /**
- * Reverts only the ACL rules that need a higher level, so that removing a user or changing a password is not delayed.
- * A new user with such rules is left out entirely.
+ * Returns `spec` without the ACL rules that need a higher feature level.
+ * An existing user with such rules keeps its stored rules, and a new user is left out.
+ * All other changes still apply, such as a removed user or a new password.
  */
 function withStoredRules<Spec extends Pick<RequestedSpec, "users">>(spec: Spec, stored: Spec | undefined): Spec {
   const users = (spec.users ?? []).flatMap((user) => {

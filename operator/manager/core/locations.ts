@@ -36,7 +36,10 @@ export function describeMachine(
   return Object.hasOwn(zones, machine) ? { machine, machineZone: zones[machine] } : { machine };
 }
 
-/** How bad `candidate` is for a replica of a slot whose other replicas are at `others`. Lower is better. */
+/**
+ * Returns the penalty for placing a replica on `candidate`, given the slot's other replicas at `others`.
+ * Each shared machine or zone adds to it.
+ */
 export function colocationCost(candidate: Location, others: readonly Location[]): number {
   let cost = 0;
   for (const { machine, zone } of others) {
@@ -46,7 +49,7 @@ export function colocationCost(candidate: Location, others: readonly Location[])
   return cost;
 }
 
-/** Reorders nodes so that the first ones use as many machines, and then zones, as possible. Ties keep their order. */
+/** Reorders nodes so that the start of the list covers as many machines as possible, and then as many zones. The sort is stable. */
 export function interleave(nodes: readonly Location[]): Location[] {
   const machineRanks = rankWithin(nodes, ({ id, machine }) => machine ?? id);
   const zoneRanks = rankWithin(nodes.toSorted(byRank(machineRanks)), ({ zone }) => zone);
@@ -64,9 +67,8 @@ function byRank(ranks: ReadonlyMap<Location, number>): (a: Location, b: Location
 }
 
 /**
- * Groups nodes into failure domains. Nodes that share a machine form one domain.
- * In each zone, the remaining nodes form one more domain.
- * For a new replica of a slot, all candidate nodes of a domain have the same `colocationCost`.
+ * Groups nodes into failure domains, within which all nodes have the same `colocationCost` for a new replica.
+ * Nodes that share a machine form one domain. Nodes that have a machine to themselves form one domain per zone.
  */
 export class Domains {
   /** Each node's domain, indexed by node number. */
@@ -97,7 +99,7 @@ export class Domains {
     return [...new Map(domains.map((domain) => [this.#zones[domain], domain])).values()];
   }
 
-  /** The `colocationCost` that an existing replica on `node` adds to placing another replica in `domain`. */
+  /** Returns the `colocationCost` of a pair of replicas of one slot: one on `node`, and one in the failure domain `domain`. */
   costOf(domain: number, node: number): number {
     const other = this.ofNode[node] as number;
     const machine = this.#machines[domain];

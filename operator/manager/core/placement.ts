@@ -1,10 +1,11 @@
 /**
  * Chooses the nodes for replicas. Pure and deterministic: the same nodes, loads and slots give the same placement.
+ *
  * Invariants
  * 1. A node never has two replicas of one slot.
- * 2. A slot's replicas are on different machines, and then in different zones, as far as the nodes allow.
+ * 2. A slot's replicas are spread over machines and zones as far as possible. Different machines take priority.
  * 3. In a new table, the nodes' leader counts differ by at most one.
- *    Unless leaders are interleaved, each node leads a contiguous block of slots, which keeps CLUSTER SLOTS short.
+ *    By default, each node leads a contiguous block of slots, which keeps the reply to CLUSTER SLOTS short.
  * 4. Placed replicas do not move, and unchanged slots keep their object identity.
  */
 
@@ -156,7 +157,10 @@ interface Candidate {
   readonly inAll: number;
 }
 
-/** The best node for one more replica of a group: the lowest `colocationCost`, then the fewest replicas. */
+/**
+ * Chooses the node for one more replica of a slot whose replicas are on the nodes in `group`.
+ * It prefers the lowest `colocationCost`, and then the node with the fewest replicas.
+ */
 function chooseNode(group: readonly NodeId[], choice: Choice): NodeId | undefined {
   const { nodes, loads, table } = choice;
   const others = nodes.filter(({ id }) => group.includes(id));
@@ -202,8 +206,8 @@ export interface RepairInput extends PlacementInput {
   /** Whether the replica's node is alive and the replica has caught up with its leader. A live leader counts as in sync. */
   readonly isInSync: (replica: Replica) => boolean;
   /**
-   * Whether the node is alive. The repair raises a slot's term only while the leader's node is alive.
-   * Otherwise only the followers would learn the new term, and they would stop following the leader.
+   * Whether the node is alive. `repairTable` raises a slot's term only if the leader's node is alive.
+   * A leader that missed the new term would lose its followers.
    */
   readonly isAlive?: (node: NodeId) => boolean;
   /**
@@ -217,7 +221,8 @@ export interface RepairInput extends PlacementInput {
 
 /**
  * Replaces a table's lost replicas, adds missing ones and removes surplus ones. Returns the same array if nothing changes.
- * A slot that has lost all its replicas keeps listing them and has no leader, because its data may come back.
+ * If a slot has lost all its replicas, they are not replaced, because their data may come back.
+ * The slot is left without a leader.
  */
 export function repairTable(slots: readonly SlotAssignment[], input: RepairInput): readonly SlotAssignment[] {
   const context = new RepairContext(slots, input);
@@ -311,11 +316,10 @@ export function keepReplicas({ move, ...slot }: SlotAssignment, isKept: (replica
 }
 
 /**
- * Adds replicas until the slot has `wanted`.
- * Replicas up to the previous count, `had`, replace lost replicas. They are placed even on a node without enough disk space, and
- * the move planner relocates them later. The count must not shrink, because a failover relies on how many replicas may have
- * acknowledged a write.
- * Replicas beyond `had` are added only once a node has enough space.
+ * Adds replicas until the slot has `wanted`. A replica is normally added only on a node with enough disk space.
+ * The exception is a replacement for a lost replica, which is placed regardless and moved later.
+ * The slot must get back to its previous replica count, `had`, because a failover uses that count to work out which replicas may
+ * have acknowledged a write.
  */
 function addMissing(
   slot: SlotAssignment,

@@ -31,18 +31,19 @@ import { chooseHome, isAllowed } from "./table-nodes.ts";
 export interface PlanContext extends Observations {
   /** Milliseconds since 1970. */
   readonly nowMs: number;
-  /** Whether any lease of a retired node has certainly expired (leases.ts). */
+  /** Whether the retired node certainly holds no lease any more (leases.ts). */
   readonly isFenced: (node: NodeId) => boolean;
   /**
-   * Whether replicas may be placed. False until all members have reported to this manager. After a metadata restore, it is also
-   * false while some node has yet to send its newer topology, because a table that looks new could already exist on the nodes.
+   * Whether replicas may be placed. False until all members have reported to this manager.
+   * After a metadata restore, it stays false until the nodes have sent their newer topologies.
+   * Until then, a table that looks new could already exist on the nodes.
    */
   readonly mayPlace: boolean;
-  /** The nodes' free disk space, used from the feature level that supports moves. If absent, every disk is assumed to have space. */
+  /** The nodes' free disk space. It is ignored at feature levels without moves. If absent, every disk is assumed to have space. */
   readonly disks?: DiskView;
 }
 
-/** How long a new table waits for all expected nodes to register. After that, it is placed on the nodes that have. */
+/** How long a new table waits for all expected nodes to register. After that, it is placed on the registered nodes only. */
 export const PLACEMENT_WAIT_MS = 60_000;
 
 /** Updates the tables' replica counts, places new tables and repairs placed ones, as far as is possible now. */
@@ -73,10 +74,11 @@ export function aimedReplicas(state: ClusterState, record: TableRecord, byDefaul
 }
 
 /**
- * Returns the replica count of a table whose spec sets none: two, or one in a single-node cluster.
- * A draining node counts towards the cluster's size while its drain is blocked, so that second replicas are not dropped
- * needlessly. Below FAILOVER_LEVEL, a drain is blocked while the node leads slots.
- * From that level on, it is blocked while some table has too few other nodes.
+ * Returns the default replica count of a table: two, or one in a single-node cluster.
+ * A draining node still counts as a node while its drain is blocked. This avoids dropping second replicas needlessly.
+ * What blocks a drain depends on the feature level:
+ * - below FAILOVER_LEVEL: the node still leads slots;
+ * - from FAILOVER_LEVEL on: some table would be left with too few nodes.
  */
 export function defaultReplicas(state: ClusterState): number {
   const members = [...state.nodes.values()].map(({ node }) => node).filter((node) => node.state !== "retired");
@@ -244,8 +246,8 @@ function onOneNode(
 }
 
 /**
- * Among the members that could lead every slot, finds the one with the most log entries in total.
- * Being ahead in one slot is not enough: such a node may still be copying other slots, and have only part of a transaction.
+ * Returns the node with the most log entries over all `slots`, among the nodes that could lead them all.
+ * A node that is ahead in just one slot may still be copying other slots, and so have only part of a transaction.
  */
 function findWholeFollower(slots: readonly SlotAssignment[], observed: MemberObservations): NodeId | undefined {
   const mayLead = (slot: SlotAssignment, node: NodeId) => {
@@ -263,11 +265,12 @@ function findWholeFollower(slots: readonly SlotAssignment[], observed: MemberObs
 }
 
 /**
- * Chooses the new leader of a slot whose leader's node was retired: the follower with the highest {term, index}. Returns −1 until
- * every replica on a member has reported its position. Being in sync is not required, because no follower is in sync without a
- * leader.
- * A replica that is copying a snapshot is never chosen. An empty replica is chosen only if all replicas were empty, including the
- * lost leader.
+ * Chooses a slot's new leader after its leader's node was retired.
+ * Returns the array index of the follower with the highest {term, index}, or −1 if none can be chosen yet.
+ * - All remaining replicas must have reported their log positions.
+ * - The follower need not be in sync, because no follower is in sync without a leader.
+ * - A follower that is copying a snapshot is never chosen.
+ * - An empty follower is chosen only if all replicas were empty, including the lost leader.
  */
 export function chooseSuccessor(
   slot: SlotAssignment,

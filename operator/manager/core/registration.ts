@@ -78,7 +78,7 @@ function hasMoved(node: TopologyNode, request: RegisterRequest): boolean {
   return node.host !== request.host || node.peerPort !== request.peerPort;
 }
 
-/** The member that has the request's name and another id. */
+/** Finds a member that has the same name as the registering node, but a different id. */
 function findNamesake(state: ClusterState, request: RegisterRequest): TopologyNode | undefined {
   for (const { node } of state.nodes.values()) {
     if (node.name === request.name && node.id !== request.nodeId && node.state !== "retired") return node;
@@ -106,8 +106,8 @@ export function raiseTerms(state: ClusterState, request: RegisterRequest): Clust
 }
 
 /**
- * Raises the term of each slot whose leader on `node` reports that its assigned term was already used.
- * A report about an earlier term is ignored.
+ * Gives a new term to each slot that `node` leads, if the node reports that the assigned term was used before.
+ * A report is ignored if the slot's term has changed since.
  */
 export function replaceUsedTerms(state: ClusterState, node: NodeId, usedTerms: readonly UsedTerm[]): ClusterState {
   const given = new Map<ReplicaId, number>(usedTerms.map(([id, term]) => [id, term]));
@@ -143,15 +143,15 @@ function withNewTerm(slot: SlotAssignment, reported: ReadonlyMap<ReplicaId, numb
 }
 
 /**
- * Stores the node's record from its registration. A member with the same name but another id is retired, and the new node
- * inherits its drain.
+ * Stores the record of a registering node. If a member has the same name but another id, that member is retired.
+ * If it was being drained, the new node is drained too.
  */
 export function recordStart(state: ClusterState, request: RegisterRequest): ClusterState {
   const known = state.nodes.get(request.nodeId);
   const namesake = findNamesake(state, request);
   const replaced = namesake && state.nodes.get(namesake.id);
-  // A node that returns with a new disk inherits the drain of its old record, so that its removal continues.
-  // A drain for an automatic replacement is not inherited, because the new disk completes the replacement.
+  // If a draining node returns with a new disk, it keeps draining, so that its removal continues.
+  // The exception is a drain started by an automatic replacement, which the new disk makes unnecessary.
   const drained = known ?? (replaced && !isBeingReplaced(replaced) ? replaced : undefined);
   const node: TopologyNode = {
     id: request.nodeId,

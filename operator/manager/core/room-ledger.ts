@@ -33,7 +33,10 @@ export class RoomLedger {
     this.#view = view;
   }
 
-  /** Returns the space checks for one table. A `Together` table fits a node only if all slots that the node lacks fit at once. */
+  /**
+   * Returns functions that check and reserve disk space for one table's new replicas.
+   * For a `Together` table, a node must have space for all the slots that it does not hold yet.
+   */
   forTable(table: TableId, together: readonly SlotAssignment[] | undefined): TableRoom {
     const bytesOf = (slot: number) => diskBytesOf(this.#view.loadsOf(table), slot);
     const verdicts = new Map<NodeId, boolean>();

@@ -21,8 +21,8 @@ import { areTogether } from "./together.ts";
 const MAX_BLOCKERS = 100;
 
 /**
- * Counts a table's slots by health. A leader counts once its node has reported that it leads in the slot's term.
- * A follower counts while it is in sync.
+ * Counts a table's slots by health. A leader counts as healthy once its node has reported that it leads in the slot's term.
+ * A follower counts as healthy while it is in sync.
  */
 export function countSlots(state: ClusterState, record: TableRecord, observed: Observations): SlotCounts {
   const slots = state.assignments.get(record.table.id);

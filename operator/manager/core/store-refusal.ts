@@ -23,13 +23,19 @@ export function metadataLostText(prefix: string, expected: string): string {
   return `the metadata under ${prefix} are gone, but cluster ${expected} is expected there; restore the store from a backup, name the one that has them, or rebuild them from the nodes (docs/operations/metadata.md#all-metadata-is-lost)`;
 }
 
-/** Managers up to 0.3.0 log no refusal code, so their refusals are recognized by these fixed messages. */
+/**
+ * The log messages with which managers up to 0.3.0 refuse to use their metadata store.
+ * These versions log no error code, so the text must be matched.
+ */
 const RELEASED_TEXTS: readonly (readonly [StoreRefusal["refusal"], RegExp])[] = [
   ["WrongCluster", /the metadata under \S+ are of cluster [0-9a-f]+, expected is [0-9a-f]+.*/],
   ["MetadataLost", /the metadata under \S+ are gone, but cluster [0-9a-f]+ is expected there.*/],
 ];
 
-/** The last refusal in the end of a manager's log; undefined if there is none. */
+/**
+ * Searches the tail of a manager's log for the last error with which it refused to use its metadata store.
+ * Returns undefined if there is none.
+ */
 export function findRefusal(log: string): StoreRefusal | undefined {
   const lines = log.trimEnd().split("\n").toReversed();
   for (const line of lines) {

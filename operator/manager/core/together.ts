@@ -43,8 +43,8 @@ export function groupSlots(state: ClusterState, slots: readonly PlacedSlot[]): G
 }
 
 /**
- * Calls `decide` once for each group, and applies the returned change to all slots of the group.
- * Undefined leaves the group unchanged.
+ * Groups the slots that must change together, as those of a `Together` table must, and calls `decide` once for each group.
+ * The returned change is applied to all slots of the group. If `decide` returns undefined, the group stays unchanged.
  */
 export function changeGroups(
   state: ClusterState,
@@ -59,7 +59,7 @@ export function changeGroups(
   return changeSlots(state, [...changes.keys()], (placed) => changes.get(placed)?.(placed.slot));
 }
 
-/** Returns the nodes that have, in every one of `slots`, a replica that `fitting` selects. */
+/** Returns the nodes that hold a suitable replica of every slot in `slots`. `fitting` returns a slot's suitable replicas. */
 export function commonNodes(
   slots: readonly PlacedSlot[],
   fitting: (placed: PlacedSlot) => readonly Replica[],

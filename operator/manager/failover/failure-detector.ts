@@ -1,7 +1,7 @@
 /**
  * Decides which nodes have failed, from their peers' reports (core/witnesses.ts) and a liveness probe.
- * A node has failed at once if its links are broken and its process is gone.
- * A silent node has failed after the detection time, unless it is only busy.
+ * - If a node's links are broken and its process is gone, it counts as failed immediately.
+ * - If a node is silent, it counts as failed after the detection time, unless the probe finds it merely busy.
  */
 
 import { present } from "../../../node/base/assert.ts";
@@ -23,8 +23,8 @@ export interface FailureDetectorDeps {
 /** The minimum interval between two liveness probes of a node. */
 const PROBE_INTERVAL_MS = 200;
 /**
- * The grace period after a node has started or blocked its event loop.
- * It lets the node reconnect, and its peers report the new links.
+ * For this long after a node's start or a stall of its event loop, its silence does not count as a failure.
+ * This gives the node time to reconnect, and gives its peers time to report the new links.
  */
 const GRACE_MS = 3000;
 
@@ -49,7 +49,7 @@ export class FailureDetector {
     this.#graceUntilMs.set(node, this.#deps.clock.monotonicMs() + GRACE_MS);
   }
 
-  /** Since when every probe has found the node's process gone. */
+  /** Returns the time since which every liveness probe has found the node's process gone, or undefined if the last probe did not. */
   goneSinceMs(node: NodeId): number | undefined {
     return this.#watched.get(node)?.goneSinceMs;
   }
@@ -67,7 +67,7 @@ export class FailureDetector {
     });
   }
 
-  /** The latest probe result since the node became absent. Starts the next probe if it is due. */
+  /** Returns the latest liveness probe result since the node's peers lost contact with it. Starts the next probe if it is due. */
   #livenessOf(node: TopologyNode, nowMs: number): Liveness | undefined {
     const watched = this.#watched.get(node.id) ?? { liveness: undefined, probedMs: Number.NEGATIVE_INFINITY };
     this.#watched.set(node.id, watched);

@@ -1,8 +1,8 @@
 /**
- * The incidents of the last hour, for users: failovers, elections, lost majorities, lost writes and gaps in the backup.
- * An incident's text never changes, so that readers can recognize new incidents.
- * The list is in memory only. A new manager knows no earlier failovers, but the nodes report their lost writes again.
- * Each incident is also added to the time line, which is stored.
+ * Lists the incidents of the last hour for users: failovers, elections, lost majorities, lost writes and gaps in the backup.
+ * An incident's text never changes, so a client that polls the list can recognize new incidents.
+ * The list is in memory only. A new manager's list lacks earlier failovers, although nodes report their lost writes again.
+ * For a durable record, each incident is also added to the time line.
  */
 
 import type { Clock } from "../../../node/base/clock.ts";

@@ -1,7 +1,9 @@
 /**
- * Measures how long a node's slots were not served during its restart. The pause runs from the last heartbeat in which the node
- * was ready to the first in which it serves all its slots again. The result is at most one heartbeat interval too short.
- * In memory only, so a pause during which another manager took over is not measured. Times are monotonic milliseconds.
+ * Measures how long a node's slots were not served during its restart. Times are monotonic milliseconds.
+ * The pause starts with the node's last ready heartbeat. It ends with the first heartbeat in which the node serves all its slots
+ * again.
+ * The result can be too short by up to one heartbeat interval.
+ * The state is in memory only, so a pause that spans a change of the leading manager is not measured.
  */
 
 import type { LeadPause } from "../../../node/meta/api/manager-api.ts";
@@ -29,8 +31,8 @@ export class LeadPauses {
   }
 
   /**
-   * Whether the node has restarted and does not serve all its slots yet.
-   * Only then does the caller need to check which slots the node serves.
+   * Whether the node has restarted and does not serve all its slots again yet.
+   * If false, the caller can skip checking the node's slots.
    */
   isPaused(node: NodeId): boolean {
     return this.#open.has(node);
@@ -38,7 +40,7 @@ export class LeadPauses {
 
   /**
    * Records that the node is ready. After a restart, call this only once the node serves all its slots again.
-   * Returns the pause that has now ended, if any.
+   * In that case it returns how long those slots were not served, and otherwise undefined.
    */
   served(
     node: NodeId,

@@ -60,8 +60,8 @@ export interface Failover {
   /** The names of the tables that the slots belong to. */
   readonly tables: readonly string[];
   /**
-   * How many log entries the node had reported that its successors lack.
-   * Writes after its last report are unknown, and not counted.
+   * The number of log entries that the failed node had and its successors lack.
+   * Writes after the node's last report are unknown, and not counted.
    */
   readonly missingEntries: number;
 }
@@ -70,12 +70,15 @@ export interface Failover {
 const CHECK_MS = 20;
 const CHECK_SHARE = 5;
 /**
- * A hand-over is cancelled when no hand-over in the cluster has finished for this long.
- * Leader balancing then skips its successor for AFTER_FAILED_MS.
+ * Running hand-overs are cancelled if none in the cluster has finished for this long.
+ * Leader balancing then avoids their successors for AFTER_FAILED_MS.
  */
 const HAND_OVER_LIMIT_MS = 10_000;
 const AFTER_FAILED_MS = 60_000;
-/** For this long after a restarted node registers, its slots fail over to followers that have all of its entries. */
+/**
+ * The failover window after a node's restart. For this long after the node registers, a follower that has all of its log entries
+ * may take over its slot.
+ */
 const RESTART_MS = 1500;
 /** A failover that has waited longer than this for its lease voters is reported as blocked. */
 const USUAL_WAIT_MS = 1000;
@@ -89,12 +92,12 @@ export class Leadership {
   readonly #electedMs: number;
   readonly #restartedMs = new Map<NodeId, number>();
   readonly #leftAloneUntilMs = new Map<ReplicaId, number>();
-  /** The successors of hand-overs that timed out, and until when they are skipped. */
+  /** The replicas to which a hand-over has timed out. Each maps to the time until which it is not chosen as a successor again. */
   readonly #failedUntilMs = new Map<ReplicaId, number>();
   readonly #markedMs = new WeakMap<SlotAssignment, number>();
   #finishedMs = Number.NEGATIVE_INFINITY;
   #failed: readonly NodeId[] = [];
-  /** Since when the lease of each node has been revoked. */
+  /** For each node whose lease is revoked, the time of the revocation. */
   #revokedMs = new Map<NodeId, number>();
   #timer: Timer | undefined;
   #nextCheckMs = 0;
@@ -165,7 +168,7 @@ export class Leadership {
   }
 
   /**
-   * Plans the changes of leases and the hand-overs, which can wait for the session's regular planning pass.
+   * Plans lease changes and hand-overs. They are not urgent, so this runs in the regular planning pass.
    * @param isSettled whether all live nodes have reported.
    */
   plan(before: ClusterState, isSettled: boolean): ClusterState {

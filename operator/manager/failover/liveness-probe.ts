@@ -34,8 +34,8 @@ export async function probeLiveness(http: HttpClient, node: TopologyNode): Promi
 }
 
 /**
- * Returns the node's report that its event loop is blocked, even beyond BUSY_LIMIT_MS. Undefined for any other result.
- * Never rejects.
+ * Probes the node, and returns the details if its event loop is blocked, however long that has lasted.
+ * Returns undefined if the loop is not blocked or the probe fails. Never rejects.
  */
 export async function findStall(http: HttpClient, node: TopologyNode): Promise<Stall | undefined> {
   const reply = await probe(http, node);

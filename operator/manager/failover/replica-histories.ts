@@ -28,7 +28,10 @@ export class ReplicaHistories {
     this.#byNode.delete(node);
   }
 
-  /** @param report.isFull whether the report lists all of the node's replicas. */
+  /**
+   * Records the log positions that a node has reported.
+   * @param report.isFull whether the report lists all of the node's replicas.
+   */
   record(node: NodeId, report: { positions: readonly ReplicaPosition[]; isFull: boolean }, nowMs: number): void {
     const known = this.#byNode.get(node);
     const histories = report.isFull || known === undefined ? new Map<ReplicaId, History>() : known;

@@ -1,7 +1,9 @@
 /**
- * Tracks nodes that came back with less data than they had, because of a volume restored from a snapshot, unsynced writes, or
- * disk errors. Only slots without another replica lose data. Such nodes are reported for an hour.
- * In memory only, so a manager that was elected after the node's last heartbeat cannot detect the loss.
+ * Tracks nodes that came back with less data than they had, and reports them for an hour.
+ * The cause can be a volume restored from a snapshot, unsynced writes, or disk errors.
+ * Only slots without another replica lose data.
+ * The check compares with the node's last heartbeat, which is kept in memory only.
+ * A manager elected after that heartbeat cannot detect the loss.
  */
 
 import type { Finding } from "../../../node/meta/api/findings-api.ts";
@@ -11,7 +13,7 @@ import type { TopologyNode } from "../../../node/meta/topology/topology.ts";
 import { makeFinding } from "../../diagnosis/finding.ts";
 import { type ClusterState, isRetired, type Observations } from "../core/cluster-state.ts";
 
-/** How long the status shows the finding. After that, it is only in the manager's log. */
+/** How long the status shows that a node has lost or damaged data. After that, only the manager's log has it. */
 const REPORTED_FOR_MS = 3600 * 1000;
 
 interface Setback {
@@ -24,8 +26,8 @@ interface Setback {
 interface Damage {
   readonly finding: Finding;
   /**
-   * The node's id, if its replacement was refused. The finding is dropped once that node is retired, because the remedy no longer
-   * applies.
+   * The damaged node's id, set if the manager refused to replace the node.
+   * Once that node is retired, `finding` is dropped, because its remedy no longer applies.
    */
   readonly refused: NodeId | undefined;
   readonly untilMs: number;
@@ -63,8 +65,8 @@ export class Setbacks {
   }
 
   /**
-   * Returns `observed`, but with damaged nodes counted as down. A power cut can damage several nodes at once.
-   * One node's data must not be discarded on the grounds that another damaged node has a copy.
+   * Returns a view of `observed` in which damaged nodes count as down, so that they do not count as having a copy of the data.
+   * A power cut can damage several nodes at once, and discarding one node's data is safe only if an undamaged copy exists.
    */
   withoutDamaged(observed: Observations): Observations {
     return {

@@ -48,7 +48,10 @@ export class BackupWatch {
     }
   }
 
-  /** Adds an event for new archive damage. Damage that a new manager finds in its first status is not reported again. */
+  /**
+   * Adds an event when an archiver finds new damage in the archive. Damage that is already listed when this manager first checks
+   * gets no event.
+   */
   #watchDamage({ tables }: BackupStatus): void {
     const known = this.#damagedMs;
     this.#damagedMs = new Map();

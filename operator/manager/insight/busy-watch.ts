@@ -70,8 +70,8 @@ export class BusyWatch {
     const stall = await findStall?.(node);
     const atMs = clock.monotonicMs();
     probed.nextProbeMs = atMs + PROBE_PERIOD_MS;
-    // If this probe does not name the blocking command, keep the command from the previous probe.
-    // A node omits it once the stall has ended.
+    // `running` names the command that stalled the node. The node omits it once the stall has ended, so keep the value from the
+    // previous probe.
     if (stall !== undefined) probed.last = { stall: { running: probed.last?.stall.running, ...stall }, atMs };
   }
 }

@@ -1,7 +1,8 @@
 /**
- * Keeps the time line's pages in the metadata store, for the next leading manager (docs/formats/metadata.md, "Events").
- * The pages are not part of the cluster's state: writing a page creates no epoch and waits for no other write, and a damaged page
- * is skipped.
+ * Stores the time line in the metadata store, in pages of events, for the next leading manager (docs/formats/metadata.md,
+ * "Events").
+ * The pages are not part of the cluster's state, so writing one creates no epoch and waits for no other write.
+ * A damaged page is skipped.
  */
 
 import { codeOf } from "../../../node/base/errors.ts";

@@ -1,7 +1,7 @@
 /**
  * Detects when a table starts to evict keys, from the eviction counters in the heartbeats. In memory only.
- * A table that is used as a cache evicts all the time. A new start is therefore reported only after an hour without evictions, or
- * after the quota became stricter.
+ * A table that is used as a cache evicts all the time. So a table is reported again only after an hour without evictions, or
+ * after its quota became stricter.
  */
 
 import type { Clock } from "../../../node/base/clock.ts";
@@ -16,8 +16,8 @@ import type { Timeline } from "./timeline.ts";
 
 const QUIET_MS = 60 * 60_000;
 /**
- * In a burst, only the first `count` tables that start to evict get separate events.
- * A new manager causes a burst, because it sees all evicting tables at once.
+ * If many tables start to evict within `withinMs`, only the first `count` get separate events.
+ * This happens after a manager's election, because the new manager sees all evicting tables at once.
  */
 const BURST = { withinMs: 60_000, count: 8 };
 
@@ -69,8 +69,8 @@ export class EvictionWatch {
   }
 
   /**
-   * The tables in which the node has evicted keys since the last call.
-   * Its first report is only a baseline, because it may count old evictions.
+   * Returns the tables in which the node has evicted keys since the last call.
+   * The node's first report is only a baseline, because it may count old evictions.
    */
   #takeEvicting(node: NodeId): TableId[] {
     const [before, now] = [this.#reports.get(node), this.#deps.quotasOf(node)];

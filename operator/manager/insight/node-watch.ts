@@ -32,7 +32,10 @@ export class NodeWatch {
   /** The `startId` that each node had when it was last seen up. */
   readonly #upStarts = new Map<NodeId, string>();
   readonly #downSinceMs = new Map<NodeId, number>();
-  /** The end of the grace period for each node that was first found silent after this manager stalled. */
+  /**
+   * After this manager has stalled, a silent node gets a grace period before it counts as down.
+   * This maps each such node to the end of its grace period.
+   */
   readonly #graceUntilMs = new Map<NodeId, number>();
   #watchedMs = Number.POSITIVE_INFINITY;
   /** The names of the nodes whose last event says that they are down. */

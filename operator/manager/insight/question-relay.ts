@@ -1,9 +1,9 @@
 /**
- * Relays questions to the nodes, and caches their answers for a few seconds.
- * The nodes poll for questions while somebody watches the cluster.
+ * Relays monitoring questions to the nodes, and caches their answers for a few seconds.
+ * The nodes poll for questions only while somebody watches the cluster.
  *
  * Invariants
- * 1. A question is in flight to a node at most once, however many callers ask it.
+ * 1. Callers that ask the same question share one request to each node.
  * 2. No caller waits for a node that is down, or whose answer is already overdue.
  * 3. Soon after the last question, the relay drops all its state, and the nodes stop polling.
  */
@@ -20,7 +20,10 @@ import {
 } from "../../../node/meta/api/insight-relay.ts";
 import type { NodeId } from "../../../node/meta/ids.ts";
 
-/** How long after the last question the cluster still counts as watched, so that nodes keep polling. */
+/**
+ * Nodes poll the manager for monitoring questions only while somebody is watching.
+ * They keep polling for this long after the last question.
+ */
 export const WATCH_MS = 10_000;
 /** An answer expires at this age. A question that has been unanswered this long is sent again. */
 const STALE_MS = 4000;
@@ -52,7 +55,7 @@ interface OpenQuestion {
   isSent: boolean;
 }
 
-/** One question between this manager and one node. */
+/** The state of one question to one node: the request in flight, and the last answer. */
 interface Exchange {
   open?: OpenQuestion | undefined;
   answer?: { readonly value: NodeAnswer; readonly atMs: number };
@@ -125,7 +128,7 @@ export class QuestionRelay {
     return answers;
   }
 
-  /** A number that this relay has not used before. */
+  /** Returns a new id that is unique within this relay. */
   drawId(): number {
     return this.#nextId++;
   }

@@ -16,7 +16,10 @@ import type { Timeline } from "./timeline.ts";
 
 /** The interval at which ranges are compared. It matches how often nodes measure their slots. */
 const WATCH_MS = 5000;
-/** If more warnings of one kind change at once, they become a single event, so that 1,000 tables do not flood the time line. */
+/**
+ * If more than this many warnings of one kind change at once, they are merged into one event, so that 1,000 tables do not flood
+ * the time line.
+ */
 const MAX_SINGLE_EVENTS = 3;
 
 const KINDS: Readonly<Record<UnevenKind, { figure: keyof SlotLoads; end: EventKind; adjective: string }>> = {
@@ -24,7 +27,7 @@ const KINDS: Readonly<Record<UnevenKind, { figure: keyof SlotLoads; end: EventKi
   RangeTooHot: { figure: "opsPerSecond", end: "RangeLoadEven", adjective: "hotter" },
 };
 
-/** A warning that has begun or ended. */
+/** A warning about an uneven range that has begun or ended. */
 interface Change {
   readonly kind: UnevenKind;
   readonly isRaised: boolean;
@@ -72,8 +75,9 @@ export class RangeWatch {
       const loads = this.#loadsOf(id);
       // The WATCH_MS interval starts only once loads have been reported. Until then, every planning pass checks.
       if (loads !== undefined) this.#watchedMs = view.nowMs;
-      // Skip the comparison if it would mislead. A restore or a standby fills the ranges one by one, and a range without a leader
-      // makes the other ranges look hot.
+      // Do not compare the ranges while the result would mislead. That is so while a restore or a standby's replicator fills them
+      // one by one.
+      // It is also so while a range has no leader, which makes the other ranges look hot.
       const isFilling = record.table.isRestoring || record.table.standby === "filling";
       const isComparable = !isFilling && state.assignments.get(id)?.every((slot) => isLed(slot, view));
       changes.push(...advance(known, { table: record.table.name, loads: isComparable ? loads : undefined, view }));
@@ -84,8 +88,8 @@ export class RangeWatch {
 }
 
 /**
- * Updates a table's warning states in `known`, and returns the warnings that began or ended.
- * If `loads` is missing, an active warning stays active, and a warning that is only `suspected` is dropped.
+ * Updates `known`, the states of a table's warnings about uneven ranges. Returns the warnings that began or ended.
+ * Without `loads`, a `raised` warning stays raised, and a `suspected` one is dropped.
  */
 function advance(
   known: Record<UnevenKind, Unevenness>,

@@ -1,7 +1,7 @@
 /**
  * The time line: the events that earlier managers stored, followed by those of this manager.
- * It has no timer, because every planning pass calls `save`.
- * From feature level 3 on, a new event is stored within about a second. A failure of the store delays nothing else.
+ * Every planning pass calls `save`, so a new event is stored within about a second. Events are stored from feature level 3 on.
+ * A failure to store them does not delay the manager's other work.
  */
 
 import type { Clock } from "../../../node/base/clock.ts";
@@ -26,7 +26,7 @@ export interface TimelineDeps extends EventStoreDeps {
 
 export class Timeline {
   readonly #deps: TimelineDeps;
-  /** Undefined until the stored events are read. */
+  /** The time line's events. Undefined until they have been loaded from the store. */
   #log: EventLog | undefined;
   readonly #early: { readonly step: EventStep; readonly atMs: number }[] = [];
   #state: ClusterState | undefined;

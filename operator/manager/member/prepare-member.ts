@@ -1,8 +1,9 @@
 /**
- * Runs on an etcd member's volume before etcd starts. It decides how the member starts, and writes etcd's configuration next to
- * the data. If the volume is wiped under a running pod, the configuration is gone too, so etcd cannot restart on it.
- * If the data is lost, this program polls the managers until they have replaced the member. Whenever the reason for waiting
- * changes, it exits with a report, because the termination message is a container's only way to report that reason.
+ * Runs before an etcd member starts. It decides how the member starts, and writes etcd's configuration file to the data volume.
+ * If the volume is wiped under a running pod, that file is gone too, which keeps etcd from restarting without its data.
+ *
+ * If the member has lost its data, `prepareMember` polls the managers until they have replaced the member.
+ * A container can report why it waits only through its termination message. So the process exits whenever that reason changes.
  */
 
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
@@ -26,7 +27,7 @@ export interface PrepareMemberOptions {
   readonly isBootstrapped: boolean;
   /** The file that the termination report is written to, or "" for no report. */
   readonly reportFile: string;
-  /** The file that remembers the last reported code across container restarts. It is deleted with the pod. */
+  /** The file that keeps the error code of the last termination report across container restarts. It is deleted with the pod. */
   readonly noteFile: string;
 }
 
@@ -86,8 +87,8 @@ function report(error: unknown, options: PrepareMemberOptions, volumeId: string)
 }
 
 /**
- * Whether the error code is a decision of the leading manager. Other codes only reflect which managers were reachable, and change
- * too often to report.
+ * Whether the error code is the leading manager's answer to the request to replace this etcd member.
+ * Other codes only reflect which managers were reachable, and change too often to report.
  */
 function isAnswer(code: string): boolean {
   return ["MemberRefused", "MemberPending", "NotSupported"].includes(code);

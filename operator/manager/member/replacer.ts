@@ -1,8 +1,8 @@
 /**
  * Replaces etcd members that have lost their volumes, by running the steps that member/core/replacement.ts plans.
- * Invariants: only one replacement runs at a time. It is recorded in the metadata, under the leader's fencing token, before a
- * member is removed or added. If the manager then loses its leadership, the worst that it can do is to repeat a step that is
- * already done.
+ * Only one replacement runs at a time.
+ * Before a member is removed or added, the replacement is recorded in the metadata with a write that checks the fencing token.
+ * So a manager that has lost its leadership can at worst repeat a step that is already done.
  */
 
 import { OperatingError } from "../../../node/base/errors.ts";

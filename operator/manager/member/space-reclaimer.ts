@@ -19,8 +19,8 @@ export interface SpaceReclaimerDeps {
 
 const POLL_EVERY_MS = 5_000;
 /**
- * The minimum time between reclaims, because defragmenting blocks each member for a while.
- * If etcd is full again within this time, the cause is live data and not history.
+ * The minimum time between two attempts to reclaim space, because defragmenting blocks each etcd member for a while.
+ * If etcd is full again within this time, it is full of live data and not of old revisions.
  */
 const MAKE_ROOM_EVERY_MS = 60_000;
 

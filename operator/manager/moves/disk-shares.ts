@@ -9,7 +9,10 @@ const MARGIN = 1.2;
 
 interface Held {
   readonly sinceMs: number;
-  /** The node's smallest uncompressed size since `sinceMs`. `leastBefore` is the same for the previous period. */
+  /**
+   * The minimum of the node's uncompressed data size in the period that began at `sinceMs`.
+   * `leastBefore` is the minimum in the previous period.
+   */
   readonly least: number;
   readonly leastBefore: number;
 }

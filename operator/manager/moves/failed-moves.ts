@@ -1,4 +1,4 @@
-/** The moves that were given up, so that they are reported and not tried again and again. In memory only. */
+/** Remembers the moves that have failed, in order to report them and to avoid retrying them endlessly. In memory only. */
 
 import type { Blocker } from "../../../node/meta/api/moves-api.ts";
 import type { NodeId, TableId } from "../../../node/meta/ids.ts";
@@ -16,20 +16,26 @@ export interface FailedMove {
 /** A move is abandoned after this many failures with the same cause. A node stops being a target after this many abandoned moves. */
 export const MAX_FAILURES = 3;
 const REMEMBER_MS = 60 * 60 * 1000;
-/** The backoff before a failed target that has gained disk space is retried. It doubles with each such retry. */
+/**
+ * Failed moves are retried early if their target node gains disk space.
+ * This is the initial backoff between such retries, and it doubles each time.
+ */
 const FIRST_RETRY_MS = 30_000;
 
 interface Failures {
   /** The failed moves to one target, newest first. */
   readonly moves: readonly FailedMove[];
-  /** The target is retried early once it has more free space than this. */
+  /** Failed moves to this node are retried early once it has more free space than this. */
   readonly enoughRoomBytes: number;
 }
 
 export class FailedMoves {
   count = 0;
   readonly #byTarget = new Map<NodeId, Failures>();
-  /** The last early retry of each target, and the wait before its next one. */
+  /**
+   * Failed moves are retried early if their target node gains disk space.
+   * For each target, this holds the time of the last such retry, and the wait before the next.
+   */
   readonly #retries = new Map<NodeId, { readonly atMs: number; readonly waitMs: number }>();
 
   /**
@@ -49,8 +55,10 @@ export class FailedMoves {
   }
 
   /**
-   * Forgets a target's failed moves once all of them are obsolete: expired, or about a deleted table or a retired node.
-   * They are also forgotten when the target is no longer active, or has gained disk space.
+   * Forgets the failed moves to a target node in any of these cases:
+   * - the target is no longer active;
+   * - the target has gained disk space;
+   * - all its failures are obsolete, because they have expired, or their table or source node is gone.
    */
   forgetOld(state: ClusterState, nowMs: number, roomOf: (node: NodeId) => number): void {
     const stateOf = (node: NodeId) => state.nodes.get(node)?.node.state ?? "retired";

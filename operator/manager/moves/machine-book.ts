@@ -1,7 +1,7 @@
 /**
- * Keeps the machine that each node last reported. Every heartbeat includes it, so it is known even if the node registered with a
- * 0.2.0 manager.
- * It is stored in the metadata only from MACHINES_LEVEL on, because a 0.2.0 manager would erase it.
+ * Keeps in memory the machine that each node last reported.
+ * Managers of 0.2.0 do not know this field and would erase it, so it is stored in the metadata only from MACHINES_LEVEL on.
+ * Every heartbeat repeats the machine, so it is known at lower levels too.
  */
 
 import { MACHINES_LEVEL } from "../../../node/meta/api/machines-api.ts";

@@ -234,8 +234,8 @@ export class Mover {
       obstacles,
       progressedMs: this.progress.progressedMs,
     };
-    // Keep a user's cancellation until all nodes are up. While a node is briefly down, no moves are planned for it, so the
-    // cluster only looks balanced.
+    // A user's cancellation of moves ends once the cluster is balanced, but only if all nodes are up.
+    // No moves are planned for a node that is down, so the cluster could merely look balanced.
     const isOver = isBalanced && usableNodes(state).every(({ id }) => view.isUp(id));
     return withMoves(state, { total, wish: isOver ? undefined : wish });
   }

@@ -87,7 +87,7 @@ export class MoveProgress {
     return Math.max(0, this.bytesOf(placed) - (this.#copyOf(learner)?.copiedBytes ?? 0));
   }
 
-  /** Why the replica's copy fails again and again; undefined if it does not. */
+  /** Returns the reason why copying the replica keeps failing, or undefined if it does not keep failing. */
   failureOf(replica: Replica): string | undefined {
     const copy = this.#copyOf(replica);
     return copy && keepsFailing(copy) ? `${copy.failure?.count} times: ${copy.failure?.reason}` : undefined;

@@ -8,11 +8,14 @@ import type { NodeId } from "../../../node/meta/ids.ts";
 import type { ClusterState } from "../core/cluster-state.ts";
 import type { PlannedMove } from "./core/table-balance.ts";
 
-/** The pause ends when no node has stopped or started for this long. */
+/** Optional moves are paused while pods are being rescheduled. The pause ends when no node has stopped or started for this long. */
 export const QUIET_MS = 60_000;
-/** Replaces QUIET_MS while a node is down, because attaching its volume to another machine can take minutes. */
+/**
+ * The longer quiet period that applies instead of QUIET_MS while a node is down.
+ * Attaching the node's volume to another machine can take minutes.
+ */
 export const QUIET_WITH_NODE_DOWN_MS = 5 * 60_000;
-/** The limit on a pause, so that a crash-looping node cannot keep a slot's replicas on one machine forever. */
+/** The longest pause of optional moves. Without a limit, a crash-looping node could keep a slot's replicas on one machine forever. */
 export const LONGEST_PAUSE_MS = 30 * 60_000;
 
 interface PauseView {
@@ -28,8 +31,8 @@ export class RelocationPause {
   #beganMs: number | undefined;
 
   /**
-   * Called on every planning pass. A pause begins when a node changes its machine, or when replicas are newly found to share a
-   * machine or zone.
+   * Whether optional moves are paused. Call this on every planning pass.
+   * A pause begins when a node changes its machine, or when a slot's replicas are newly found to share a machine or zone.
    */
   isPaused(state: ClusterState, moves: readonly PlannedMove[], view: PauseView): boolean {
     const { nowMs } = view;

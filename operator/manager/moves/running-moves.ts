@@ -42,13 +42,13 @@ const RELIEF_MS = 10_000;
 /** The observed progress of one move's hand-over and removal stages. */
 interface Departure {
   readonly term: number;
-  /** The slot's terms in which this move had a hand-over in progress. */
+  /** The terms of the slot during which this move attempted a hand-over. */
   readonly handOverTerms: Set<number>;
   /** The epoch in which the move was first seen in its `removing` stage. */
   epoch?: number;
   /**
-   * The leader's log index once the leader had stored the topology of `epoch`.
-   * The departing replica did not count towards acknowledging any later write.
+   * The leader's log index after it learned of the `removing` stage, by storing the topology of `epoch`.
+   * No write after this index relies on an acknowledgement from the departing replica.
    */
   index?: number | undefined;
   sinceMs?: number;
@@ -104,7 +104,10 @@ export class RunningMoves {
     );
   }
 
-  /** Reports the removals that have waited OVERDUE_MS for live replicas to catch up. */
+  /**
+   * Returns a blocker for the moves that cannot remove their old replica, because other live replicas have still not caught up
+   * after OVERDUE_MS.
+   */
   explainOverdue(state: ClusterState, view: FailoverView): Blocker[] {
     const waiting = findMoving(state).flatMap(({ slot }) => {
       const { sinceMs = view.nowMs } = this.#departures.get(slot.move?.from) ?? {};
@@ -136,8 +139,8 @@ export class RunningMoves {
   }
 
   /**
-   * Reports the departing replicas that cannot hand over their slots, because a user has evicted the leaders from all other nodes
-   * of those slots.
+   * Returns a blocker for moves that are stuck because the departing replica leads its slot and cannot hand it over.
+   * This happens when `pika handover` has evicted the leaders from all the slot's other nodes.
    */
   explainRelieved(state: ClusterState): Blocker[] {
     if (this.#deps.progress.idleMs < RELIEF_MS) return [];
@@ -196,8 +199,8 @@ export class RunningMoves {
     const { term, index, sinceMs = view.nowMs } = this.#departures.get(slot.move?.from) ?? {};
     if (index === undefined || term !== slot.term || view.nowMs - sinceMs < LINGER_MS || !isLed(slot, view))
       return false;
-    // Only followers must have reached `index`. The leader could fail the check: if its log holds only the initial entry, its
-    // reported index drops from 1 to 0 once it serves.
+    // Exempt the leader from the check against `index`, because it could fail it wrongly.
+    // A leader whose log has only the initial entry first reports index 1, and then index 0 once it serves.
     const hasIndex = ({ id }: Replica) =>
       id === slot.replicas[slot.leader]?.id || (view.positionOf(id)?.index ?? 0) >= index;
     // Do not count a replica whose node is unreachable or has its lease revoked.
@@ -211,8 +214,8 @@ export class RunningMoves {
       .filter((replica) => replica.id !== slot.move?.from && hasAll(replica))
       .map(({ id }) => id);
     const { replicas = 1, minInSyncReplicas = 0 } = state.tables.get(table)?.table ?? {};
-    // While the departing replica is alive, keep it until the other replicas have caught up.
-    // A reply to the WAIT command may have counted it as holding a write that they still lack.
+    // If the departing replica is alive, keep it until the other replicas have caught up.
+    // It may hold a write that they lack, and that the WAIT command has already reported to a client as replicated.
     const isWorthWaiting = slot.replicas.some(({ id, node }) => id === slot.move?.from && view.isAlive(node));
     const others = slot.replicas.filter(
       ({ id, node, isLearner }) =>
@@ -228,7 +231,10 @@ export class RunningMoves {
     );
   }
 
-  /** Whether the departing replica may hold writes that a failover has lost, and still has to save them in `lost-writes/`. */
+  /**
+   * Whether the departing replica may still have to save lost writes in `lost-writes/`.
+   * These are writes that it had not replicated before a failover.
+   */
   #mayHaveTail(state: ClusterState, slot: SlotAssignment, view: FailoverView): boolean {
     if (slot.consensus !== undefined) return false;
     const from = present(
@@ -246,7 +252,7 @@ export class RunningMoves {
   }
 }
 
-/** The nodes of the replicas that stay. */
+/** Returns the nodes that keep a replica of the slot after its move. */
 function stayingNodesOf({ replicas, move }: SlotAssignment): NodeId[] {
   return replicas.filter(({ id }) => id !== move?.from).map(({ node }) => node);
 }

@@ -1,7 +1,7 @@
 /**
- * Measures how long each node's thread has been busy, and reports the pressure on the nodes. In memory only.
- * The timer restarts after a change of the leading manager, a gap in a node's reports, or a move, so that outdated load never
- * causes a scale-out.
+ * Measures how long each node's command thread has been busy, and reports whether adding nodes would help. In memory only.
+ * Outdated load must not cause a scale-out. So the measurement restarts after a move, a gap in the node's reports, or a change of
+ * the leading manager.
  */
 
 import type { MoveSummary } from "../../../node/meta/api/moves-api.ts";
@@ -30,7 +30,7 @@ export class PressureWatch {
     this.#deps = deps;
   }
 
-  /** Updates since when each node has been busy. Called on every planning pass. */
+  /** Records the time at which each node became busy. Called on every planning pass. */
   watch(state: ClusterState, nowMs: number): void {
     if (!this.#isAtRest) {
       this.#busySinceMs.clear();
@@ -42,7 +42,10 @@ export class PressureWatch {
     }
   }
 
-  /** The pressure on the nodes. Undefined while replicas are moving, or while moves cannot be planned. */
+  /**
+   * Reports for each node whether adding nodes would take load off its disk and thread.
+   * Returns undefined while replicas are moving, or while moves cannot be planned.
+   */
   report(state: ClusterState, nowMs: number): NodePressure[] | undefined {
     if (!this.#isAtRest) return undefined;
     if (this.#last?.state !== state || nowMs - this.#last.atMs >= REUSE_MS) {

@@ -1,8 +1,11 @@
 /**
- * Collects newer topologies from the nodes after the metadata was restored from a backup. It decides which nodes must send their
- * topology, how long placement waits for them, and what the status reports (docs/operations/metadata.md).
- * Invariants: a node is sent no topology until its own has been adopted (`isUnknown`).
- * A node that cannot send its topology delays placement only for a limited time, and keeps its data.
+ * Collects newer topologies from the nodes after the metadata was restored from a backup (docs/operations/metadata.md).
+ * It decides which nodes must send their topology, how long replica placement waits for them, and what the status reports.
+ *
+ * Invariants
+ * 1. The manager sends nothing to replace a node's newer topology until it has merged that topology into the metadata (see
+ *    `isUnknown`).
+ * 2. A node that cannot send its topology keeps its data, and delays placement only for a limited time.
  */
 
 import type { Clock } from "../../../node/base/clock.ts";
@@ -33,9 +36,12 @@ export interface FoundTopologiesDeps {
 
 export class FoundTopologies {
   readonly #deps: FoundTopologiesDeps;
-  /** Since when the manager has been waiting for each node's newer topology. */
+  /** For each node, the time at which the manager began to wait for its newer topology. */
   readonly #since = new Map<NodeId, number>();
-  /** The names of the tables whose spec was declared since the election. The entry `undefined` stands for the cluster's spec. */
+  /**
+   * The names of the tables whose spec was declared since this manager's election.
+   * The entry `undefined` stands for the cluster's spec.
+   */
   readonly #declared = new Set<string | undefined>();
 
   constructor(deps: FoundTopologiesDeps) {
@@ -63,7 +69,8 @@ export class FoundTopologies {
         this.#since.delete(id);
         return [];
       }
-      // The timeout starts only once all members have reported, because no topology is accepted before then.
+      // The timeout for a node to send its newer topology starts only once all members have reported.
+      // No topology is accepted before then.
       const sinceMs = isSettling ? nowMs : (this.#since.get(id) ?? nowMs);
       this.#since.set(id, sinceMs);
       return [{ id, name, sinceMs }];
@@ -127,7 +134,8 @@ export class FoundTopologies {
     if (found.clusterId !== clusterId) {
       return fault("WrongCluster", `this is cluster ${clusterId}, the topology is of ${found.clusterId}`);
     }
-    // Wait for all members first. If two nodes have the same name, the manager must know which of them is running.
+    // Adopt no topology until all members have reported. If two nodes have the same name, the manager must know which of them is
+    // running.
     if (isSettling()) return fault("ManagerSettling", "this manager was just elected and waits for all members");
     let tooLarge = false;
     const before = executor.state;

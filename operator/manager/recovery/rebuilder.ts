@@ -1,7 +1,8 @@
 /**
- * Rebuilds lost metadata from the nodes, while the stored settings say `isRebuilding` (docs/operations/metadata.md).
- * Invariant: during the rebuild, nothing is planned, no desired state is accepted and no topology is sent. The nodes run as they
- * do without a manager. `isRebuilding` is cleared last, and a manager that is elected before that starts over.
+ * Rebuilds lost metadata from the nodes while `settings.isRebuilding` is set (docs/operations/metadata.md).
+ * During the rebuild, the manager plans nothing, accepts no desired state and sends no topology.
+ * The nodes run as if there were no manager.
+ * The flag is cleared last, so if another manager is elected midway, it restarts the rebuild.
  */
 
 import type { Clock } from "../../../node/base/clock.ts";
@@ -22,8 +23,8 @@ export interface RebuilderDeps {
   readonly executor: Executor;
   readonly heartbeats: HeartbeatBook;
   /**
-   * Whether live nodes may still be looking for this manager. Such a node may be a member that the topologies received so far do
-   * not list.
+   * Whether this manager was elected so recently that some live nodes may not have found it yet.
+   * The rebuild waits for them, because they may be members that no topology received so far lists.
    */
   readonly isEarly: () => boolean;
 }
@@ -69,7 +70,8 @@ export class Rebuilder {
    */
   refuseCall(call: string, { cluster, from }: Record<"cluster" | "from", string | undefined>): ApiReply | undefined {
     if (!this.isRunning) return undefined;
-    // Do not answer `WrongCluster`. If the rebuild was started with a mistyped cluster id, that would make every node exit.
+    // The caller has a different cluster id. Make it wait, and do not answer `WrongCluster`, on which a node exits.
+    // The rebuild may have been started with a mistyped cluster id, and then every node would exit.
     if (cluster !== undefined) {
       this.#otherCluster = cluster;
       return this.#wait();
@@ -80,14 +82,14 @@ export class Rebuilder {
   }
 
   /**
-   * Refuses an empty node until some node's topology has confirmed the cluster id.
-   * The empty node would otherwise adopt a mistyped id permanently.
+   * During a rebuild, refuses a node without data until another node's topology has confirmed the cluster id.
+   * The user may have mistyped that id, and a node without data would adopt it permanently.
    */
   refuseRegistration({ knownEpoch }: RegisterRequest): ApiReply | undefined {
     return this.isRunning && knownEpoch === 0 && this.#newest === undefined ? this.#wait() : undefined;
   }
 
-  /** Keeps a node's topology if it is the newest. */
+  /** Receives a node's topology for the rebuild, and keeps it if it is the newest so far. */
   offer({ topology }: ReportTopologyRequest, clusterId: ClusterId): ApiReply {
     const decoded = decodeTopology(topology);
     if (!decoded.ok) return fault("BadRequest", `topology, ${decoded.path}: ${decoded.message}`, "topology");
@@ -97,7 +99,10 @@ export class Rebuilder {
     return this.#wait();
   }
 
-  /** Adopts the newest topology once nothing blocks that. @throws as `Executor.mutate`. */
+  /**
+   * Adopts the newest of the nodes' topologies as the metadata, unless the rebuild is still blocked.
+   * @throws the errors of `Executor.mutate`.
+   */
   advance(): Promise<void> {
     this.#adoption ??= this.#adopt().finally(() => {
       this.#adoption = undefined;

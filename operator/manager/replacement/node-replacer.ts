@@ -1,6 +1,7 @@
 /**
- * Measures how long nodes are down, and applies `failover.replaceAfterSeconds`. The times are monotonic and in memory, so a newly
- * elected manager starts them again. A replacement that has begun is in the metadata, and goes on.
+ * Measures how long nodes are down, and replaces them after `failover.replaceAfterSeconds`.
+ * Downtimes are measured on the monotonic clock and kept in memory, so a newly elected manager counts from zero.
+ * A replacement that has already begun is stored in the metadata, and continues.
  */
 
 import type { Finding } from "../../../node/meta/api/findings-api.ts";
@@ -22,14 +23,14 @@ export interface NodeReplacerDeps {
 
 interface Downtime {
   readonly totalMs: number;
-  /** The part of the node's downtime in which no node on another machine was missing. */
+  /** The node's downtime, excluding the periods in which nodes on other machines were down too. */
   readonly aloneMs: number;
 }
 
 const NO_DOWNTIME: Downtime = { totalMs: 0, aloneMs: 0 };
 /**
- * The most downtime that one planning pass can add. During a longer gap, the manager itself may have stalled and observed
- * nothing.
+ * Each planning pass adds the time since the previous pass to a node's downtime, up to this limit.
+ * After a longer gap, the manager itself may have stalled, and so cannot know that the node was down.
  */
 const LONGEST_GAP_MS = 3000;
 

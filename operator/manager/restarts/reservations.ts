@@ -1,10 +1,11 @@
 /**
- * Tracks the nodes that were chosen for a restart batch and have not restarted yet. Their leaders are evicted. The eviction is
- * stored, and excludes them from later batches, hand-overs and moves.
- * This class only remembers when to undo it, in case the caller has died.
- * Invariant: it never undoes an eviction that a user or the node itself requested, before or during the reservation.
- * A new leading manager knows no reservations, so a reserved node then leads nothing until it restarts or a user undoes the
- * eviction.
+ * Tracks the nodes that are reserved for a restart batch and have not restarted yet.
+ * Reserving a node evicts its leaders, which excludes the node from later batches, hand-overs and moves.
+ * If the node does not restart in time, for example because the operator has died, this class undoes the eviction.
+ * It never undoes an eviction that a user or the node itself has requested.
+ *
+ * Evictions are stored, but reservations are in memory only. So after a change of the leading manager, the eviction lasts until
+ * the node restarts or a user undoes it.
  */
 
 import type { Clock } from "../../../node/base/clock.ts";
@@ -19,7 +20,10 @@ export const RESERVED_MS = 60_000;
 interface Reservation {
   readonly startId: string;
   readonly untilMs: number;
-  /** Whether only the batch requested the eviction of the node's leaders. If so, the eviction ends with the reservation. */
+  /**
+   * True if the node's leaders are evicted only for the restart batch, and not at a user's or the node's request.
+   * The eviction then ends with the reservation.
+   */
   ownsEviction: boolean;
 }
 
@@ -46,8 +50,8 @@ export class RestartReservations {
   }
 
   /**
-   * Applies a hand-over request from a user or from the node itself.
-   * Call this inside the metadata change, so that the reservation cannot expire in between.
+   * Applies a request to evict the node's leaders, or to undo that. The request comes from a user or from the node itself.
+   * Call this inside the metadata mutation, so that the node's restart reservation cannot expire before the commit.
    */
   applyRequest(state: ClusterState, node: NodeId, request: HandOverRequest): ClusterState {
     const reservation = this.#reserved.get(node);

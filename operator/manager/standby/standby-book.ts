@@ -1,6 +1,7 @@
 /**
- * Keeps the replicators' latest reports, and derives the status of each standby. In memory only.
- * The last reported moment is kept, so a standby's lag keeps growing while its replicator is silent.
+ * Keeps the replicators' latest reports in memory, and derives the status of each standby.
+ * A standby's lag is measured from the last point in time that its replicator reported reaching.
+ * So the lag grows while the replicator is silent.
  */
 
 import type { Clock } from "../../../node/base/clock.ts";
@@ -18,8 +19,9 @@ import { formatSeconds } from "../../diagnosis/wording.ts";
 import { type ClusterState, isAwaitingSource, type TableRecord } from "../core/cluster-state.ts";
 
 /**
- * For this long after a replicator's report, reports with a lower claim number are ignored as coming from a replaced replicator.
- * They cannot be ignored forever, because a restarted replicator begins with claim 0.
+ * For this long after a replicator's report, reports with a lower claim number are ignored, because they come from a replaced
+ * replicator.
+ * The time is limited because a restarted replicator begins with claim 0, and must be accepted again.
  */
 const CLAIM_MS = 5000;
 /**
@@ -35,7 +37,10 @@ const SILENT_MS = 30_000;
 const MAX_LAG_SECONDS = 120;
 
 interface Entry {
-  /** The monotonic time of the last report or, before any report, of when this manager first saw the table. */
+  /**
+   * The monotonic time of the replicator's last report. Until the first report, it is the time at which this manager first saw
+   * the table.
+   */
   readonly heardMs: number;
   readonly reportedMs?: number;
   readonly claim?: number;
@@ -47,7 +52,7 @@ interface Entry {
 
 interface Question {
   readonly moment: PromotionMoment;
-  /** When the check was last requested, on the monotonic clock. */
+  /** When a user last asked whether the standby could be promoted at `moment`, on the monotonic clock. */
   readonly askedMs: number;
   check: MomentCheck;
 }
@@ -77,7 +82,7 @@ export class StandbyBook {
     return this.#entries.has(id) && tableId === id && claim >= this.activeClaimOf(id);
   }
 
-  /** The claim of the last report that was accepted, or 0 if that is not recent. */
+  /** Returns the replicator's claim number from the last accepted report, or 0 if that report is not recent. */
   activeClaimOf(id: TableId): number {
     const { claim = 0, heardMs = 0 } = this.#entries.get(id) ?? {};
     return this.#clock.monotonicMs() - heardMs < CLAIM_MS ? claim : 0;
@@ -154,7 +159,8 @@ export class StandbyBook {
 
 function stateOf(record: TableRecord, { copy }: Entry): StandbyStatus["state"] {
   if (isAwaitingSource(record)) return "Waiting";
-  // `Filling` takes precedence over `Promoting`, because a filling standby refuses reads.
+  // A standby refuses reads while it is being filled with its source's data.
+  // So report `Filling`, even if a promotion has been requested.
   if (record.table.standby === "filling") return "Filling";
   if (record.spec.replicaOf?.promote) return "Promoting";
   return copy === undefined ? "Following" : "Repairing";

@@ -1,4 +1,4 @@
-/** Verifies the checksums of the embedded metadata store's files, which LevelDB itself does not. */
+/** Verifies the checksums of the embedded metadata store's files. LevelDB does not verify them itself. */
 
 import { type Clock, every, type RepeatingTimer } from "../../../node/base/clock.ts";
 import { OperatingError } from "../../../node/base/errors.ts";

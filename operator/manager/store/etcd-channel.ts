@@ -13,7 +13,10 @@ const NAME_OF_ADDRESS = "etcd";
 
 export type ChannelFactory = (address: string, unused: ChannelCredentials, options: ChannelOptions) => Channel;
 
-/** @param usesProxy whether connections to a `host:port` use the proxy from the environment. */
+/**
+ * Returns a factory for gRPC channels to etcd.
+ * @param usesProxy whether connections to a `host:port` use the HTTP proxy from the environment.
+ */
 export function channelFactory(tls: EtcdCredentials["tls"], usesProxy: (address: string) => boolean): ChannelFactory {
   // Cache the credentials, because gRPC channels to one endpoint share a connection only if they use the same credentials object.
   const known = new Map<string, ChannelCredentials>();

@@ -60,8 +60,8 @@ function policyOf(execute: Policy["execute"]): Policy {
 }
 
 /**
- * Creates an etcd3 call policy for each member, which steers calls away from unreachable members and never retries.
- * The policy of a member that failed recently throws before anything is sent, which makes etcd3 pick another member.
+ * Creates the `etcd3` library's call policy for each etcd member. The policies avoid unreachable members, and never retry.
+ * If a member failed recently, its policy throws before sending anything, so that the library picks another member.
  * If all members failed recently, the member with the oldest failure is used.
  */
 function preferReachable(endpoints: readonly string[], clock: Clock): (endpoint: string) => Policy {
@@ -109,7 +109,7 @@ export function toStoreError(error: unknown, endpoints: readonly string[]): Oper
 
 /**
  * Whether etcd has rejected the auth token, as it does after a restart or a change of its users.
- * etcd3 logs in again by itself, but not for streams, such as lease renewals.
+ * The `etcd3` client library logs in again by itself, except for streams such as lease renewals.
  */
 export function isLoginStale(error: unknown): boolean {
   return /invalid auth token|revision of auth store is old/i.test(messageOf(error));

@@ -1,8 +1,9 @@
 /**
  * Reads the manager's credentials for etcd: the CA, a client certificate with its key, and a user with a password.
+ * These mistakes fail the startup: only one option of a pair is set, TLS files are used with `http:` endpoints, or a file is not
+ * PEM.
  * The files are reread periodically, because Kubernetes updates mounted Secrets while the process runs.
- * At startup, it refuses an incomplete pair of options, TLS files with plain `http:` endpoints, and files that are not PEM.
- * Files that become invalid later, as in the middle of a rotation, are ignored until they are valid again.
+ * If they are invalid then, as in the middle of a rotation, the previous credentials stay in use.
  */
 
 import { aborted, type Clock } from "../../../node/base/clock.ts";

@@ -9,8 +9,9 @@ import { messageOf } from "../../../node/base/errors.ts";
 const LOGIN_PATH = "/etcdserverpb.Auth/Authenticate";
 
 /**
- * @param authenticate fetches a token from etcd. That call may itself pass through this interceptor.
- * @param isUnreachable whether an error of `authenticate` means that the member did not answer.
+ * Creates a gRPC interceptor that adds etcd's auth token to each call.
+ * @param authenticate fetches a token from etcd. That call may itself pass through the interceptor.
+ * @param isUnreachable whether an error of `authenticate` means that the etcd member did not answer.
  */
 export function createLogin(
   authenticate: () => Promise<string>,

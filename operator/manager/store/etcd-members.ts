@@ -71,8 +71,8 @@ export class EtcdMembers implements StoreMembers {
       if (clientUrls.length === 0) continue;
       try {
         const use = this.#ask(clientUrls, async (client) => {
-          // Defragmenting frees only the space that this member has compacted.
-          // Repeating the compaction waits until the member has finished it.
+          // Defragmenting frees only the space that this member has already compacted.
+          // So send the compaction request again, to this member. The call returns once the member has finished compacting.
           await compact(client).catch((error: unknown) => {
             if (!COMPACTED.test(messageOf(error))) throw error;
           });

@@ -147,8 +147,8 @@ export class EtcdMetadataStore implements MetadataStore {
     });
     watcher.on("error", () => {
       if (!isOpen) return;
-      // The watch has already ended, so do not cancel it. etcd would answer the cancellation, and etcd3 throws on a reply for an
-      // unknown watch.
+      // The watch has already ended, so do not cancel it. etcd would answer the cancellation, and the `etcd3` client library
+      // throws on a reply for an unknown watch.
       forget();
       listener.onLost();
     });

@@ -8,7 +8,7 @@ const TABLE_ID_DIGITS = 10;
 export class MetadataKeys {
   readonly #prefix: string;
 
-  /** @param prefix as `/pika/<namespace>/<name>`; a trailing slash is dropped. */
+  /** @param prefix the prefix of all keys, such as `/pika/<namespace>/<name>`. A trailing slash is dropped. */
   constructor(prefix: string) {
     this.#prefix = prefix.replace(/\/+$/, "");
   }
@@ -69,7 +69,7 @@ export class MetadataKeys {
   eventPage(page: number): string {
     return `${this.events}${page}`;
   }
-  /** Manager addresses, each under its manager's lease. */
+  /** The prefix of the keys that hold the managers' addresses. Each key is attached to its manager's lease. */
   get managers(): string {
     return `${this.#prefix}/managers/`;
   }

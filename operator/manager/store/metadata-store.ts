@@ -76,9 +76,9 @@ export interface MetadataStore {
   /** All keys that begin with `prefix`. */
   list(prefix: string): Promise<MetadataList>;
   commit(transaction: MetadataTransaction): Promise<CommitResult>;
-  /** @param ttlMs whole seconds, at least one. */
+  /** Creates a lease. @param ttlMs a positive multiple of 1,000. */
   grantLease(ttlMs: number): Promise<MetadataLease>;
-  /** Changes of keys that begin with `prefix`, after revision `afterRevision`. */
+  /** Watches the keys that begin with `prefix` for changes after revision `afterRevision`. */
   watch(
     from: { readonly prefix: string; readonly afterRevision: number },
     listener: MetadataWatchListener,

@@ -142,7 +142,10 @@ function withSplitKeys(record: TableRecord): TableRecord {
   return firstKeys === undefined ? record : { ...record, spec: { ...record.spec, splitKeys: splitKeysOf(firstKeys) } };
 }
 
-/** The fields of a record. @throws OperatingError `BadRecord`, also for a version that this program does not know. */
+/**
+ * Decodes a metadata record and returns its fields.
+ * @throws OperatingError `BadRecord` if the record is invalid or has an unknown version.
+ */
 export function decodeRecord<K extends RecordKind>(kind: K, entry: MetadataEntry): FieldsOf<K> {
   decode(ENVELOPES[kind] as z.ZodType, entry);
   return decode<unknown>(RECORDS[kind], entry) as FieldsOf<K>;

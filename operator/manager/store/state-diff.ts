@@ -1,10 +1,12 @@
 /**
  * Turns the difference between two states into store transactions of bounded size. Pure.
+ *
  * Invariants
  * 1. Each transaction's `state` is valid, and is exactly what the store holds after that transaction.
- * 2. Assignments are written after the nodes and tables that they refer to. Gaps are closed last.
- * 3. A transaction that changes the nodes' topology gets a new epoch.
- * 4. Every transaction writes the epoch key, so that key's revision changes with each one.
+ * 2. Slot assignments are written after the nodes and tables that they refer to.
+ *    Entries of `gaps` (epochs and table ids that were never issued) are removed last.
+ * 3. A transaction that changes the topology gets a new epoch.
+ * 4. Every transaction writes the epoch key, even if the epoch is unchanged, so that the key's revision always changes.
  */
 
 import { isSameData } from "../../../node/base/plain-data.ts";
@@ -17,7 +19,7 @@ import { deleteChanges, type StoredState, withAppended, writeAssignment } from "
 
 /** The most writes in one transaction. It leaves room below etcd's limit of 128 for the epoch key and for writes that callers add. */
 const MAX_WRITES = 120;
-/** Bytes of one transaction, below the store's limit of 1 MiB. */
+/** The maximum size of one transaction. It stays below the store's limit of 1 MiB. */
 const MAX_BYTES = 900 * 1024;
 
 export interface Draft {
@@ -111,10 +113,10 @@ function* changesOf(current: StoredState, next: ClusterState, keys: MetadataKeys
 }
 
 /**
- * Returns the gaps, which are the epochs and table ids that this metadata never issued, to store while a node's recovered
- * topology is written in several transactions.
- * No gap is removed before the last transaction. Otherwise the node could accept a partly written topology as the newest, and
- * delete its data of the tables that are not written yet.
+ * Returns the `gaps` to store while a change is written in several transactions.
+ * Gaps are the epochs and table ids that this metadata never issued.
+ * When a node's topology is being recovered, all existing gaps must stay until the last transaction.
+ * Otherwise that node could accept a half-written topology as the newest, and delete its data of the missing tables.
  */
 function gapsMeanwhile({ gaps, epoch, counters }: ClusterState, next: ClusterState): Gaps {
   const epochs = addGap(gaps.epochs, epoch + 1, next.epoch - 1);
@@ -158,7 +160,10 @@ function* tableChanges(current: StoredState, next: ClusterState, keys: MetadataK
   }
 }
 
-/** Yields deletions first, so that no intermediate state exceeds the limit on backup requests. */
+/**
+ * Yields the writes for changed backup requests. Deletions come first, so that no intermediate state exceeds the limit on
+ * requests.
+ */
 function* backupChanges(current: StoredState, next: ClusterState, keys: MetadataKeys): Generator<Change> {
   for (const id of current.backups?.keys() ?? []) {
     if (next.backups?.has(id)) continue;

@@ -6,10 +6,10 @@
 export interface StoreMember {
   /** etcd's id for the member. A member that is removed and added again gets a new id. */
   readonly id: string;
-  /** Empty until the member has started. */
+  /** The etcd member's name. Empty until the member has started. */
   readonly name: string;
   readonly peerUrls: readonly string[];
-  /** Empty until the member has started. */
+  /** The etcd member's client URLs. Empty until the member has started. */
   readonly clientUrls: readonly string[];
 }
 

@@ -58,8 +58,8 @@ export function readAssignment(
 }
 
 /**
- * Appends the changed slots. Rewrites the full assignment instead if the changes would be too many, or as large as the
- * assignment.
+ * Writes a table's slot assignment, normally by appending only the changed slots.
+ * It rewrites the full assignment if there would be too many appended changes, or if they would be as large as the assignment.
  */
 export function writeAssignment(
   current: StoredState,

@@ -1,7 +1,6 @@
 /**
- * Tracks the quota changes that a table's owner is holding back until a user confirms them.
- * They are kept in memory, only for display.
- * The owner repeats its report every few seconds, so a report expires once its PikaTable or its `pika up` is gone.
+ * Tracks the quota changes that wait for a user's confirmation. They are kept in memory, only for display.
+ * The table's owner (the operator or `pika up`) reports such a change every few seconds. The entry expires when the reports stop.
  */
 
 import type { Clock } from "../../../node/base/clock.ts";

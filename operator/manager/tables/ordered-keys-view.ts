@@ -1,4 +1,4 @@
-/** Indexes the nodes' last reports about ordered indexes by table, for the duration of one API request. */
+/** Groups the nodes' last reports on ordered indexes by table. The result is meant for a single API request. */
 
 import type { NodeId, TableId } from "../../../node/meta/ids.ts";
 import type { OrderedKeysReport } from "../../../node/meta/reports/ordered-keys-report.ts";

@@ -1,6 +1,7 @@
 /**
- * The keys and bytes of each table, summed over its leaders' reports. In memory only.
- * No node reports a slot during a leader change, so a table's figures are not lowered while any of its slots lacks a leader.
+ * The key count and size of each table, summed over its leaders' reports. In memory only.
+ * During a leader change, no node reports the slot, so the sums would dip.
+ * They are therefore not lowered while a slot has no leader.
  */
 
 import type { NodeId, TableId } from "../../../node/meta/ids.ts";

@@ -6,8 +6,8 @@ import { type ClusterState, memberIds } from "../core/cluster-state.ts";
 import type { LeaderSession } from "../leader-session.ts";
 
 /**
- * Returns a function that gives a table's share of the command thread's time. A table that no node reports normally gets 0%.
- * It gets undefined if some node reports no shares at all, because the table may be busy on that node.
+ * Returns a function that looks up a table's highest share of the command thread's time on any node.
+ * If no node lists the table, the share is 0% when all live nodes have reported their shares, and undefined otherwise.
  */
 export function indexThreadShares(
   { heartbeats, observed }: Pick<LeaderSession, "heartbeats" | "observed">,

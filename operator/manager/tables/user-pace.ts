@@ -1,17 +1,18 @@
 /**
- * Limits how fast one table's clients can change users. Each change rewrites the table's record and is an epoch for all nodes,
- * so a loop of ACL SETUSER would fill etcd with history. In memory only.
+ * Rate-limits the user changes of each table. In memory only.
+ * Each change rewrites the table's record and creates a new epoch, so a loop of ACL SETUSER would fill etcd with old revisions.
  */
 
 import type { TableId } from "../../../node/meta/ids.ts";
 
 /**
- * Each change of users costs `CHANGE_MS` of the table's time budget.
- * It costs 1 ms more for every `BYTES_PER_MS` bytes of user definitions. That allows 20 changes or 200 kB a second.
+ * The rate limit on a table's user changes is a time budget. Each change costs `CHANGE_MS`, plus 1 ms for every `BYTES_PER_MS`
+ * bytes of user definitions.
+ * That allows 20 changes or 200 kB a second.
  */
 const CHANGE_MS = 50;
 const BYTES_PER_MS = 200;
-/** The time budget that an idle table may spend in one burst. */
+/** The burst size of the rate limit on a table's user changes, in ms of time budget. Each change costs at least `CHANGE_MS`. */
 const BURST_MS = 15_000;
 
 export class UserPace {

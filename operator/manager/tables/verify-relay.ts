@@ -15,7 +15,10 @@ import {
 } from "../../../node/meta/api/verify-api.ts";
 import type { NodeId } from "../../../node/meta/ids.ts";
 
-/** How long to wait for a node's result: longer than the second that a node may take, and shorter than `ManagerClient`'s timeout. */
+/**
+ * How long to wait for a node's result. A node may take up to one second.
+ * The wait must be shorter than the timeout of `ManagerClient`.
+ */
 const RESULT_WAIT_MS = 3000;
 
 interface RelayedStep {
@@ -52,7 +55,10 @@ export class VerifyRelay {
     return relayed.result;
   }
 
-  /** Returns the steps that the node has not been sent yet. If there are none, waits up to `VERIFY_POLL_MS` for one. */
+  /**
+   * Returns the `pika verify` steps that have not been sent to the node yet.
+   * If there are none, waits up to `VERIFY_POLL_MS` for one.
+   */
   async poll(node: NodeId, signal: AbortSignal): Promise<VerifyPollReply> {
     const mailbox = this.#mailboxOf(node);
     const findUnsent = (): [string, RelayedStep][] => [...mailbox.steps].filter(([, { isSent }]) => !isSent);

@@ -25,11 +25,11 @@ import { findLevelProblem } from "./named-backups.ts";
 export const SILENT_MS = 30_000;
 /** How long the first archiver may take to start, which can include the pull of an image. */
 export const FIRST_REPORT_MS = 5 * 60 * 1000;
-/** A table is behind when its newest restorable moment is this old. */
+/** A table's backup counts as lagging when its newest restorable moment is this old. */
 export const BEHIND_MS = IDLE_SEAL_MS + 90_000;
 /**
- * The grace period after a suspended cluster resumes, which is needed because its pods start in any order.
- * The archiver gets this long to report to a new manager. It then gets the same time again to reach the nodes and catch up.
+ * The grace period for the backup after a suspended cluster resumes, when the pods start in any order.
+ * It applies twice: first until the archiver reports to the new manager, and then until the archiver has caught up.
  */
 export const RESUME_MS = 120_000;
 /**
@@ -37,7 +37,10 @@ export const RESUME_MS = 120_000;
  * Archivers before 0.4.0 always report FallingBehind at that point.
  */
 const RESUME_REASONS: ReadonlySet<string> = new Set(["ArchiveBehind", "FallingBehind", "LeaderUnreachable"]);
-/** A table counts as archived for its whole life if it became restorable within this time after it began to accept writes. */
+/**
+ * The grace period for a new table to become restorable, counted from when it began to accept writes.
+ * A table that meets it counts as having been archived from the start.
+ */
 const YOUNG_MS = 10 * 60 * 1000;
 /** The feature level assumed for an archiver that reports none, as versions up to 0.5.0 do. */
 const UNREPORTED_LEVEL = 5;
@@ -77,7 +80,8 @@ export function describeBackup(state: ClusterState, view: BackupView): BackupSta
   const [worst] = findings;
   const copies = tables.flatMap((table) => table.lastBaseCopyMs ?? []);
   const damageTimes = tables.flatMap((table) => table.damage?.foundMs ?? []);
-  // A new archiver reports no check result until it has read the stored result. Until then, use the previous archiver's.
+  // `check` is the result of the last integrity check of the archive.
+  // A new archiver omits it until it has loaded the stored result, so fall back to the previous archiver's report.
   const check = reports.find((report) => report.url === reports[0]?.url && report.check)?.check;
   return {
     health: worst?.health ?? "healthy",
@@ -248,7 +252,7 @@ function listRemarks(state: ClusterState, tables: readonly TableBackup[], { live
 
 /**
  * Returns the time span to which all tables can be restored: the overlap of their newest windows.
- * A table that was created during the span does not shorten the span.
+ * The span may begin before a new table's window does, because that table had no data to restore before it was created.
  */
 function findCommonWindow(
   state: ClusterState,

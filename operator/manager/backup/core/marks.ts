@@ -1,8 +1,11 @@
 /**
  * Sets the `isArchived` and `isRestoring` flags (marks) of tables, and applies the steps of a restore. Pure.
- * Invariants: neither flag is set below BACKUP_LEVEL. A table with `spec.restore` gets `isRestoring` before it is placed, and
- * keeps it until a restore ends. The spec never sets that flag a second time.
- * A table is not archived while it is being restored, or is a standby.
+ *
+ * Invariants
+ * 1. Neither flag is set below feature level BACKUP_LEVEL.
+ * 2. A table with `spec.restore` gets `isRestoring` before it is placed, and keeps it until a restore ends.
+ *    After that, `spec.restore` never sets the flag again.
+ * 3. Standbys and tables that are being restored are not archived.
  */
 
 import { BACKUP_LEVEL, type RestoreProgress, type RestoreStepReply } from "../../../../node/meta/api/backup-api.ts";
@@ -11,8 +14,8 @@ import type { TopologyTable } from "../../../../node/meta/topology/topology.ts";
 import { type ClusterState, type TableRecord, withEntry } from "../../core/cluster-state.ts";
 
 /**
- * Whether the cluster's desired state is up to date. It may be outdated if it was rebuilt from the nodes or restored from older
- * metadata, and has not been declared since.
+ * Whether the cluster's desired state is known to be up to date. It is not after the metadata was rebuilt or restored, until the
+ * desired state is declared again.
  */
 export function isDesiredCurrent({ settings: { desired, moves } }: ClusterState): boolean {
   return desired !== undefined && desired.owner !== "" && !moves?.stale?.includes("cluster");
@@ -46,8 +49,8 @@ export function awaitsRestore({ spec, restore }: TableRecord): boolean {
 }
 
 /**
- * Copies `isArchived` and `isRestoring` from the nodes' topology, which is newer than restored metadata.
- * A flag that is absent there has been cleared.
+ * Copies the flags `isArchived` and `isRestoring` from `found`, the table in a node's topology, into the record.
+ * That topology is newer than metadata restored from a backup, so a flag that `found` lacks is cleared.
  */
 export function withFoundMarks(record: TableRecord, found: TopologyTable): TableRecord {
   // Ignore `isRestoring` in the node's topology if the metadata already records the end of the restore.
@@ -58,10 +61,9 @@ export function withFoundMarks(record: TableRecord, found: TopologyTable): Table
 }
 
 /**
- * Checks whether an existing table may get the `restore` field of `spec`.
- * Returns the table's record if so, and otherwise undefined.
- * `restore` cannot be added after a table was placed. The exception is a table that was recovered from the nodes without a spec.
- * Its restore ended before the metadata was lost, so the returned record marks the restore as finished.
+ * Returns the table's record, or undefined if `spec` adds the field `restore` to a table that is already placed.
+ * Exception: a table that was recovered from the nodes has lost its spec, so it may get `restore` back.
+ * Its restore had already ended, so the returned record marks the restore as finished.
  */
 export function acceptRestoreSpec(state: ClusterState, record: TableRecord, spec: TableSpec): TableRecord | undefined {
   const isAdded = spec.restore === true && record.spec.restore === undefined;

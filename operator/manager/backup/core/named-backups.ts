@@ -22,7 +22,7 @@ import { isDesiredCurrent } from "./marks.ts";
  * Held backups have no such limit.
  */
 export const KEEP_FINISHED_MS = 3600 * 1000;
-/** A backup request that is not held fails once it has been pending this long. */
+/** A backup request fails once it has been pending this long, unless a PikaBackup holds it. */
 export const MAX_PENDING_MS = 24 * 3600 * 1000;
 
 const NOT_CONFIGURED: BackupProblem = {
@@ -144,8 +144,9 @@ export function settleBackups(
     const { problem: _problem, moment: _moment, ...request } = one;
     if (reported?.state === "ready" && one.state !== "ready") {
       const { timeMs, sizeBytes } = reported;
-      // Drop `recordedMs` and `omittedTables` if the archiver reports a different time than the manager stored, because they
-      // describe the stored time. The times differ if the archive already had the backup, or if a 0.3.0 archiver chose the time.
+      // The archiver may report a different backup time than the manager stored.
+      // That happens if the archive already had the backup, or if a 0.3.0 archiver chose the time.
+      // In that case drop `recordedMs` and `omittedTables`, which are valid only for the stored time.
       const { recordedMs: _recordedMs, omittedTables: _omittedTables, ...unrecorded } = request;
       return {
         ...(timeMs === one.timeMs ? request : unrecorded),

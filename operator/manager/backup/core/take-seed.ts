@@ -1,7 +1,7 @@
 /**
- * Assigns the source table's hash seed to a table that is waiting for its `spec.restore`. Pure.
- * Invariant: the seed of a table id never changes, because id and seed together identify a table.
- * The table therefore gets a new id, and nodes drop its empty replicas. It keeps its spec, users and restore state.
+ * Gives a table that is about to be restored (`spec.restore`) the hash seed of its source table. Pure.
+ * An id and a seed together identify a table, so a new seed requires a new id. The nodes drop the empty replicas of the old id.
+ * The table keeps its spec, users and restore state.
  */
 
 import type { SeedSource } from "../../../../node/meta/api/backup-api.ts";
@@ -12,21 +12,21 @@ import { awaitsRestore } from "./marks.ts";
 
 /**
  * Returns the reason why a restore cannot copy the source table's slots into this table, or undefined if it can.
- * It assumes that the table takes the source's hash seed. The reason continues a sentence that begins with "the table".
+ * The check assumes that the table gets the source's hash seed. The reason is a phrase such as "is older than its source".
  */
 export function findSeedBlocker(state: ClusterState, record: TableRecord, source: SeedSource): string | undefined {
   if (state.settings.featureLevel < RESTORE_COPY_LEVEL) return `needs feature level ${RESTORE_COPY_LEVEL} for copies`;
   if (!awaitsRestore(record)) return "does not wait for a restore of spec.restore";
-  // Refuse a source whose id this metadata has not issued yet, as happens after a metadata restore.
-  // The table could get that same id, and both tables would then share a folder of the archive.
+  // After a metadata restore, the table id counter can be behind the source table's id. Refuse such a source.
+  // The restored table could otherwise get the source's id, and the two would share a folder in the archive.
   if (source.clusterId === state.clusterId && source.id >= state.counters.nextTableId)
     return "is older than its source";
   return findCopyBlocker({ ...record.table, hashSeed: source.hashSeed }, source);
 }
 
 /**
- * Gives the table the source's hash seed and a new id. Changes nothing if the table is gone, already has the seed, or has a
- * blocker.
+ * Prepares a table for a restore by giving it the source table's hash seed and a new id.
+ * Changes nothing if the table no longer exists, already has that seed, or is refused by `findSeedBlocker`.
  */
 export function takeSeed(state: ClusterState, id: TableId, source: SeedSource): ClusterState {
   const record = state.tables.get(id);

@@ -1,7 +1,8 @@
 /**
- * One node's disk usage over time, and the forecast of when the disk is full (docs/decisions/0063-automatic-capacity.md). Pure.
- * Invariants: an interval with a restart, a slot copy, a volume resize or missing reports is left out of the trend entirely.
- * A short observation never predicts the distant future. All times are from the manager's monotonic clock.
+ * Tracks one node's disk usage, and forecasts when the disk will be full (docs/decisions/0063-automatic-capacity.md). Pure.
+ * The trend ignores any interval with a restart, a slot copy, a volume resize or missing reports.
+ * The shorter the observed period, the less far the forecast looks ahead.
+ * All times are from the manager's monotonic clock.
  */
 
 import { DAY_SECONDS, type DiskForecast } from "../../../../node/meta/reports/disk-forecast.ts";
@@ -13,12 +14,12 @@ const DAY_MS = DAY_SECONDS * 1000;
  * It keeps a short burst of writes from producing a forecast.
  */
 const REACH = 30;
-/** Once the longest observed period is this long, its forecast may reach up to `MAX_REACH_MS` ahead. */
+/** Once a disk has been observed for this long, the forecast from its longest period may look up to `MAX_REACH_MS` ahead. */
 const SETTLED_MS = 6 * 3_600_000;
 const MAX_REACH_MS = 365 * DAY_MS;
 /**
  * Over a period shorter than this, a single compaction can look like disk growth.
- * The forecast therefore counts only the disk growth that the growth of the tables can explain.
+ * For such periods, the forecast counts disk growth only as far as the tables' data has grown too.
  */
 const COMPACTION_MS = 3_600_000;
 /**
@@ -55,8 +56,8 @@ export class DiskHistory {
   }
 
   /**
-   * Predicts when the disk is full, taking the earliest result of all periods.
-   * Undefined if the disk is not filling, or there are too few samples.
+   * Predicts when the disk will be full. Each observation period gives a prediction, and the earliest is returned.
+   * Returns undefined if the disk is not filling, or there are too few samples.
    * @param roomBytes how many bytes the node may still write.
    * @param tableSlopes the growth of all tables of the cluster.
    */
@@ -82,9 +83,9 @@ export class DiskHistory {
 }
 
 /**
- * Returns the rate at which the disk fills, in bytes per ms. Disk usage changes in jumps, as memtables are flushed and log
- * segments are removed. Table sizes reflect writes immediately. For a short period, they are therefore used to check that the
- * growth continues.
+ * Returns the rate at which the disk fills, in bytes per ms.
+ * Disk usage is noisy over a short period, because it jumps when memtables are flushed and log segments are removed.
+ * For such a period, the rate is checked against `tables`, the growth of the tables' data, which reflects writes immediately.
  */
 function findRate({ periodMs, steadyPerMs, netPerMs }: Slope, tables: Slope | undefined): number {
   if (periodMs > COMPACTION_MS) return steadyPerMs;

@@ -1,7 +1,7 @@
 /**
- * How fast a quantity rises, measured over periods from a minute to six days, in constant memory. Pure.
- * Each period has six intervals, and only the lowest value of each counts, which hides temporary peaks. The rate is the
- * median of the five changes between intervals, which hides single jumps in either direction.
+ * Measures how fast a quantity grows, over periods from a minute to six days, in constant memory. Pure.
+ * Each period is split into six intervals. Only the minimum of each interval is kept, which filters out temporary peaks.
+ * The growth rate is the median of the five differences between those minimums, which filters out one-off jumps.
  */
 
 import { assert, present } from "../../../../node/base/assert.ts";
@@ -23,8 +23,8 @@ export interface Slope {
   /** `meanPerMs`, reduced if the quantity has dropped since the last finished interval. */
   readonly netPerMs: number;
   /**
-   * A factor that shows how much the growth has slowed: the last minute's rate divided by `meanPerMs`.
-   * It is 1 unless the growth has slowed sharply, to less than half of a rate that was sustained for a whole interval.
+   * The slowdown factor of the growth, normally 1. After a sharp slowdown, it is the last minute's rate divided by `meanPerMs`.
+   * A slowdown is sharp if the rate had held for a whole interval and then fell by more than half.
    */
   readonly pace: number;
 }

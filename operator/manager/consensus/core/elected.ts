@@ -1,6 +1,6 @@
 /**
- * Records the leaders that the replicas of consistent tables have elected. Pure.
- * Invariants: a recorded term only grows; the slots of a table that leads together are recorded in one epoch.
+ * Records in the metadata the leaders that the replicas of consistent tables have elected. Pure.
+ * Invariants: a slot's recorded term only grows. All slots of a `Together` table are updated in the same epoch.
  */
 
 import type { NodeId } from "../../../../node/meta/ids.ts";
@@ -29,7 +29,7 @@ export function recordElections(before: ClusterState, observed: Observations): C
   return state;
 }
 
-/** The most recently elected voter, or undefined if the metadata already records that election. */
+/** Returns the voter that won the slot's latest election, or undefined if the metadata already records that election. */
 function findWinner(
   slot: SlotAssignment,
   isMember: (node: NodeId) => boolean,

@@ -16,8 +16,9 @@ import { hasElected } from "./elected.ts";
 import { canVote, isIntact, lacksMajority, TERM_LEAP } from "./majorities.ts";
 
 /**
- * Whether the slot's first election is waiting for the replica that led it while the table was asynchronous.
- * The election needs that replica's vote. The replica cannot vote if it is down or was restored from an old volume.
+ * Whether the slot's first election is blocked by its former leader.
+ * When a table is switched to consistent, that election needs the former leader's vote.
+ * The former leader cannot vote if it is down, or was restored from an old volume.
  */
 export function awaitsFormerLeader(slot: SlotAssignment, observed: Observations): boolean {
   const leader = slot.replicas[slot.leader];
@@ -61,8 +62,9 @@ export function leapTerm(slots: readonly PlacedSlot[], observed: Observations): 
 }
 
 /**
- * Returns the nodes of the slot's intact voters, longest log first. Without an intact voter, it falls back to the learners and
- * the replicas restored from an old volume, and returns the node with the longest log.
+ * Returns the nodes of the intact voters, longest log first.
+ * If no voter is intact, returns the single node with the longest log, even if its replica is a learner or comes from an old
+ * volume.
  */
 function listSurvivors(group: Group, observed: Observations): NodeId[] {
   const isHeard = ({ id, node }: Replica) =>

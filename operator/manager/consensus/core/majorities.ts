@@ -48,8 +48,8 @@ export function isMajority(slot: SlotAssignment, counts: (voter: Replica) => boo
 }
 
 /**
- * Whether too few of the slot's voters can vote. An elected leader proves a majority, even if the manager gets no heartbeats from
- * those voters.
+ * Whether fewer than a majority of the slot's voters can vote.
+ * Always false while the slot has an elected leader, which proves a majority even if the voters' heartbeats are missing.
  */
 export function lacksMajority(slot: SlotAssignment, observed: Observations): boolean {
   if (slot.consensus === undefined || hasElectedLeader(slot, observed)) return false;

@@ -1,10 +1,10 @@
 /**
  * Changes a table's consistency mode, step by step, to the mode in its spec (docs/formats/metadata.md, "Changing the mode").
  * Pure.
+ * - To become consistent: asynchronous → `joining` → `on`.
+ * - To become asynchronous: `on` → `leaving` → asynchronous. `leaving` can also fall back to `on`.
  *
- *   asynchronous → joining → on → leaving → asynchronous, and leaving → on
- *
- * Invariant: a step changes all slots of a table in one epoch, and none of their replicas or leaders.
+ * Invariant: each step changes the phase of all the table's slots in one epoch. It never changes their replicas or leaders.
  */
 
 import type { NodeId, TableId } from "../../../../node/meta/ids.ts";
@@ -73,9 +73,9 @@ function step(state: ClusterState, record: TableRecord, context: ModeContext): S
   const isBlocked = findModeBlocker(state, record, observed) !== undefined;
   if (consensus === undefined) return isBlocked ? undefined : join(slots, view);
   const { markEpoch = Number.POSITIVE_INFINITY, markMs = view.nowMs } = ages.get(table) ?? {};
-  // The table advances only once every voter has stored the current consensus phase on disk. This also applies to entering
-  // `leaving`. Otherwise, a node that cannot write its topology would make the table enter `leaving` and time out again and
-  // again.
+  // The table enters its next consensus phase only after every voter has stored the current phase on disk.
+  // Without this check, a node that cannot write its topology would make the table cycle: enter `leaving`, time out, return to
+  // `on`.
   const isMarkKept = slots.every((slot) => votersOf(slot).every((voter) => gate.hasKept(voter, markEpoch)));
   if (consensus === "on") {
     const isSettled = slots.every((slot, index) => gate.isSettled({ table, index, slot }));
@@ -110,7 +110,10 @@ function isUnchallenged(slot: SlotAssignment, observed: Observations): boolean {
   return hasElectedLeader(slot, observed) && votersOf(slot).every(isInSameTerm);
 }
 
-/** Describes, for the user, the condition that a table waits for before it can start to change its consistency mode. */
+/**
+ * Returns the condition that must hold before the table can start to change its consistency mode, as text for the user.
+ * Returns undefined if it can start now.
+ */
 export function findModeBlocker(state: ClusterState, record: TableRecord, observed: Observations): string | undefined {
   const { id, leaders } = record.table;
   const slots = state.assignments.get(id) ?? [];

@@ -1,8 +1,11 @@
 /**
  * Plans the voter changes of consistent tables, other than moves. Pure.
- * Each consensus group gets the first of these changes that the `VoterGate` allows: remove a retired voter, demote a restored
- * voter to a learner, or promote a learner.
- * Voters that cannot vote are removed first, because adding a voter while they remain would raise the required majority.
+ * Each consensus group gets the first of these changes that the `VoterGate` allows:
+ * 1. Remove a voter whose node is retired.
+ * 2. Demote a voter that was restored from an old volume to a learner.
+ * 3. Promote a learner.
+ *
+ * Promotion comes last, because adding a voter while others cannot vote would raise the required majority.
  */
 
 import type { NodeId } from "../../../../node/meta/ids.ts";

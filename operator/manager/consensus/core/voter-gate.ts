@@ -1,14 +1,16 @@
 /**
  * Decides when the voters of a consistent table may change (docs/formats/metadata.md, "Changing the voters"). Pure.
- * Planners ask the gate, and the executor passes every change through `enforce`, so a planner that forgets to ask does no harm.
+ * Planners consult `VoterGate` before a change. As a safety net, the executor also checks every change with `enforce`.
  *
  * Invariants
- * 1. An epoch adds or removes at most one voter of a slot, so any majorities of two consecutive voter sets overlap.
- * 2. Voters change only after the leader has established the current set, so sets in use differ by at most one voter.
+ * 1. An epoch adds or removes at most one voter of a slot, so old and new majorities always overlap.
+ * 2. A change of voters starts only after the leader has completed the previous change.
+ *    So the voter sets that nodes use differ by at most one voter.
  * 3. The leader stays a voter, and a majority of the new voters is in sync.
- * 4. All slots of a table have the same `consensus` phase, which is cleared only from `leaving`.
+ * 4. All slots of a table have the same `consensus` phase. A table becomes asynchronous only from the phase `leaving`.
  * 5. The slots of a `Together` table have their voters on the same nodes.
- * A change for which a user has accepted data loss is exempt from the first three.
+ *
+ * Invariants 1 to 3 do not apply if a user has accepted data loss.
  */
 
 import { REPLICA_SETTLED } from "../../../../node/meta/api/manager-api.ts";
@@ -23,7 +25,7 @@ import { isUnknownEpoch } from "../../recovery/core/adopt-topology.ts";
 import { isCurrent, isMajority, listMarkedTables, TERM_LEAP } from "./majorities.ts";
 
 /**
- * When a table's consensus phase and its voters last changed. Field names call the phase `mark`.
+ * Records when a table's consensus phase last changed (`markEpoch`, `markMs`), and when its voters last changed.
  * A newly elected manager assumes that both changed in the current epoch.
  */
 export interface TableAges {
@@ -38,7 +40,10 @@ export interface TableAges {
 
 export type Ages = ReadonlyMap<TableId, TableAges>;
 
-/** @param state the state that was just committed or read. */
+/**
+ * Returns `ages`, updated for the consensus phases and voters that have changed.
+ * @param state the state that was just committed or read.
+ */
 export function trackAges(ages: Ages, state: ClusterState, nowMs: number): Ages {
   return new Map(
     listMarkedTables(state).map(([table, slots]) => {
@@ -108,7 +113,10 @@ export class VoterGate {
     return keptEpoch >= epoch && !isUnknownEpoch(this.#committed, keptEpoch);
   }
 
-  /** Returns `next`, with the slots of each table whose change breaks an invariant reverted to their committed state. */
+  /**
+   * Checks each table's changes in `next` against this file's invariants.
+   * If a table violates one, its slots are reverted to the committed state, and it is listed in `refused`.
+   */
   enforce(next: ClusterState): { readonly state: ClusterState; readonly refused: readonly TableId[] } {
     let state = next;
     const refused: TableId[] = [];

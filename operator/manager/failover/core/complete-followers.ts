@@ -1,8 +1,9 @@
 /**
- * Finds the followers that have every acknowledged write of a leader that is down.
- * Such a follower is called complete, and may take over however long ago it last heard from the leader.
- * The proof is the leader's stop record. With `minInSyncReplicas`, reports from enough replicas are also proof
- * (docs/decisions/0049-stop-records.md). Pure.
+ * Finds the "complete" followers of a leader that is down: those that have all its acknowledged writes. Pure.
+ * A complete follower may take over, no matter how long ago it last heard from the leader.
+ * There are two ways to prove completeness (docs/decisions/0049-stop-records.md):
+ * - the leader's stop record;
+ * - in a table with `minInSyncReplicas`, the reports of enough replicas.
  */
 
 import { REPLICA_COPYING } from "../../../../node/meta/api/manager-api.ts";
@@ -21,9 +22,10 @@ export interface CompletenessView extends NodeReports {
 }
 
 /**
- * Whether every acknowledged write is certain to be on at least one of the replicas in `heard`.
- * Each such write is on the leader and `minInSync` followers, so `heard` may lack at most `minInSync` of the slot's replicas.
- * Learners and suspect replicas do not count as heard.
+ * Whether the replicas in `heard`, taken together, are certain to have every acknowledged write.
+ * Each such write is on the leader and `minInSync` followers, so at most `minInSync` of the slot's replicas may be missing from
+ * `heard`.
+ * Learners and suspect replicas count as missing. If `minInSync` is 0, there is no guarantee to check, and the result is true.
  */
 export function hearsEnough(
   slot: SlotAssignment,
@@ -65,10 +67,10 @@ export function findCompleteFollowers(
 }
 
 /**
- * Returns a function that says whether a slot's leader can be retired without data loss.
- * That needs one follower with every acknowledged write.
- * In a `Together` table, all followers must have every such write. The successor of a retired leader is chosen by log position
- * alone, so it could otherwise be a follower with a partial transaction.
+ * Returns a function that checks whether a slot's leader can be retired without data loss.
+ * - In a `Spread` table, at least one follower must have every acknowledged write.
+ * - In a `Together` table, all followers must. The successor is chosen by log position alone, which could otherwise pick a
+ *   follower with a partial transaction.
  */
 export function judgeCover(state: ClusterState, witnesses: Witnesses): (placed: PlacedSlot) => boolean {
   return (placed) => {

@@ -1,11 +1,16 @@
 /**
- * Plans a failover: revoke the leader's lease (bar it) → wait until it is fenced → promote followers → allow it a lease again.
- * Pure.
+ * Plans a failover. Pure.
+ * The steps are: revoke the leader's lease, wait until it is fenced, promote followers, and allow it a lease again.
  * Each call takes one step from the stored state, so a new manager can continue the failover.
- * Invariants: only a fenced node is replaced. A lease is revoked only if some slot can get a new leader.
- * A replica that is receiving a snapshot never leads. The slots of a `Together` table get the same successor, or none.
- * A slot that is becoming consistent fails over by the same rules until its first election, which then needs the successor's
- * vote.
+ *
+ * Invariants
+ * 1. Only a fenced node is replaced.
+ * 2. A lease is revoked only if some slot can get a new leader.
+ * 3. A replica that is receiving a snapshot never leads.
+ * 4. The slots of a `Together` table get the same successor, or none.
+ *
+ * These rules also cover a table that is being switched to consistent, until its first election.
+ * After a failover, that election needs the vote of the successor.
  */
 
 import { REPLICA_COPYING, REPLICA_IN_SYNC, REPLICA_ORPHANED } from "../../../../node/meta/api/manager-api.ts";
@@ -70,8 +75,8 @@ function replace(state: ClusterState, replacement: Replacement, view: LossView):
   if (slots.length === 0 || !canBeFenced(state, fencing, view)) return undefined;
   if (!isRetired(state, node) && !isBarred(state.settings.leases, node)) return withBar(state, node, false);
   if (!isFenced(state, fencing, view)) return state;
-  // Give the slots that are becoming consistent a much higher term. Their voters may have reached terms in elections that the
-  // manager has not heard of.
+  // In a table that is being switched to consistent, raise the slots' terms by a large step.
+  // Their voters may have reached higher terms in elections that the manager does not know of.
   const joining = slots.filter(({ slot }) => slot.consensus !== undefined);
   const terms = new Map(
     [...Map.groupBy(joining, ({ table }) => table)].map(([table, its]) => [table, leapTerm(its, view)]),
@@ -89,9 +94,9 @@ function slotsToFailOver(state: ClusterState, replacement: Replacement, view: Fa
 }
 
 /**
- * Returns the slots that are becoming consistent, and whose first election is waiting for this node's vote.
- * A restarted node can vote, so its slots are listed only if it was restored from an old volume.
- * If the user accepts data loss, the list is empty, because lost-majority.ts replaces the majority instead.
+ * Returns the slots whose first election waits for this node's vote, in tables that are being switched to consistent.
+ * If the node has restarted, it can normally vote. Its slots are then listed only if it came back with an old volume.
+ * Returns no slots if the user accepts data loss, because lost-majority.ts handles that case.
  */
 function listUnelected(state: ClusterState, replacement: Replacement, view: FailoverView): PlacedSlot[] {
   const { node, acceptsLoss, isRestarted } = replacement;
@@ -104,8 +109,8 @@ function listUnelected(state: ClusterState, replacement: Replacement, view: Fail
 }
 
 /**
- * Whether failing over the node would unblock a slot that is becoming consistent, and whose first election waits for the node's
- * vote.
+ * Whether a failover of the node would unblock a slot's first election.
+ * When a table is switched to consistent, that election needs the vote of the slot's former leader.
  */
 export function canReplaceFormerLeader(state: ClusterState, replacement: Replacement, view: LossView): boolean {
   const slots = listUnelected(state, replacement, view);
@@ -115,9 +120,8 @@ export function canReplaceFormerLeader(state: ClusterState, replacement: Replace
 }
 
 /**
- * Returns the slots of asynchronous tables that the failover covers. Consistent tables elect new leaders themselves.
- * If the node is retired, its slots have no leader any more. They are then found by the node's replica, which their assignments
- * still list.
+ * Returns the slots that the failover covers. Consistent tables are left out, because they elect their own leaders.
+ * If the node is retired, these are the leaderless slots that still list a replica on it.
  */
 export function slotsToReplace(state: ClusterState, replacement: Replacement): PlacedSlot[] {
   const isIts = (slot: SlotAssignment) =>
@@ -133,9 +137,8 @@ export function isMeant(state: ClusterState, { only }: Replacement, { table, ind
 }
 
 /**
- * Groups the slots that must get the same successor. All slots of a `Together` table form one group if some follower holds them
- * all.
- * This applies even while single slots are still moving, because transactions across slots may already be running then.
+ * Groups the slots that must get the same successor. A `Together` table is one group if some follower holds all its slots.
+ * This is so even while some of its slots are still moving, because clients may already run transactions across them.
  */
 function groupsToReplace(state: ClusterState, replacement: Replacement, view: FailoverView): Group[] {
   const followersOf = ({ slot }: PlacedSlot) =>
@@ -152,7 +155,7 @@ export function formerLeaderOf(state: ClusterState, slot: SlotAssignment): NodeI
 }
 
 export interface FailoverBlocker extends Explanation {
-  /** Set if every failover is briefly blocked for this reason. Such a blocker is reported only if it persists. */
+  /** Set if this wait is a normal, brief part of every failover. It is then reported only if it persists. */
   readonly isUsualStep?: true;
 }
 
@@ -206,13 +209,14 @@ function explainBar(state: ClusterState, node: NodeId, view: FailoverView): Fail
 }
 
 /**
- * Whether the node is cut off from the manager and leaves some slot unserved, although it is that slot's assigned leader.
- * Either the node never learned of the assignment, or it has stepped down for a hand-over.
+ * Whether the node is cut off from the manager, and is not serving a slot that it should lead.
+ * This happens if the node never learned of the assignment, or has stepped down for a hand-over.
  */
 export function isStranding(state: ClusterState, node: NodeId, view: FailoverView): boolean {
   if (view.isAlive(node)) return false;
-  // The test below infers from out-of-sync followers that the leader does not serve, which holds only for asynchronous slots.
-  // In a slot that is becoming consistent, the followers leave the leader, which may not know of the change and still serve.
+  // Check only asynchronous slots. There, if no follower is in sync, the leader is not serving.
+  // That inference fails in a table that is being switched to consistent: the followers disconnect, while an unaware leader keeps
+  // serving.
   const slots = slotsAssignedTo(state, node).filter(({ slot }) => slot.consensus === undefined);
   return slots.some(({ slot }) =>
     slot.replicas.every((replica) => {
@@ -271,8 +275,8 @@ class SuccessorChoice {
     const heard = slot.replicas.filter(isHeard);
     const wanted = heard.filter(({ node }) => to === undefined || node === to);
     if (acceptsLoss) return wanted;
-    // Do not fail over to the temporary second replica that a move adds to a single-replica table.
-    // Such a table otherwise never fails over automatically, so it never loses writes to a failover.
+    // A table with `replicas: 1` never fails over automatically, so a failover cannot lose its writes.
+    // Keep that guarantee while a move gives the slot a temporary second replica.
     if (slot.move !== undefined && this.#state.tables.get(table)?.table.replicas === 1) return [];
     const minInSync = this.#state.tables.get(table)?.table.minInSyncReplicas ?? 0;
     if (!hearsEnough(slot, { heard, minInSync }, this.#view)) return [];

@@ -1,8 +1,9 @@
 /**
- * The manager's side of hand-overs: it names a successor, and assigns the slot to it once the leader has stepped down
- * (node/replication/leadership/hand-overs.ts). Pure.
- * Invariant: a slot's `successor` is never changed or removed within a term, because the leader may already have stepped down.
- * In a consistent table, `successor` only requests an election, and may be removed at any time.
+ * The manager's side of hand-overs. Pure. The node's side is node/replication/leadership/hand-overs.ts.
+ * The manager sets a slot's `successor`, and makes that replica the leader once the old leader has stepped down.
+ * - In an asynchronous table, `successor` is never changed or removed within a term, because the leader may already have stepped
+ *   down.
+ * - In a consistent table, `successor` only requests an election, and may be removed at any time.
  */
 
 import type { HandOverReply, HandOverRequest, SteppedDownRequest } from "../../../../node/meta/api/leadership-api.ts";
@@ -34,7 +35,7 @@ const JUDGED_MS = 2000;
 
 /** Which nodes and replicas may be handed a slot now. */
 export class Takers {
-  /** The nodes that are ready and may lead, including nodes that some peer currently gets no answer from. */
+  /** The nodes that are ready and may lead. A node is included even if one of its peers cannot reach it at the moment. */
   readonly willing: readonly NodeId[];
   /** The nodes in `willing` that all peers can reach. */
   readonly nodes: ReadonlySet<NodeId>;
@@ -203,8 +204,8 @@ export function cancelHandOvers(
   isOverdue: (slot: SlotAssignment) => boolean,
   view: FailoverView,
 ): ClusterState {
-  // Do not cancel while the leader is cut off from the manager. It would miss the new term, and continue in the old term without
-  // its followers.
+  // Cancelling starts a new term, so do not cancel while the leader is cut off from the manager.
+  // The followers would enter the new term, and the leader would continue alone in the old one.
   const isCutOff = (node: NodeId | undefined) => node !== undefined && !view.isAlive(node) && !isRetired(state, node);
   const marked = findSlots(
     state,
@@ -228,7 +229,10 @@ function hasSuccessor(state: ClusterState, slot: SlotAssignment, view: FailoverV
   );
 }
 
-/** In asynchronous tables, promotes learners that are in sync, and clears `acceptsLoss` once the slot's leader is serving. */
+/**
+ * Clears two temporary flags in the slots of asynchronous tables: `isLearner` once the replica is in sync, and `acceptsLoss` once
+ * the leader is serving.
+ */
 export function settleMarks(state: ClusterState, observed: Observations): ClusterState {
   const marked = findSlots(
     state,

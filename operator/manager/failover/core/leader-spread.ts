@@ -1,7 +1,8 @@
 /**
- * Spreads leaders evenly over the fit nodes by hand-overs: within each table first, then over all tables. Pure.
- * Invariant: each hand-over improves a table's balance, or improves the cluster's balance without worsening the table's. So the
- * spreading ends, and a balanced cluster is left alone. Balancing by load (leader-load/) takes precedence through a `LoadGuard`.
+ * Evens out the number of slots that the fit nodes lead, first within each table and then over all tables. Pure.
+ * Each hand-over improves one of these two balances, and none worsens a table's balance.
+ * So the process terminates, and a balanced cluster is left alone.
+ * Balancing by load (leader-load/) can veto a hand-over through a `LoadGuard`.
  */
 
 import type { NodeId, ReplicaId, TableId } from "../../../../node/meta/ids.ts";

@@ -1,8 +1,9 @@
 /**
- * The manager's side of the lease rules (node/meta/lease-rules.ts): which nodes are lease voters (`granters`), whose lease is
- * revoked (`bars`), and when such a node has certainly stopped serving. Pure.
- * Invariant: if a topology lets a node lead a slot in its current term, its lease voters are the current `granters` or
- * `formerGranters`.
+ * The manager's side of the lease rules (node/meta/lease-rules.ts). Pure.
+ * It chooses the lease voters (`granters`), revokes leases (`bars`), and decides when a node with a revoked lease has certainly
+ * stopped serving.
+ * Invariant: a slot's current leader may still use an older topology, but the lease voters in that topology always equal
+ * `granters` or `formerGranters`.
  */
 
 import { present } from "../../../../node/base/assert.ts";
@@ -30,7 +31,7 @@ export interface NodeReports extends Observations {
 
 export interface NodeReport {
   readonly lastHeardMs: number;
-  /** Since when the node has been continuously ready. Infinity while it is not ready. */
+  /** The time at which the node last became ready. Infinity while it is not ready. */
   readonly readySinceMs: number;
   readonly peers: readonly PeerReport[];
   /** The epoch of the topology on the node's disk. */
@@ -39,7 +40,10 @@ export interface NodeReport {
   readonly promises: ReadonlyMap<NodeId, number>;
   /** The node's replicas whose logs may have lost acknowledged writes in a power cut. See HeartbeatRequest. */
   readonly suspectReplicas?: ReadonlySet<ReplicaId> | undefined;
-  /** The node's followers that have no link to their leader, but have every write that they confirmed for `minInSyncReplicas`. */
+  /**
+   * The follower replicas on this node that have lost the link to their leader, but still have every write that they acknowledged
+   * for `minInSyncReplicas`.
+   */
   readonly intactReplicas?: ReadonlySet<ReplicaId> | undefined;
   /** The stop records that the node holds, keyed by the peer that has stopped. See HeartbeatRequest. */
   readonly stopRecords?:
@@ -64,7 +68,7 @@ function planGranters(state: ClusterState, reports: NodeReports): Omit<LeaseRule
   const { granters = [], sinceEpoch = 0, formerGranters } = state.settings.leases ?? {};
   const members = memberIds(state).toSorted();
   // Whether some slot still waits for a new leader because its leader was retired.
-  // The retired node may still be serving with votes from `formerGranters`, so that list must be kept until then.
+  // While one does, keep `formerGranters`, the previous lease voters: the retired node may still hold a lease from their votes.
   const hasUnled = () =>
     findSlots(
       state,
@@ -100,8 +104,9 @@ function withLeases(state: ClusterState, leases: LeaseRules): ClusterState {
 
 /**
  * Revokes a node's lease, or lifts the revocation.
- * Never lift it in the same change that gives the node's slots new leaders. A change can be split over several epochs, with the
- * settings first. The node could then regain its lease while it is still listed as the leader.
+ * Lift it only after the new leaders of the node's slots are committed, never in the same change.
+ * A large change is split over several epochs, and the lease settings are written first.
+ * The node could then regain its lease while it is still listed as the leader.
  */
 export function withBar(state: ClusterState, node: NodeId, isLifted: boolean): ClusterState {
   const leases = present(state.settings.leases, "the rules of leases");
@@ -135,7 +140,10 @@ export function isUnawareOfLeases(state: ClusterState, node: NodeId, reports: No
   return leases?.formerGranters?.length === 0 && (reports.reportOf(node)?.keptEpoch ?? 0) < leases.sinceEpoch;
 }
 
-/** When the last lease vote of `by` for `node` expires. Infinity if `by` has not yet promised to stop voting for that node. */
+/**
+ * Returns the time at which the last lease vote that node `by` gave to `node` expires.
+ * Returns Infinity if `by` has not yet promised to stop voting for `node`.
+ */
 export function promiseOf(
   state: ClusterState,
   about: { readonly node: NodeId; readonly by: NodeId },

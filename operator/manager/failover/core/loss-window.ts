@@ -11,7 +11,7 @@ import { type ClusterState, memberIds } from "../../core/cluster-state.ts";
 import type { CompletenessView } from "./complete-followers.ts";
 import { heardByMs } from "./witnesses.ts";
 
-/** A successor may lack the writes of at most this long before its leader went down. */
+/** The loss window: a successor may lack only the writes made within this time before its leader went down. */
 export const LOSS_WINDOW_MS = 1000;
 /**
  * If the leader is cut off but still running, the loss window is the detection time plus this margin.
@@ -24,8 +24,8 @@ const CUT_OFF_SLACK_MS = 3000;
  */
 const UNKNOWN_SLACK_MS = 5000;
 /**
- * The allowance for clock drift, as a fraction of the time since the leader was last heard.
- * MAX_DRIFT_MS caps it, or a long wait would permit any loss.
+ * The allowance for clock drift, as a fraction of the time since the leader was last heard from.
+ * The allowance is capped at MAX_DRIFT_MS. Without the cap, it would keep growing until any data loss was accepted.
  */
 const CLOCK_DRIFT = 0.02;
 const MAX_DRIFT_MS = 500;
@@ -37,8 +37,8 @@ export interface ReplicaHistory {
   /** The last term in which the replica was in sync, or 0. */
   readonly syncedTerm: number;
   /**
-   * The replica's log index at `timeMs`, which may be at most LOSS_WINDOW_MS before its node's last report.
-   * Undefined for a time before the first report.
+   * Returns the replica's log index at `timeMs`, or undefined if it had not reported by then.
+   * The history reaches back only LOSS_WINDOW_MS from the node's last report, so `timeMs` must not be earlier.
    */
   indexAt(timeMs: number): number | undefined;
 }
@@ -46,7 +46,10 @@ export interface ReplicaHistory {
 export interface LossView extends CompletenessView {
   /** Whether most nodes have lost contact with the node. */
   isAbsent(node: NodeId): boolean;
-  /** Since when the liveness probe finds no process. Undefined if it finds one, or gets no answer. */
+  /**
+   * Returns the time since which liveness probes have found the node's process gone.
+   * Undefined if the last probe found the process or timed out.
+   */
   goneSinceMs(node: NodeId): number | undefined;
   historyOf(replica: Replica): ReplicaHistory | undefined;
 }
@@ -59,8 +62,8 @@ export class LossWindow {
   /** A successor must have every entry that the leader wrote before this time. */
   readonly #sinceMs: number;
   /**
-   * An earlier, more lenient cutoff than `#sinceMs`. It applies to tables in which `minInSyncReplicas` already limits the loss of
-   * writes.
+   * Like `#sinceMs`, the time up to which a successor must have the leader's entries, but earlier and so more lenient.
+   * It applies to tables in which `minInSyncReplicas` already limits the loss of writes.
    */
   readonly #widestSinceMs: number;
   readonly #driftMs: number;
@@ -71,8 +74,8 @@ export class LossWindow {
     const { leases } = state.settings;
     const detectionMs = leases?.detectionMs ?? 0;
     const reportedMs = view.reportOf(node)?.lastHeardMs ?? Number.NEGATIVE_INFINITY;
-    // The leader counts as running only if its last heartbeat is clearly more recent than the detection time.
-    // The margin of 2 * RENEW_MS is needed because peers check periodically, and may report a dead node slightly early.
+    // The leader counts as running only if its last heartbeat is younger than `detectionMs`, less a margin.
+    // The margin is needed because peers check only periodically, and may report a dead node slightly early.
     const isRunning =
       view.isAlive(node) &&
       view.nowMs - reportedMs < detectionMs - 2 * RENEW_MS &&

@@ -1,6 +1,7 @@
 /**
  * Finds the nodes that their peers have lost contact with. Pure.
- * Missing heartbeats at the manager are ignored. As long as peers reach a node, it still serves the commands that they forward.
+ * It does not matter here whether the manager gets a node's heartbeats.
+ * As long as peers reach a node, it serves the commands that they forward.
  */
 
 import type { PeerReport } from "../../../../node/meta/api/manager-api.ts";
@@ -25,8 +26,7 @@ export function isUnresponsive({ isReachable, isMissed = false, heardAgoMs = 0 }
 }
 
 export function findAbsences(members: readonly NodeId[], reports: NodeReports): Map<NodeId, Absence> {
-  // The witnesses are the live nodes whose reports on their peers count.
-  // A node that has not dialled any peer yet has nothing to report.
+  // A witness is a live node that reports which peers it can reach. A node that has not dialled any peer yet is not a witness.
   const witnesses = members.filter((node) => reports.isAlive(node) && (reports.reportOf(node)?.peers.length ?? 0) > 0);
   const absences = judge(witnesses, witnesses, reports);
   // Ignore the reports of nodes that are cut off themselves, because they report every peer as missing.

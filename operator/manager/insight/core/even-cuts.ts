@@ -1,17 +1,18 @@
 /**
- * Cuts weighted keys into ranges of about the same weight. Pure. Keys are strings with one character per byte.
+ * Splits weighted keys into ranges of about the same weight. Pure. Keys are strings with one character per byte.
  *
  * Invariants
- * 1. The cuts are valid split keys in ascending order, and every range has at least one key.
- * 2. There are fewer ranges than requested only if no further split key can separate the keys.
- * 3. A group of keys, such as `user:42:*`, is not cut if it fills at most half a range, unless too few ranges would be left.
+ * 1. The boundaries are valid split keys in ascending order, and every range has at least one key.
+ * 2. The result has the requested number of ranges, unless no further split key can separate the keys.
+ * 3. Keys with a common prefix, such as `user:42:*`, stay together if they fill at most half a range.
+ *    Invariant 2 takes precedence.
  */
 
 import { findFirst } from "../../../../node/base/find-first.ts";
 import type { Measure } from "../../../../node/meta/api/ranges-api.ts";
 import { findKeyBetween } from "./key-between.ts";
 
-/** A cut may shift by up to this fraction of a range to get a shorter split key. */
+/** A range boundary may shift by up to this fraction of a range to get a shorter split key. */
 const SHORTER_WITHIN = 0.02;
 const SEPARATORS = /[:/|#]/g;
 /** How many keys or cuts are processed between two yields to the event loop. Either takes about a millisecond. */
@@ -41,7 +42,7 @@ interface Atom extends Part {
   readonly key: string;
 }
 
-/** Returns at most `count` ranges, in key order. */
+/** Splits the sampled keys into at most `count` ranges of about equal weight, and returns them in key order. */
 export function* cutEvenly(sample: readonly WeightedKey[], count: number, by: Measure): Steps<Part[]> {
   const atoms = yield* findAtoms(yield* sortByKey(sample));
   const weights = atoms.map((atom) => atom[by]);
@@ -112,7 +113,8 @@ function* chooseStarts(atoms: readonly Atom[], sums: Float64Array, count: number
     const start = starts.at(-1) as number;
     const fair = (before(atoms.length) - before(start)) / rangesLeft;
     const distanceOf = (at: number): number => Math.abs(before(at) - before(start) - fair);
-    // A cut must leave at least one entry of `atoms` for each remaining range.
+    // `atoms` are the runs of keys that cannot be split. A range boundary must leave at least one of them for each remaining
+    // range.
     const isAllowed = (at: number): boolean => at > start && at <= atoms.length - rangesLeft + 1;
     const nearest = (places: readonly number[]): number | undefined =>
       places.filter(isAllowed).sort((a, b) => distanceOf(a) - distanceOf(b))[0];
@@ -129,8 +131,9 @@ function* chooseStarts(atoms: readonly Atom[], sums: Float64Array, count: number
 }
 
 /**
- * Lists the groups of keys with a common prefix that a cut before `atoms[at]` would split, widest first.
- * Each group is a range of indexes into `atoms`.
+ * Lists the groups of keys, such as `user:42:*`, that a range boundary before `atoms[at]` would split.
+ * The largest group comes first.
+ * Each group is returned as its start and end index in `atoms`.
  */
 function listGroupsCut(atoms: readonly Atom[], at: number): [first: number, end: number][] {
   const { firstKey } = atoms[at] as Atom;

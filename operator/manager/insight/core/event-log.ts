@@ -1,7 +1,7 @@
 /**
- * Holds the time line's latest events. They are divided into pages by id, so that a change writes only one small value. Pure.
- * A step is one reported occurrence, such as a finished move. Related steps are merged into one event, so a rebalance of 16,384
- * slots or a failover in 1,000 tables does not push out other events.
+ * Holds the time line's latest events. Pure. They are stored in small pages, so that a change rewrites only one page.
+ * Callers report single occurrences (`EventStep`), such as one finished move, and related occurrences are merged into one event.
+ * This keeps a rebalance of 16,384 slots or a failover in 1,000 tables from pushing out all other events.
  */
 
 import { assert } from "../../../../node/base/assert.ts";
@@ -42,15 +42,18 @@ export interface EventStep {
    */
   readonly joins?: { readonly name: string; readonly withinMs: number };
   /**
-   * The first `count` occurrences of a series each get a separate event with this text.
-   * Only later occurrences are merged by `joins`.
+   * If the event repeats, its first `count` occurrences are recorded separately, with this `text`.
+   * Later occurrences are merged into one event, as `joins` specifies.
    */
   readonly separate?: { readonly count: number; readonly text: string };
 }
 
 /** A recent event into which further occurrences may still be merged. */
 interface OpenEvent {
-  /** The id of the merged event. Undefined while each occurrence still gets a separate event. */
+  /**
+   * The id of the event into which further occurrences are merged. Undefined during the first `separate.count` occurrences, which
+   * each get their own event.
+   */
   readonly id: number | undefined;
   readonly stepCount: number;
   readonly counts: Map<string, number>;
@@ -78,7 +81,10 @@ export class EventLog {
     return [...this.#events.values()].filter(({ id }) => pageOf(id) === number);
   }
 
-  /** Adds a step. Returns the page that changed and whether the step created a new event, or undefined for a duplicate. */
+  /**
+   * Records one occurrence, either as a new event (`isNew`) or merged into an earlier event.
+   * Returns the number of the changed page. Returns undefined if the occurrence is a duplicate.
+   */
   add(step: EventStep, nowMs: number): { readonly page: number; readonly isNew: boolean } | undefined {
     const { kind, severity = "info", node, slot, atMs = nowMs, joins } = step;
     for (const [name, { untilMs }] of this.#open) if (untilMs < nowMs) this.#open.delete(name);
@@ -112,8 +118,9 @@ export class EventLog {
   }
 
   /**
-   * Allocates the next event id. Pages are reused in a ring: when the ids enter a page, its old events are deleted unless
-   * `findProtected` keeps them. One id is skipped for each kept event, so that the page does not overflow.
+   * Allocates the next event id. Events are stored in a ring of fixed-size pages, and the id determines the page.
+   * Before a page is reused, its old events are deleted, except those that `findProtected` returns.
+   * One id is skipped for each kept event, so that the page does not overflow.
    */
   #takeId(): number {
     while (this.#nextId % PAGE_EVENTS === 0) {

@@ -6,12 +6,15 @@
 import { type ClusterEvent, type EventKind, MAX_EVENTS } from "../../../../node/meta/api/insight-api.ts";
 
 const CLUSTER_SHARE = MAX_EVENTS / 2;
-/** The number of protected events of all tables together. Its sum with CLUSTER_SHARE must leave room for new events. */
+/**
+ * The number of events that the time line reserves for all tables together.
+ * TABLES_SHARE + CLUSTER_SHARE must stay below MAX_EVENTS, so that a new event always fits.
+ */
 const TABLES_SHARE = (3 * MAX_EVENTS) / 8;
 
 /**
- * Events of these kinds use the room reserved for the cluster, not the room reserved for a table.
- * They mention tables, but describe what happened to nodes.
+ * The time line reserves room for the cluster's events, and for each table's events.
+ * These kinds count as the cluster's even if they name tables, because they describe what happened to nodes.
  */
 const CLUSTER_KINDS: ReadonlySet<string> = new Set<EventKind>([
   "Failover",

@@ -1,4 +1,7 @@
-/** Builds a column-oriented map of a table's slots, from its assignment and its leaders' answers. Pure. */
+/**
+ * Builds the overview of a table's slots for the API, with one array per attribute. Pure.
+ * Its sources are the slot assignments and the statistics from the slots' leaders.
+ */
 
 import type { ShownReplica, SlotHolder, SlotsReply } from "../../../../node/meta/api/insight-api.ts";
 import type { AnswerOf } from "../../../../node/meta/api/insight-relay.ts";

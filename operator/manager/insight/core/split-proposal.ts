@@ -12,7 +12,7 @@ import { roundFigure } from "./traffic.ts";
 const ENOUGH_KEYS = 100;
 /** The proposal warns about a range that exceeds its fair share by this factor. */
 const UNEVEN_RATIO = 1.5;
-/** With fewer sampled keys per range than this, uneven ranges are blamed on the small number of keys. */
+/** If the sample has fewer keys per range than this, the warning about uneven ranges gives too few keys as the cause. */
 const FEW_KEYS = 4;
 const INSEPARABLE = `no split key can separate keys that differ only after ${MAX_SPLIT_KEY_BYTES} bytes, after bytes that are not UTF-8, or by their database`;
 
@@ -50,8 +50,8 @@ export function* proposeSplitKeys(sample: TableSample, count: number, by: Measur
 }
 
 /**
- * Weights a slot's sampled keys. Each known large key counts once. The random keys are scaled up to represent the rest of the
- * slot.
+ * Assigns weights to a slot's sampled keys. Each key in `large` represents only itself.
+ * The randomly sampled keys in `drawn` are scaled up to represent the rest of the slot.
  */
 function weighSlot({ keys, bytes, drawn, large }: SlotSample): WeightedKey[] {
   const bytesOf = (list: SlotSample["drawn"]): number => list.reduce((total, [, sizeBytes]) => total + sizeBytes, 0);

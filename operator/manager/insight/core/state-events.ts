@@ -1,4 +1,7 @@
-/** The time line's events for a change of the metadata. Pure. Records that are still the same object are skipped. */
+/**
+ * Derives time line events from the difference between two states of the metadata. Pure.
+ * Unchanged records are skipped by object identity.
+ */
 
 import type { NodeId } from "../../../../node/meta/ids.ts";
 import { listDeclared, listDynamic } from "../../../../node/meta/tables/table-users.ts";

@@ -31,7 +31,10 @@ export class TrafficSum {
   }
 }
 
-/** Interpolates within a bucket as Prometheus does, so that the console and the dashboard agree. */
+/**
+ * Computes a latency percentile from a histogram. It interpolates within a bucket as Prometheus does, so that the console and the
+ * dashboard agree.
+ */
 function findPercentileMs(counts: readonly number[], share: number): number {
   let left = share * counts.reduce((sum, count) => sum + count, 0);
   let lowerMs = 0;

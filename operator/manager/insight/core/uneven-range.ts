@@ -1,7 +1,8 @@
 /**
  * Detects a range that is far larger or hotter than the other ranges of its table (docs/operations/ranges.md). Pure.
- * A range is compared with the mean of the other ranges, so this works even with two ranges. To prevent flapping, a warning
- * clears at lower thresholds than it starts at, and both changes need the condition to last for a while.
+ * A range is compared with the mean of the other ranges, so this works even with two ranges.
+ * Two rules prevent flapping. The thresholds for clearing a warning are lower than those for raising it.
+ * And a threshold must stay crossed for a while before the warning changes.
  */
 
 import type { UnevenKind } from "../../../../node/meta/api/ranges-api.ts";
@@ -9,7 +10,7 @@ import { describeFinding } from "../../../diagnosis/finding.ts";
 import { explainUneven } from "../../../diagnosis/rules/load.ts";
 
 interface Limits {
-  /** The relative threshold, as a multiple of the mean of the other ranges. */
+  /** The relative threshold for a range's size or load, as a multiple of the mean of the table's other ranges. */
   readonly ratio: number;
   /** The absolute threshold, in bytes or commands per second. */
   readonly least: number;
@@ -62,7 +63,7 @@ export function advanceUnevenness(before: Unevenness, { kind, figures, nowMs }: 
   return exceeds(slot, start) ? { stage: "suspected", slot, sinceMs: nowMs } : EVEN;
 }
 
-/** The warning's message and remedy. It never contains a key. */
+/** Returns the message and remedy of the warning about an uneven range. The text never contains a user's key. */
 export function describeUneven(kind: UnevenKind, table: string, slot: number): string {
   return describeFinding(explainUneven(kind, table, `the range in slot ${slot} of table ${table}`));
 }

@@ -34,9 +34,9 @@ export class LoadHistory {
 
   /**
    * Adds one load reading for all units. A unit is a slot or a whole `Together` table.
-   * Every READINGS_PER_SAMPLE readings form one sample, and the result is true if this reading completes a sample.
+   * Returns true if the reading completes a sample, which consists of READINGS_PER_SAMPLE readings.
    * @param percents the load of each unit, by its key. A missing unit had no load.
-   * @param leaderOf returns undefined while the unit has no reporting leader. The unit then keeps its last load.
+   * @param leaderOf returns a unit's leader. If it returns undefined, the unit keeps its last load.
    */
   read(percents: ReadonlyMap<string, number>, leaderOf: (key: string) => NodeId | undefined): boolean {
     for (const key of percents.keys()) {

@@ -9,8 +9,8 @@ import type { NodeId, TableId } from "../../../../node/meta/ids.ts";
 import { countSchema, nodeIdSchema, tableIdSchema } from "../../../../node/meta/schemas.ts";
 
 /**
- * The feature level that balancing by load needs. Managers of 0.3.0 would erase the load marks, and nodes of 0.3.0 report no slot
- * loads.
+ * The feature level that balancing by load needs. Managers of 0.3.0 would erase `settings.loadMarks`, and nodes of 0.3.0 report
+ * no slot loads.
  */
 export const LOAD_SPREAD_LEVEL = 4;
 /** The most load-based hand-overs that the metadata remembers. Beyond this, the oldest records are dropped. */
@@ -20,7 +20,10 @@ const MINUTE_MS = 60_000;
 /** The cooldown after the first load-based hand-over of a slot or table. It doubles with each further hand-over. */
 const FIRST_HOLD_MS = 30 * MINUTE_MS;
 const MAX_HOLD_MS = 16 * 60 * MINUTE_MS;
-/** The cooldown if the hand-over failed, or if the leader has changed again since. */
+/**
+ * The cooldown before the next load-based hand-over of a slot or table.
+ * It applies if the last one failed, or if the leader has changed since.
+ */
 const RETRY_MS = 10 * MINUTE_MS;
 /**
  * The record of a load-based hand-over expires at this age. It is kept longer if the slot or table still has load and is still
@@ -38,7 +41,7 @@ export const loadMarkSchema = z.object({
   atMs: countSchema,
   /** How many load-based hand-overs the slot or table has had, including this hand-over. */
   count: z.int().min(1),
-  /** Three loads before the hand-over, in percent of a thread: of the slot or table, of node `from`, and of node `to`. */
+  /** The loads before the hand-over, in percent of a thread: [the slot or table, node `from`, node `to`]. */
   percents: z.tuple([countSchema, countSchema, countSchema]),
 });
 export type LoadMark = z.infer<typeof loadMarkSchema>;
@@ -68,8 +71,8 @@ export function isOld(mark: LoadMark, wallMs: number): boolean {
 }
 
 /**
- * Returns the mark's age as an absolute value. A mark that is dated far in the future, by a manager with a wrong clock, therefore
- * counts as old.
+ * Returns the time since a load-based hand-over. It takes the absolute value, so that a record that a wrong clock has dated far
+ * in the future counts as old.
  */
 function ageOf({ atMs }: LoadMark, wallMs: number): number {
   return Math.abs(wallMs - atMs);

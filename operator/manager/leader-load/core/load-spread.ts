@@ -1,9 +1,8 @@
 /**
- * Balances leaders by load. It keeps the history of the nodes' reports, decides when a balancing step is due, and starts the
- * step's hand-overs (docs/decisions/0065-leaders-by-load.md). Pure.
+ * Balances leaders by load (docs/decisions/0065-leaders-by-load.md). Pure.
+ * It keeps the nodes' load history, decides when a balancing step is due, and starts the step's hand-overs.
  * State that must outlive this manager is in `settings.loadMarks`.
- * Invariant: a step is taken only after the same nodes have been fit to lead, and have reported their loads, for all of
- * WINDOW_MS.
+ * Invariant: a step needs a stable period of WINDOW_MS, in which the same nodes were fit to lead and reported their loads.
  */
 
 import { present } from "../../../../node/base/assert.ts";
@@ -28,16 +27,16 @@ import {
 } from "./load-marks.ts";
 import { BUSY_PERCENT, chooseLoadStep, type LoadedUnit } from "./load-step.ts";
 
-/** The pause between two balancing steps. The threads' load averages need about this long to reflect a step. */
+/** The pause between two balancing steps. The nodes' load averages need about this long to reflect a step. */
 const STEP_PAUSE_MS = 60_000;
 /** A slot or table with less load than this counts as idle, and balancing by slot count may hand it to any node. */
 const IDLE_PERCENT = 0.2;
-/** A hand-over that evens out slot counts may always raise the receiving node's load up to this percentage. */
+/** A hand-over that evens out slot counts is always allowed if the receiving node's load stays within this percentage. */
 const CALM_PERCENT = BUSY_PERCENT / 2;
 
 export interface LoadView extends FailoverView {
   readonly wallMs: number;
-  /** The last report of the node. */
+  /** The node's last report on the load of its command thread. */
   threadOf(node: NodeId): ThreadReport | undefined;
   /** Whether the replica is excluded from hand-overs, both as leader and as successor. */
   isLeftAlone(replica: ReplicaId): boolean;
@@ -55,14 +54,17 @@ interface KnownUnit extends LoadedUnit {
 
 export class LoadSpread {
   #history = new LoadHistory();
-  /** Maps each key of the history to its slot, table or node. */
+  /** Maps each key of `#history` to the slot, table or node whose load it records. */
   #subjects = new Map<string, Subject>();
   #readMs = Number.NEGATIVE_INFINITY;
   #steppedMs = Number.NEGATIVE_INFINITY;
-  /** The set of nodes that take part in balancing, and since when it has been unchanged. */
+  /** `key` identifies the set of nodes that take part in balancing. `sinceMs` is when that set last changed. */
   #members = { key: "", sinceMs: 0 };
 
-  /** Call this on every planning pass, once all live nodes have reported. */
+  /**
+   * Records the nodes' loads, and starts load-based hand-overs if a balancing step is due.
+   * Call this on every planning pass, once all live nodes have reported.
+   */
   plan(state: ClusterState, view: LoadView): ClusterState {
     if (!isSpreadByLoad(state)) {
       this.#history = new LoadHistory();
@@ -74,8 +76,8 @@ export class LoadSpread {
     if (sinceReadMs < READING_MS) return state;
     this.#readMs = view.nowMs;
     const takers = new Takers(state, view);
-    // Any change to this list of nodes restarts the observation period. So build it from `takers.willing`, which keeps a node
-    // even while a peer link to it is slow. Slow links are too common to start over for each.
+    // Any change of `nodes` restarts the observation period, and slow peer links are too common to restart it for each.
+    // So use `takers.willing`, which still includes a node with a slow link.
     const nodes = listSteadyNodes(state, takers.willing, view).filter((node) => view.threadOf(node)?.led !== undefined);
     const key = nodes.toSorted().join();
     if (key !== this.#members.key || sinceReadMs > WINDOW_MS) this.#members = { key, sinceMs: view.nowMs };
@@ -89,8 +91,8 @@ export class LoadSpread {
   }
 
   /**
-   * Returns a guard that vetoes some of the hand-overs that even out slot counts.
-   * It vetoes a hand-over that would undo an earlier load-based hand-over. It also vetoes one that would unbalance the load.
+   * Returns a guard for the balancing of leaders by slot count. The guard vetoes a hand-over that would undo a load-based
+   * hand-over, or that would unbalance the load.
    */
   guardOf(state: ClusterState): LoadGuard | undefined {
     if (!isSpreadByLoad(state)) return undefined;
@@ -200,8 +202,8 @@ export class LoadSpread {
 }
 
 /**
- * Returns a predicate for the move planner: whether balancing by load made the node the slot's leader.
- * If so, its replica should not move.
+ * Returns a function that checks whether a node leads a slot as the result of a load-based hand-over.
+ * The move planner avoids moving such a replica.
  */
 export function findPlacedLeaders(state: ClusterState): (table: TableId, slot: number, node: NodeId) => boolean {
   const marks = indexMarks(state.settings.loadMarks);
@@ -226,8 +228,8 @@ function unitOf(state: ClusterState, table: TableId, slot: number): UnitId {
 }
 
 /**
- * Whether the subject still exists. A slot or table ceases to be a subject when the table is deleted, or its `leaders` setting
- * changes.
+ * Whether the node, slot or `Together` table whose load is tracked still exists.
+ * After a table switches between `Together` and `Spread`, its old entries count as gone.
  */
 function exists(state: ClusterState, subject: Subject): boolean {
   if (!("table" in subject)) return (state.nodes.get(subject.node)?.node.state ?? "retired") !== "retired";
@@ -240,7 +242,10 @@ function slotsOf(state: ClusterState, { table, slot: only }: UnitId): PlacedSlot
   return slots.slice(only, only + 1).map((slot) => ({ table, index: only, slot }));
 }
 
-/** The node that leads the subject. For a `Together` table, this is the leader of its first slot. */
+/**
+ * Returns the node that leads the given slot or `Together` table, going by the table's first slot.
+ * If `subject` is a node, returns that node.
+ */
 function leaderOf(state: ClusterState, subject: Subject): NodeId | undefined {
   if (!("table" in subject)) return subject.node;
   const slot = state.assignments.get(subject.table)?.[subject.slot ?? 0];

@@ -1,8 +1,9 @@
 /**
  * Chooses one balancing step: the hand-overs that take load off one busy node (docs/decisions/0065-leaders-by-load.md). Pure.
- * A unit is a slot, or a whole `Together` table. All loads are percent of one thread.
- * Invariant: a step lowers the highest load among the nodes involved, on average and in every sample.
- * So balancing ends under a steady load, and a target never becomes as busy as the source was.
+ * A unit is a slot, or a whole `Together` table. All loads are in percent of one thread.
+ *
+ * Invariant: each step lowers the peak load of the nodes involved, both on average and in every load sample.
+ * A receiving node therefore never gets as busy as the busy node was, and under a steady load the balancing comes to an end.
  */
 
 import { present } from "../../../../node/base/assert.ts";
@@ -11,8 +12,9 @@ import type { NodeId } from "../../../../node/meta/ids.ts";
 /** A node whose thread is less busy than this keeps its leaders. */
 export const BUSY_PERCENT = 40;
 /**
- * A balancing step must lower the peak load by at least GAIN_POINTS percentage points. It must also lower it by at least
- * GAIN_SHARE of the busy node's load. Both apply to the mean, and each individual load sample must improve by half as much.
+ * The minimum gain of a balancing step. The step must lower the average peak load by GAIN_POINTS percentage points, or by
+ * GAIN_SHARE of the busy node's load if that is more.
+ * Each single load sample must show at least half of that gain.
  */
 const GAIN_POINTS = 10;
 const GAIN_SHARE = 0.15;
@@ -38,8 +40,9 @@ export interface LoadHandOver<Unit> {
   readonly unit: Unit;
   readonly to: NodeId;
   /**
-   * The mean load of the slot or table that is handed over. `fromPercent` and `toPercent` are the mean loads of the two nodes
-   * before the balancing step, counting only the slots that they lead.
+   * `percent` is the mean load of the slot or table that is handed over.
+   * `fromPercent` and `toPercent` are the mean loads of the old and the new leader's node before the step.
+   * They count only the slots that those nodes lead.
    */
   readonly percent: number;
   readonly fromPercent: number;

@@ -7,12 +7,15 @@
 export type MemberStart =
   /** The member restarts from its existing data. */
   | "resume"
-  /** The first start of all members together. */
+  /** The etcd cluster is new, and all its members start for the first time. */
   | "bootstrap"
   /** The member's data is lost, so it must first ask the managers to replace it. */
   | "ask";
 
-/** @param facts.hasLog whether the volume has an etcd write-ahead log. etcd uses the same test to detect existing data. */
+/**
+ * Decides how an etcd member starts.
+ * @param facts.hasLog whether the volume has an etcd write-ahead log. etcd uses the same test to detect existing data.
+ */
 export function chooseStart(facts: { readonly hasLog: boolean; readonly isBootstrapped: boolean }): MemberStart {
   if (facts.hasLog) return "resume";
   return facts.isBootstrapped ? "ask" : "bootstrap";
@@ -60,7 +63,7 @@ const SECTIONS: Readonly<Record<string, readonly [section: string, key: string]>
 const LISTS: ReadonlySet<string> = new Set(["allowed-hostname", "allowed-cn"]);
 
 /**
- * Converts the flags into a file for `etcd --config-file`, with which etcd ignores all other flags.
+ * Converts the flags into a file for `etcd --config-file`. When etcd is given such a file, it ignores all other flags.
  * The file is JSON, which is valid YAML.
  */
 export function configFileOf(flags: EtcdFlags): string {

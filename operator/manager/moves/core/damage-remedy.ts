@@ -7,7 +7,7 @@ import { leaderNodeOf, type PlacedSlot } from "../../core/slot-changes.ts";
 import { countByTable } from "./holdings.ts";
 
 /**
- * Describes the user's next step, preferring the remedy that loses the least data.
+ * Returns advice on how to recover a node with damaged data. It prefers the remedy that loses the least data.
  * @param damaged.unsafe the node's slots that no other node is known to have in full.
  * @param copies observations in which other damaged nodes count as down.
  */

@@ -12,9 +12,9 @@ interface DiskReports {
 }
 
 /**
- * Reserves disk space for each learner's copy. The targets of moves come first. The other learners follow, starting with the one
- * that has the least left to copy. If one of these other learners does not fit, it reserves nothing and is listed by
- * `overflowsOf`.
+ * Reserves disk space for the data that each learner has yet to copy.
+ * Targets of moves always get their space. Then the other learners get theirs, smallest remaining copy first.
+ * A learner for which no space is left gets no reservation, and is listed by `overflowsOf`.
  */
 export function bookRooms(state: ClusterState, reports: DiskReports): Pick<MoveView, "roomOf" | "overflowsOf"> {
   const copies = findSlots(state, ({ replicas }) => replicas.some(({ isLearner }) => isLearner)).flatMap((placed) =>

@@ -34,7 +34,7 @@ function countSlots(moves: readonly PlannedMove[]): number {
   return moves.reduce((sum, { slotCount }) => sum + slotCount, 0);
 }
 
-/** The names of the nodes that hold replicas which the desired state requires to move. */
+/** Returns the names of the nodes that must give up replicas to satisfy the desired state. */
 function keptBy(state: ClusterState, moves: readonly PlannedMove[]): string[] {
   const kept = new Set(moves.filter(({ isNeeded }) => isNeeded).map(({ from }) => from));
   return [...kept].flatMap((node) => state.nodes.get(node)?.node.name ?? []);

@@ -43,12 +43,15 @@ export function findUnsafeSlots(state: ClusterState, node: NodeId, observed: Obs
   return findSlots(state, (slot) => slot.consensus === undefined && holds(slot, node) && !isSafe(slot));
 }
 
-/** Counts, for each consistent table, the slots that need this node to have a majority of voters in sync. */
+/** Counts, for each consistent table, the slots that would have no majority of in-sync voters without this node. */
 export function slotsNeedingVote(state: ClusterState, node: NodeId, observed: Observations): SlotsOfTable[] {
   return countSlots(state, (slot) => slot.consensus !== undefined && !canSpare(slot, node, observed));
 }
 
-/** Counts, by table, the slots that the node leads and that could get no successor, because another node that holds them is down. */
+/**
+ * Counts, by table, the slots that would be left without a leader if the node were retired.
+ * The node leads these slots, and no successor can be chosen, for example because another replica's node is down.
+ */
 export function slotsWithoutSuccessor(state: ClusterState, node: NodeId, observed: Observations): SlotsOfTable[] {
   const isMember = (other: NodeId) => other !== node && state.nodes.has(other) && !isRetired(state, other);
   const isStuck = (slot: SlotAssignment) =>

@@ -33,29 +33,30 @@ export interface MoveView {
   /** Whether a move of the slot to that node has failed. */
   isExcludedTarget(table: TableId, slot: number, to: NodeId): boolean;
   /**
-   * Whether rebalancing must leave the slot's replica on that node. This is so if a user has moved the slot, or balancing by load
-   * has put its leader there.
+   * Whether rebalancing must not move the slot's replica off `node`.
+   * True if a user has moved the slot, or if a load-based hand-over has made `node` its leader.
    */
   isPinned(table: TableId, slot: number, node: NodeId): boolean;
 }
 
 export const NO_NODE = -1;
 /**
- * The scale of a slot's weight in balancing. An empty slot weighs 1, and so do UNIT_BYTES of data or UNIT_OPS commands per
- * second. Balancing smaller differences would disturb clients for no gain.
+ * The scale of a slot's weight in balancing. A slot's base weight is 1.
+ * UNIT_BYTES of data count as 1 more, as do UNIT_OPS commands per second.
+ * Balancing smaller differences would disturb clients for no gain.
  */
 const UNIT_BYTES = 256 * 1024 * 1024;
 const UNIT_OPS = 1000;
 /** A slot gets extra weight once its size or load exceeds this multiple of its table's mean. */
 const HEAVY_FROM = 1.5;
 /**
- * The tolerance in balancing, as a fraction of the extra weight of an unusually large or busy slot.
- * It keeps fluctuations from moving replicas back and forth.
+ * An unusually large or busy slot gets extra weight in balancing. This fraction of the extra weight is tolerated as imbalance, so
+ * that fluctuations do not move replicas back and forth.
  */
 const HEAVY_SLACK = 0.25;
 /**
- * Replaces HEAVY_SLACK for a range whose weight comes from its size and not from its commands.
- * This tolerance is lower for two reasons: it applies to all of the range's bytes, and size fluctuates less than load.
+ * The balancing tolerance for a range whose weight is determined by its size rather than its command rate.
+ * It is lower than HEAVY_SLACK, because it applies to all of the range's bytes, and because size fluctuates less than load.
  */
 const RANGE_BYTES_SLACK = 0.05;
 
@@ -154,8 +155,9 @@ export class TableLayout {
   }
 
   /**
-   * Whether this is a Range table whose ranges move individually. Ranges vary widely in size and load, so their weights are not
-   * relative to the table's mean, unlike the weights of hashed slots.
+   * Whether this is a Range table whose ranges move individually.
+   * Ranges vary widely, so they are weighted by their absolute size and load.
+   * Slots of a Hash table are weighted relative to the table's mean.
    */
   get hasRanges(): boolean {
     return this.record.table.firstKeys !== undefined && this.unitCount > 1;
@@ -163,7 +165,7 @@ export class TableLayout {
 
   /**
    * Returns the weight of a slot, or of a whole `Together` table, for balancing within the table.
-   * Most hashed slots and small ranges weigh 1.
+   * The weight is 1 unless the slot is unusually large or busy.
    */
   weightOf(unit: number): number {
     const { hasRanges } = this;
@@ -172,7 +174,7 @@ export class TableLayout {
     return 1 + Math.max(0, Math.max(byBytes, byOps) - HEAVY_FROM);
   }
 
-  /** The tolerance on `weightOf`, which absorbs fluctuations. */
+  /** Returns the tolerance on the slot's `weightOf`. It keeps small changes of size or load from causing moves. */
   slackOf(unit: number): number {
     const isByBytes = this.hasRanges && this.bytesOf(unit) / UNIT_BYTES >= this.#opsOf(unit) / UNIT_OPS;
     return (isByBytes ? RANGE_BYTES_SLACK : HEAVY_SLACK) * (this.weightOf(unit) - 1);

@@ -1,7 +1,7 @@
 /**
  * Applies the stages of a move to a slot's assignment (docs/decisions/0032-moves.md). Pure.
- * Invariant: a replica is dropped at once only if it never counted towards acknowledging a write.
- * Any other replica goes through the `removing` stage.
+ * Invariant: a replica that may have acknowledged a write goes through the `removing` stage before it is dropped.
+ * Only other replicas can be dropped at once.
  */
 
 import { present } from "../../../../node/base/assert.ts";

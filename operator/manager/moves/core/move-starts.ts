@@ -57,8 +57,8 @@ export function chooseStarts(
   const seen = new Set<string>();
   for (const [place, move] of moves.entries()) {
     if (starts.length === MAX_STARTS || (room <= 0 && !move.isNeeded)) break;
-    // A move that balances the nodes' totals over all tables assumes that all earlier moves of the plan happen. So stop if an
-    // earlier move was skipped. Otherwise later plans could move this replica back and forth while the skipped move waits.
+    // A move with `isForTotals` helps only if all earlier moves of the plan happen, so stop if one of them was skipped.
+    // Otherwise later plans could move this replica back and forth while the skipped move waits.
     if (move.isForTotals && starts.length < place) break;
     const share = move.to === undefined ? 0 : shareOf(move.bytes, move.slotCount);
     const key = `${move.table}/${move.slot}`;
@@ -77,14 +77,16 @@ export function mayBegin(slot: SlotAssignment, { from, to }: PlannedMove, view: 
     return false;
   if (slot.consensus !== undefined && slot.consensus !== "on") return false;
   if (to !== undefined) return slot.replicas.length < MAX_REPLICAS && !replicaOn(slot, to);
-  // Removing a replica needs only one other replica in sync. Replicas that are down or lagging are removed first.
-  // If all others had to be in sync, two such replicas would block each other's removal.
+  // A replica may be removed if at least one other replica is in sync.
+  // Requiring all others to be in sync would deadlock: unhealthy replicas are removed first, and two of them would block each
+  // other.
   return slot.replicas.some((replica) => replica.node !== from && isInSyncNow(slot, replica, view));
 }
 
 /**
- * The messages for moves that wait for a node, by the node's state.
- * A node that lost its disk is first `down`, then `retired`, then `unreached`, and recovers without any `pika` command.
+ * The messages for moves that wait for a node, keyed by the node's state.
+ * A node that lost its disk passes through all three states in order.
+ * It recovers by itself, so the messages must not demand a `pika` command.
  */
 const WAITS = {
   down: (names: string) =>
@@ -100,8 +102,8 @@ function isLinking(node: NodeId, view: FailoverView): boolean {
 }
 
 /**
- * Whether the node is being replaced automatically, or is retired. Removing a replica waits only a limited time for such a node,
- * so the user need not act.
+ * Whether the node is retired, or is being replaced automatically. A move stops waiting for such a node after a timeout, so the
+ * user need not act.
  */
 function isGivenUp(state: ClusterState, node: NodeId): boolean {
   const record = state.nodes.get(node);
@@ -109,8 +111,10 @@ function isGivenUp(state: ClusterState, node: NodeId): boolean {
 }
 
 /**
- * Returns blockers for the moves and new replicas that wait for an unavailable node. They can wait for the slot's leader, or for
- * a replica that stays. They can also wait for a node that has yet to save its lost writes.
+ * Returns blockers for the moves and new replicas that wait for an unavailable node. That node can be:
+ * - the slot's leader,
+ * - the holder of a replica that is not moving, or
+ * - a node that has yet to save its lost writes.
  */
 export function explainWaits(
   state: ClusterState,

@@ -1,7 +1,11 @@
 /**
  * Drains and retires nodes (docs/formats/metadata.md, "Nodes that go"). Pure.
- * Invariants: a step applies only at the epoch that its caller expects. Steps are idempotent, so a caller can retry after a lost
- * reply. Retirement is permanent. No step removes the last copy of a slot, or the majority of its voters.
+ *
+ * Invariants
+ * 1. A request applies only if the cluster is at the epoch that the caller expects.
+ * 2. Requests are idempotent, so a caller can retry after a lost reply.
+ * 3. Retirement is permanent.
+ * 4. No request removes the last copy of a slot, or the majority of its voters.
  */
 
 import type { DrainRequest, RetireRequest } from "../../../../node/meta/api/node-steps-api.ts";
@@ -57,7 +61,8 @@ export function epochFault(state: ClusterState, expectedEpoch: number): StepResu
 
 /**
  * Starts or cancels a drain. A draining node gets no new replicas, and the planner moves its replicas to other nodes.
- * The request overrides an automatic replacement of the node: the drain then belongs to the caller, or stays cancelled.
+ * If an automatic replacement is already draining the node, the request takes precedence.
+ * A start makes the caller the drain's owner. After a cancellation, the replacement does not restart the drain.
  */
 export function drainNode(state: ClusterState, idOrName: string, request: DrainRequest): StepResult {
   const record = findNode(state, idOrName);
@@ -83,9 +88,9 @@ export function retireNode(
     readonly observed: Observations;
     /** Like `observed`, but nodes whose data cannot be trusted count as down. */
     readonly copies?: Observations;
-    /** Whether the followers of a slot that the node leads have all its acknowledged writes. Absent: not known. */
+    /** Whether the slot's followers have every write that the node acknowledged as its leader. Defaults to false. */
     readonly isCovered?: (placed: PlacedSlot) => boolean;
-    /** Whether the node is alive, or this manager has not led long enough to rule that out. */
+    /** Whether the node may be alive. A newly elected manager assumes so until the node has had time to report. */
     readonly mayBeAlive: (node: NodeId) => boolean;
   },
 ): StepResult {

@@ -1,4 +1,4 @@
-/** The findings about a table's placement that need the manager's metadata. Pure. */
+/** Builds the findings about a table's placement that can only be derived from the manager's metadata. Pure. */
 
 import type { Finding } from "../../../../node/meta/api/findings-api.ts";
 import { FAILOVER_LEVEL } from "../../../../node/meta/protocol-version.ts";

@@ -13,8 +13,9 @@ const BY_SEVERITY = ["TooFewMachines", "WaitingForFeatureLevel", "SharedMachine"
 const PENDING = "the managers move them apart once pods have stopped restarting, unless a move is blocked";
 
 /**
- * Describes how replicas are spread over machines and zones. Undefined if no active node reports a machine (as under `pika up`)
- * and no zone has a majority of the nodes.
+ * Describes how replicas are spread over machines and zones.
+ * Returns undefined if there is nothing to describe: no active node reports a machine, and no zone has a majority of the nodes.
+ * Nodes under `pika up` report no machine.
  */
 export function describeSpread(state: ClusterState): ReplicaSpread | undefined {
   const active = usableNodes(state).map((node) => locate(state, node));
@@ -52,8 +53,8 @@ export function describeSpread(state: ClusterState): ReplicaSpread | undefined {
 }
 
 /**
- * The machine or zone that has more than half of `nodeCount` nodes.
- * Undefined if there is none, or if all nodes that have joined are there.
+ * Returns the machine or zone that holds more than half of the cluster's `nodeCount` nodes, or undefined if none does.
+ * A place that holds every node registered so far is not reported.
  */
 function findMajority(places: readonly (string | undefined)[], nodeCount: number): string | undefined {
   const groups = Map.groupBy(places, (place) => place);

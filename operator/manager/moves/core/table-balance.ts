@@ -1,7 +1,8 @@
 /**
- * Plans the moves of one table, on the planner's working copy. Pure.
- * Invariant: a balancing move improves the table's balance, or improves the cluster's balance without worsening the table's.
- * It never raises a `colocationCost` (locations.ts). So planning ends, and a balanced cluster is left alone.
+ * Plans the moves of one table, on the planner's working copy of the placement. Pure.
+ * Each balancing move improves the balance of the table or of the whole cluster.
+ * It never worsens the table's balance, and never raises a `colocationCost` (locations.ts).
+ * So planning terminates, and a balanced cluster is left alone.
  */
 
 import type { NodeId, TableId } from "../../../../node/meta/ids.ts";
@@ -23,8 +24,8 @@ export interface PlannedMove {
   /** Whether the move is needed only because the replica shares a machine or a zone with another replica. */
   readonly isSeparating?: boolean;
   /**
-   * Whether the move balances the nodes' totals over all tables. Such a move helps only if all earlier moves of the plan are
-   * made.
+   * Whether the move's purpose is to balance the nodes' total load over all tables.
+   * Such a move helps only if all earlier moves of the plan are made.
    */
   readonly isForTotals?: boolean;
 }
@@ -35,7 +36,7 @@ export interface Shortfall {
   readonly stuck: Map<number, number>;
   /** The nodes that were skipped as targets for lack of disk space, with the bytes that did not fit. */
   readonly full: Map<number, number>;
-  /** Slots that lack a replica, because no node has room for it. */
+  /** The number of slots that lack a replica because no node has room for it. */
   lackingCount: number;
 }
 
@@ -64,9 +65,9 @@ interface Transfer {
  * A search resumes where the previous search stopped.
  */
 interface Rings {
-  /** For each node, the cell index of the replica that was visited last, or −1. */
+  /** For each node, the replica that was visited last, as an index into `TableLayout.cells`, or −1. */
   readonly last: Int32Array;
-  /** For each replica's cell index, the cell index of the next replica on the same node. */
+  /** Links each replica to the next replica on the same node. Replicas are identified by their index in `TableLayout.cells`. */
   readonly next: Int32Array;
 }
 
@@ -81,7 +82,7 @@ export class TableBalance {
   /** The nodes that may take replicas. */
   readonly #takers: readonly number[];
   /**
-   * Maps the cell index of each replica that must move to the index of its move in the plan.
+   * Maps each replica that must move (by its index in `TableLayout.cells`) to the index of its move in the plan.
    * Balancing can then change that move's target instead of adding a second move.
    */
   readonly #needed = new Map<number, number>();
@@ -102,8 +103,10 @@ export class TableBalance {
   }
 
   /**
-   * Plans the changes that the desired state requires. It removes surplus replicas. It moves a replica in three cases: its node
-   * may not hold the table, it shares a machine or zone with another replica, or it does not fit on its disk.
+   * Plans the changes that the desired state requires. Surplus replicas are removed. A replica is moved if:
+   * - its node is not allowed to hold the table,
+   * - it shares a machine or zone with another replica of its slot, or
+   * - it does not fit on its node's disk.
    */
   comply(): void {
     const { cells, width, unitCount, record } = this.#layout;
@@ -133,7 +136,7 @@ export class TableBalance {
 
   /**
    * Moves newly added replicas that do not fit on their node's disk.
-   * Returns the unit numbers of the slots that fit on no other node either.
+   * Returns the numbers of the slots that fit on no other node either. A `Together` table counts as one slot.
    */
   #moveOverflows(): number[] {
     const { cells, width, moved, record, slotsPerUnit } = this.#layout;
@@ -233,7 +236,10 @@ export class TableBalance {
     }
   }
 
-  /** Returns the cell indexes of the replicas of a slot or `Together` table. The best candidate for a move or removal comes first. */
+  /**
+   * Returns the replicas of a slot or `Together` table as indexes into `cells`.
+   * The replica that should be moved or removed first comes first.
+   */
   #worstFirst(unit: number): number[] {
     const { cells, width, slots } = this.#layout;
     const { replicas = [], leader } = slots[unit] ?? {};
@@ -255,8 +261,9 @@ export class TableBalance {
   }
 
   /**
-   * Whether moving the replica might lower its colocation cost: it shares a machine, or another zone has fewer replicas.
-   * This quick test avoids most searches through all domains.
+   * Whether moving the replica might lower its `colocationCost`. It might if the replica shares a machine with another replica of
+   * its slot, or if another zone has fewer of them.
+   * This quick test avoids most searches through all failure domains.
    */
   #mayGetCheaper(cell: number, zones: readonly number[]): boolean {
     const cost = this.#costOf(cell);
@@ -285,8 +292,8 @@ export class TableBalance {
   }
 
   /**
-   * Returns the largest `weightOf` and `sizeOf` that a replica may have so that moving it from `from` to `to` improves the
-   * balance. Undefined if even the lightest possible replica would not improve it.
+   * Returns the limits on a replica's weight (`weightOf`) and size (`sizeOf`) for a move between the nodes `from` and `to`.
+   * Moving a replica within these limits improves the balance. Returns undefined if no replica can be light enough.
    */
   #limitsOf(from: number, to: number, within: Scope): Limits | undefined {
     const { totals } = this.#fleet;
@@ -315,8 +322,9 @@ export class TableBalance {
   }
 
   /**
-   * Finds the next replica that may move to `to`. In a Range table, it picks the replica whose weight is closest to half the
-   * difference between the two nodes.
+   * Finds the next replica that may move from node `most.from` to node `to`.
+   * In a Range table, it picks the replica that best evens out the two nodes: its weight is closest to half their load
+   * difference.
    */
   #findCell({ last, next }: Rings, to: number, most: Limits): number | undefined {
     const layout = this.#layout;

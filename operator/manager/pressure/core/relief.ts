@@ -12,15 +12,15 @@ import { isAllowed } from "../../core/table-nodes.ts";
 import type { SlotLoads } from "../../moves/core/move-layout.ts";
 
 /**
- * Adding nodes does not help a node if more than this fraction of its load must stay.
- * The fraction is above 1/2 so that a node with two equal slots, one of which can move, counts as helped.
+ * Adding nodes counts as useless for a node if more than this fraction of its load cannot move.
+ * The limit is above 1/2, so that moving one of two equal slots still counts as useful.
  */
 const MAX_STAYING_SHARE = 2 / 3;
 /** The replica count of a table whose spec sets none, once the cluster has a second node. */
 const DEFAULT_REPLICAS = 2;
 
 export interface PressureView {
-  /** The reports of the threads that count as busy. */
+  /** The load reports of the nodes whose command thread counts as busy. */
   readonly busy: ReadonlyMap<NodeId, ThreadReport>;
   loadsOf(table: TableId): SlotLoads | undefined;
 }
@@ -34,7 +34,7 @@ interface Tally {
 
 interface Holding {
   readonly record: TableRecord;
-  /** The reason why none of the node's replicas of this table would move to a new node, if there is one. */
+  /** The reason why this table's replicas would stay on the node even if nodes were added. Undefined if they could move. */
   readonly tie: ReliefBlockerKind | undefined;
   readonly leaders: ReadonlySet<NodeId>;
   readonly bytes: Tally;
@@ -45,11 +45,17 @@ interface Holding {
 interface LoadUnit extends ReliefBlocker {
   readonly kind: ReliefBlockerKind;
   readonly weight: number;
-  /** Whether this load cannot move to another node. Of the loads that can move, the largest is still assumed to stay on the node. */
+  /**
+   * Whether this load is tied to its node, so that adding nodes cannot move it.
+   * `findBlocker` assumes that a node keeps all its tied loads, plus its largest movable load.
+   */
   readonly isTied: boolean;
 }
 
-/** Reports the pressure on each node. Nodes with neither a disk blocker nor a busy thread are omitted. */
+/**
+ * Reports for each node whether adding nodes would take load off it.
+ * A node is listed only if its thread is busy, or if adding nodes would not free its disk.
+ */
 export function judgePressure(state: ClusterState, view: PressureView): NodePressure[] {
   const holdings = listHoldings(state, view);
   return usableNodes(state).flatMap(({ id, name }) => {
@@ -93,8 +99,8 @@ function emptyTally(): Tally {
 }
 
 /**
- * Adds a slot's size or command rate to the tally. Each slot weighs 1 more than its figure, so that slots without a measurement
- * still count equally.
+ * Adds a slot's size or command rate, `figure`, to the tally. It adds 1 extra, so that slots without a measurement still have a
+ * weight.
  */
 function count(tally: Tally, slot: number, figure = 0): void {
   const weight = figure + 1;
@@ -133,7 +139,10 @@ function judgeThread(
   return { busyPercent: report.busyPercent, ...(threadBlocker && { threadBlocker }) };
 }
 
-/** The largest indivisible part of a table's load on the node. `weight` is the table's whole load there. */
+/**
+ * Returns the largest part of a table's load on the node that cannot be split across nodes: one slot, or the whole table.
+ * @param weight the table's total load on the node.
+ */
 function unitOf({ record, tie }: Holding, tally: Tally, weight: number): LoadUnit {
   const { name: table, leaders } = record.table;
   if (leaders === "Together") return { kind: "Together", table, weight, isTied: tie !== undefined };

@@ -1,19 +1,23 @@
 /**
  * Merges a node's newer topology into metadata that was restored from a backup (docs/operations/metadata.md). Pure.
- * "Found" and "theirs" refer to the node's topology, and "ours" to the restored metadata.
+ * In this file, `found` and `theirs` refer to the node's topology, and `ours` to the restored metadata.
  *
- * Invariants
- * 1. A table is identified by its id and hashSeed, never by its name, so the data of two tables is never confused. If another
- *    table of the same name has been placed meanwhile, the found table is added as `<name>-lost-<id>`.
- * 2. Anything that was deleted, before or after the loss of the metadata, stays deleted.
- * 3. A spec that was declared since this manager's election is newer than any node's topology.
- * 4. A topology that is part of the metadata's history, or was already adopted, changes nothing.
- * 5. A slot keeps the replica set, ours or theirs, with the highest reported log position. Ours wins only if it has data, and a
- *    tie goes to the set that was placed last. If the two sets have different leaders, the slot gets a new term.
- * 6. The slots of a consistent table are adopted as found, unless a majority of their voters has already stored a later
- *    topology from the restored metadata. They get no new term.
- * 7. The users of ACL SETUSER come from the side that changed them last, even if the table's spec was declared again.
- * 8. A standby is promoted if either side has promoted it. Otherwise it stays a standby.
+ * Rules for tables
+ * 1. A table is identified by its id and `hashSeed`, never by its name, so the data of two tables is never confused.
+ *    If another placed table has taken the name, the node's table is added as `<name>-lost-<id>`.
+ * 2. Anything that was deleted stays deleted, whether before or after the loss of the metadata.
+ * 3. A spec that was declared since this manager's election overrides the node's topology.
+ * 4. Users created by ACL SETUSER come from the side that changed them last, even if the spec was declared again.
+ * 5. A standby is promoted only if one of the two sides has promoted it.
+ *
+ * Rules for slots
+ * 6. In an asynchronous table, a slot is taken from the side whose replicas report the highest log position.
+ *    On a tie, the more recently placed replicas win. The metadata's replicas win only if they have data.
+ *    If the two sides name different leaders, the slot gets a new term.
+ * 7. In a consistent table, a slot is taken from the node's topology, and keeps its term.
+ *    Exception: the metadata wins if a majority of the voters has already stored a later topology from it.
+ *
+ * A topology is ignored if it was already merged, or is an earlier version of this metadata.
  */
 
 import { isSameData } from "../../../../node/base/plain-data.ts";
@@ -58,11 +62,14 @@ export interface AdoptionInput {
   readonly wasDeclared: (table: string | undefined) => boolean;
   /** Returns the last log position that was reported for a replica. */
   readonly positionOf: Observations["positionOf"];
-  /** Returns the epoch of the topology on a node's disk. If it is absent, no such epoch is known. */
+  /** Returns the epoch of the topology on a node's disk. If this function is absent, 0 is assumed. */
   readonly keptEpochOf?: (node: NodeId) => number;
 }
 
-/** A `startId` that no process has. It forces a node that is known only from another node's topology to register again. */
+/**
+ * A placeholder `startId` for a node that is known only from another node's topology.
+ * It matches no process, so the node has to register again.
+ */
 const NO_START = "0".repeat(32);
 /** A recovered record has no owner. The first caller that declares it becomes the owner. */
 const NOBODY = { owner: "", generation: 0 };
@@ -123,8 +130,9 @@ function adoptNodes(state: ClusterState, found: Topology, { isHeard }: AdoptionI
 }
 
 /**
- * Resets the `startId` of nodes that led in a term which the restored metadata lacks. Such a node may have restarted and accepted
- * more writes since the metadata backup. The reset keeps a failover from trusting the stop record of its earlier process.
+ * Resets the `startId` of each node that has led a slot in a later term than the restored metadata knows.
+ * Such a node may have restarted and accepted more writes since the metadata backup.
+ * With the old `startId`, a failover would trust the node's outdated stop record.
  */
 function forgetStarts(state: ClusterState, found: Topology, { isHeard }: AdoptionInput): ClusterState {
   const nodes = new Map(state.nodes);
@@ -160,8 +168,9 @@ function dropDeleted(state: ClusterState, found: Topology): ClusterState {
 }
 
 /**
- * Gives new ids to unplaced tables that were declared since the restore and whose ids collide with tables in the node's topology.
- * Ids are derived from the clock, but can run ahead of it and collide when many tables are created at once.
+ * Resolves id collisions between the tables in the node's topology and tables that were declared after the metadata restore.
+ * A newly declared table that is not placed yet gets a new id.
+ * Ids are derived from the clock, so they collide only if many tables were created at once and the ids ran ahead of it.
  */
 function freeIds(state: ClusterState, found: Topology): ClusterState {
   let { nextTableId } = state.counters;
@@ -189,10 +198,10 @@ interface Finding {
 function adoptTable(state: ClusterState, table: TopologyTable, finding: Finding): ClusterState {
   const own = state.tables.get(table.id);
   if (own?.table.hashSeed === table.hashSeed) return mergeTable(state, own, { table, finding });
-  // Do not adopt the node's table if a different table in the metadata has its id. That can happen if 0.1.0 managers created
-  // both. The nodes keep the skipped table's data, and report it in `displacedTables`.
+  // A different table in the metadata has the same id, which managers of 0.1.0 could cause. Skip the node's table.
+  // The nodes keep its data, and report it in `displacedTables`.
   if (own !== undefined) return state;
-  // Add the table only if its id is in a gap, which means that this metadata never issued it.
+  // Add the table only if this metadata never issued its id. `state.gaps` lists such ids.
   // If the metadata did issue the id, the table has since been deleted and must not come back.
   return isInGap(state.gaps.tables, table.id) ? addTable(state, table, finding) : state;
 }
@@ -215,7 +224,10 @@ function addTable(state: ClusterState, table: TopologyTable, { found, input }: F
   return { ...state, tables, assignments };
 }
 
-/** Returns the record of a table that was declared before the nodes reported, if it describes the same table as `found`. */
+/**
+ * Checks whether `declared`, a table that was declared before the nodes reported, is the table `found` in a node's topology.
+ * Returns the record to use if so, and otherwise undefined.
+ */
 function matchDeclared(declared: TableRecord, found: TopologyTable): TableRecord | undefined {
   const isOrdinary = !declared.table.standby && !found.standby;
   const isAlike = isOrdinary && hasSameLayout(declared.table, found);
@@ -234,7 +246,7 @@ function foundRecord(table: TopologyTable, found: Topology, { nowMs }: AdoptionI
   return { ...NOBODY, spec, createdMs: nowMs, credentialsEpoch: found.epoch, usersEpoch, table };
 }
 
-/** The mutable fields of the spec that a topology shows. */
+/** Reconstructs the mutable fields of a table's spec from its entry in a topology. */
 function specFieldsOf(table: TopologyTable) {
   const { consistency, clientRouting, minInSyncReplicas, leaders, redisVersion, quota, priority, orderedKeys } = table;
   const declared = listDeclared(table.users).map(({ id: _id, ...user }) => user);
@@ -264,8 +276,8 @@ function withFoundUsers(own: TableRecord, table: TopologyTable, found: Topology)
 }
 
 /**
- * How much of the old name is kept in `<name>-lost-<id>`. The result must fit the 40 characters of a PikaTable's name, so that a
- * PikaTable can adopt the table.
+ * A recovered table whose name is taken is renamed to `<name>-lost-<id>`. This is the maximum length of `<name>`.
+ * It keeps the result within the 40 characters of a PikaTable's name, so that a PikaTable can adopt the table.
  */
 const MAX_KEPT_NAME = 24;
 
@@ -288,10 +300,9 @@ function mergeTable(
   { table, finding }: { readonly table: TopologyTable; readonly finding: Finding },
 ): ClusterState {
   const { found, input } = finding;
-  // A read-only table must be confirmed as read-only again, because it may have taken writes or changed replicas after the
-  // metadata backup.
-  // The table object is copied so that ReadOnlyWatch sees a change and restarts a pending confirmation.
-  // The epoch that it was waiting for was chosen without knowing the lost changes.
+  // Discard the confirmation that all nodes enforce `readOnly`. After the metadata backup, the table may have taken writes or
+  // changed its replicas.
+  // A confirmation that is still pending is outdated too. Copying `table` makes ReadOnlyWatch see a change and restart it.
   const own = stored.table.readOnly ? { ...stored, table: { ...stored.table }, readOnlyConfirmed: undefined } : stored;
   const changedEpoch = Math.max(stored.credentialsEpoch ?? 0, stored.readOnlyConfirmed?.epoch ?? 0);
   const isDeclared = input.wasDeclared(own.table.name) || changedEpoch > found.epoch;
@@ -303,8 +314,9 @@ function mergeTable(
   const ours = state.assignments.get(table.id);
   if ((ours?.[0]?.consensus ?? theirs[0]?.consensus) !== undefined) {
     const slots = chooseVoters(state, { ours: ours ?? [], theirs }, finding);
-    // The voters came either from the metadata or from the node's topology. Take `leaders` from the same source, even if the spec
-    // has changed since, because `leaders` decides which slots share elections.
+    // `chooseVoters` took the slots from either the metadata or the node's topology.
+    // Take the `leaders` mode (`Together` or `Spread`) from the same source, because it decides which slots share an election.
+    // This overrides any later change of the spec.
     const leaders = slots[0] === ours?.[0] ? own.table.leaders : table.leaders;
     const kept = { ...record, spec: { ...record.spec, leaders }, table: { ...record.table, leaders } };
     return {
@@ -318,7 +330,7 @@ function mergeTable(
     (state.settings.leases?.bars[leaderNodeOf(slot) ?? ""]?.epoch ?? 0) > found.epoch;
   const slots = theirs.map((slot, i) => {
     const own = ours?.[i];
-    // Keep the result of a failover that happened after the restore.
+    // Keep the metadata's assignment if the slot has failed over since the metadata was restored.
     if (own !== undefined && own.term > slot.term && wasReplaced(slot)) return own;
     return newerSlot(own, slot, { positionOf: input.positionOf, isMember });
   });
@@ -326,8 +338,8 @@ function mergeTable(
 }
 
 /**
- * Chooses the slot assignments of a table that is consistent in the metadata or in the node's topology.
- * All slots get the same consensus phase.
+ * Chooses between a table's slot assignments in the metadata (`ours`) and in the node's topology (`theirs`).
+ * Used if either side has it as a consistent table. All returned slots have the same consensus phase.
  */
 function chooseVoters(
   state: ClusterState,
@@ -346,7 +358,10 @@ function chooseVoters(
   );
 }
 
-/** Updates the table's spec from the node's newer topology. An owner that wants other values declares the spec again. */
+/**
+ * Updates the table's spec from the node's newer topology. If the table's owner wants other values, it will declare the spec
+ * again.
+ */
 function withFoundSpec(own: TableRecord, table: TopologyTable, found: Topology): TableRecord {
   const { replicas } = table;
   const fields = specFieldsOf(table);
@@ -390,8 +405,8 @@ function isKept(ours: SlotAssignment, theirs: SlotAssignment, { positionOf, isMe
     return positions.reduce((a, b) => (b.index > 0 && isAhead(b, a) ? b : a), NOTHING);
   };
   const [ourMost, theirMost] = [mostOf(ours), mostOf(theirs)];
-  // The replicas in the metadata have reported no data. Choosing the replicas in the node's topology then loses nothing, and
-  // their nodes may report soon.
+  // If the metadata's replicas have reported no data, choose the replicas in the node's topology.
+  // That loses nothing, and those replicas may yet report data.
   if (ourMost.index === 0 && theirs.replicas.some(({ node }) => isMember(node))) return false;
   // Prefer the node's topology if it has a newer replica that has not reported its log position yet.
   // The slot was moved to that replica after the metadata backup.
@@ -434,7 +449,10 @@ function joinLeases(ours: LeaseRules | undefined, theirs: LeaseRules | undefined
   return { ...(ours.sinceEpoch > theirs.sinceEpoch ? ours : theirs), bars: Object.fromEntries(bars) };
 }
 
-/** Removes the epochs and table ids that the adopted topology covers from the gaps in the metadata's history. */
+/**
+ * Updates `gaps`, the epochs and table ids that this metadata never issued.
+ * The numbers that the adopted topology `found` accounts for are removed from it.
+ */
 function closeGaps(state: ClusterState, found: Topology): ClusterState {
   const beyond = (first: number): Gap => [first, Number.MAX_SAFE_INTEGER];
   const { epochs = [], tables = [] } = found.history ?? {};

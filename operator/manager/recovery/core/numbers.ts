@@ -1,9 +1,8 @@
 /**
- * Keeps epochs, table ids and replica ids unique, even after the metadata was lost or restored from a backup with old counters.
- * Pure.
- * The counters are raised to values derived from the clock. Those exceed any earlier manager's numbers, because numbers are used
- * up more slowly than time passes, and elections are seconds apart.
- * If the clock was set back, the highest numbers that nodes report are the lower bound.
+ * Keeps epochs, table ids and replica ids unique, even if the metadata was lost or restored with old counters. Pure.
+ * A newly elected manager raises the counters to values derived from the clock.
+ * These values grow faster than a manager uses up numbers, and elections are seconds apart, so no earlier manager has used them.
+ * In case the clock was set back, the counters are also raised above the highest numbers that nodes report.
  */
 
 import { addGap } from "../../../../node/meta/topology/gaps.ts";
@@ -16,7 +15,10 @@ export const NUMBERS_BEGIN_MS = Date.UTC(2026, 0, 1);
  * Table ids must fit in 32 bits, and replica ids in 48.
  */
 const MAX_AGE_MS = 2 ** 41;
-/** Replica ids per millisecond of clock time. A table of 16,384 slots with three replicas uses less than one second's worth. */
+/**
+ * The replica id counter is derived from the clock, at this many ids per millisecond.
+ * One second covers a table of 16,384 slots with three replicas.
+ */
 const REPLICAS_A_MS = 64;
 
 /** The highest epoch, table id and replica id that a node has reported. */

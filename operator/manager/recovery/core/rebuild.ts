@@ -1,11 +1,11 @@
 /**
- * When and how lost metadata is rebuilt from the newest topology that the nodes have (docs/operations/metadata.md). Pure.
+ * Rebuilds lost metadata from the newest topology that the nodes have stored (docs/operations/metadata.md). Pure.
  *
  * Invariants
- * 1. A topology is adopted only after each of its members has registered, and none has a newer one. So no table is missing,
- *    and new terms are above those of every replica.
- * 2. A node with an empty data directory stands in for the member of its name, as after any lost disk.
- * 3. Epochs, table ids and replica ids continue above those of the topology, whatever the clock says.
+ * 1. The rebuild waits until every member of that topology has registered, and none has a newer topology.
+ *    This ensures that no table is missing, and that new terms are higher than every replica's term.
+ * 2. A node with an empty data directory replaces the member with the same name, as it does after any disk loss.
+ * 3. New epochs, table ids and replica ids are higher than those in the topology, even if the clock is wrong.
  */
 
 import type { NodeId } from "../../../../node/meta/ids.ts";
@@ -56,13 +56,13 @@ function nameAll(nodes: readonly TopologyNode[]): string {
 export function rebuildFrom(before: ClusterState, newest: Topology, input: AdoptionInput): ClusterState {
   const table = (newest.history?.nextTable ?? 1) - 1;
   const risen = riseAboveKnown(before, { epoch: newest.epoch, table, replica: 0 }, input.nowMs);
-  // Mark all epochs and table ids so far as gaps, which this store never issued.
-  // No node has had a topology from the new store yet, so every number that a node knows comes from the lost metadata.
+  // `gaps` lists the epochs and table ids that this store did not issue. Add all numbers up to the current ones.
+  // The new store has not sent a topology yet, so every number that a node knows comes from the lost metadata.
   const gaps = { epochs: addGap([], 1, risen.epoch), tables: addGap([], 1, risen.counters.nextTableId - 1) };
   const state = adoptTopology({ ...risen, gaps }, newest, input);
   const { desired, featureLevel } = state.settings;
-  // Set `spec.featureLevel` to the current level, so that the level does not rise.
-  // The lost spec may have had such a limit, and a rise cannot be undone.
+  // Pin the feature level by setting `spec.featureLevel` to the current level.
+  // The lost spec may have pinned it too, and a rise cannot be undone.
   const held = desired && { ...desired, spec: { ...desired.spec, featureLevel } };
   return { ...state, settings: { ...state.settings, desired: held } };
 }

@@ -10,9 +10,11 @@ import type { Topology } from "../../../../node/meta/topology/topology.ts";
 import { type ClusterState, type DeclarationId, isRetired, withMoves } from "../../core/cluster-state.ts";
 
 /**
- * Marks as stale every spec that was not declared since the election, and every node whose drain state differs in the found
- * topology.
- * Stale cluster and table specs go back to generation 0, which makes the operator declare them again.
+ * Marks the desired state that a metadata restore may have made stale:
+ * - each spec that was not declared since this manager's election;
+ * - the drain state of each node, if it differs in `found`, the topology that a node has sent.
+ *
+ * A stale spec is reset to generation 0, which makes the operator declare it again.
  */
 export function markStale(
   state: ClusterState,
@@ -55,8 +57,8 @@ function withStale(state: ClusterState, ids: readonly DeclarationId[]): ClusterS
 }
 
 /**
- * Returns a function that lists the stale declarations that block a table's moves: the cluster's spec, any drain, and the table's
- * spec.
+ * Returns a function that lists the declarations that block a table's moves, because a metadata restore may have made them stale.
+ * These can be the cluster's spec, the table's spec, and any node's drain.
  */
 export function findStale(state: ClusterState): (table: TableId) => readonly DeclarationId[] {
   const stale = new Set(state.settings.moves?.stale);

@@ -1,4 +1,4 @@
-/** Finds the members that are not serving, and whether a single failure explains that: of one node, or of one machine. Pure. */
+/** Finds the members that are not serving, and whether the outage is limited to one node or one machine. Pure. */
 
 import type { NodeId } from "../../../../node/meta/ids.ts";
 import type { ClusterState, NodeRecord } from "../../core/cluster-state.ts";
@@ -6,7 +6,7 @@ import type { FailoverView } from "../../failover/core/failover.ts";
 import { isUnresponsive } from "../../failover/core/witnesses.ts";
 
 export interface Outage {
-  /** Members that do not serve. Some may be starting, or only be cut off from the manager. */
+  /** The members that are not serving. They need not be down: some may be starting, or be cut off from the manager only. */
   readonly missing: readonly NodeRecord[];
   /** The missing members that are known to be down. */
   readonly down: ReadonlySet<NodeId>;
@@ -16,8 +16,8 @@ export interface Outage {
    */
   readonly needed: readonly NodeRecord[];
   /**
-   * Whether the `needed` members are on more than one machine. That suggests a zone or network outage, or a start of the whole
-   * cluster.
+   * Whether the missing nodes in `needed` span more than one machine.
+   * That suggests a zone outage, a network outage, or that the whole cluster is starting.
    */
   readonly isWide: boolean;
 }
@@ -45,7 +45,10 @@ function isReady(node: NodeId, view: FailoverView): boolean {
   return Number.isFinite(view.reportOf(node)?.readySinceMs);
 }
 
-/** The nodes that at least one live peer still reaches, except nodes that most peers have lost contact with. */
+/**
+ * Returns the nodes that their peers can still reach. At least one live peer must get answers from the node, and no majority may
+ * report it as lost.
+ */
 function listReached(members: readonly NodeRecord[], view: FailoverView): Set<NodeId> {
   const reports = members.flatMap(({ node }) => (view.isAlive(node.id) && view.reportOf(node.id)?.peers) || []);
   return new Set(reports.filter((peer) => !isUnresponsive(peer) && !view.isAbsent(peer.node)).map(({ node }) => node));

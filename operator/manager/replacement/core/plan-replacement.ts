@@ -1,8 +1,10 @@
 /**
- * Starts and cancels the drains of nodes that stay down (docs/decisions/0064-replacing-nodes.md). Pure.
- * Invariants: a drain starts only while other nodes lead all the node's slots, and no other machine is missing. The manager
- * cancels only its own drains. After a user has overridden such a drain, the manager does not drain that node again until it has
- * been back in service.
+ * Replaces nodes that stay down by draining them, and cancels such drains (docs/decisions/0064-replacing-nodes.md). Pure.
+ *
+ * Invariants
+ * 1. A drain starts only if other nodes lead all the node's slots, and no node on another machine is missing.
+ * 2. The manager cancels only the drains that it has started.
+ * 3. If a user overrides such a drain, the manager leaves the node alone until it has served again.
  */
 
 import type { Blocker } from "../../../../node/meta/api/moves-api.ts";
@@ -24,7 +26,7 @@ import { isBeingReplaced, replaceAfterSecondsOf } from "./replacement-marks.ts";
 
 export interface ReplacementView extends FailoverView {
   readonly outage: Outage;
-  /** How long the node has been down, counting only the time in which no node on another machine was missing. */
+  /** How long the node has been down, excluding the periods in which nodes on other machines were down too. */
   aloneMsOf(node: NodeId): number;
 }
 
@@ -94,9 +96,9 @@ function findUnled(state: ClusterState, node: NodeId, view: FailoverView): Place
 }
 
 /**
- * Whether the disk of a node that is being replaced may be discarded: other nodes have all its data, and the drain has copied as
- * much as it can.
- * Without a spare node, the drain copies nothing, and the replicas are rebuilt on the node's new disk.
+ * Whether the disk of a node that is being replaced may be discarded.
+ * Other nodes must have all its data, and the drain must have nothing more that it can copy.
+ * If there is no spare node to copy to, the replicas are rebuilt later on the node's new disk.
  */
 export function isDiskDispensable(
   state: ClusterState,

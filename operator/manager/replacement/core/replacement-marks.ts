@@ -8,7 +8,7 @@ export function replaceAfterSecondsOf({ settings }: ClusterState): number | unde
   return settings.desired?.spec.failover?.replaceAfterSeconds;
 }
 
-/** Whether the manager drains the node on its own initiative. */
+/** Whether the manager is draining the node to replace it automatically. */
 export function isBeingReplaced({ node, drainedBy }: NodeRecord): boolean {
   return node.state === "draining" && drainedBy === REPLACEMENT_OWNER;
 }

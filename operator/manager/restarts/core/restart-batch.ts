@@ -1,9 +1,12 @@
 /**
  * Chooses the nodes that may restart at the same time as a given first node (docs/decisions/0066-restart-batches.md). Pure.
- * Invariants of a batch with more than one node:
- * 1. No node shares a slot with another node of the batch, or with a node that is down. Learners and both ends of a move count.
+ *
+ * Invariants of a batch with more than one node
+ * 1. No node in the batch shares a slot with another node in the batch, or with a node that is down.
+ *    Every replica counts, including learners and the source and target of a move.
  * 2. No restart in the batch interrupts a slot.
- * 3. The remaining members and lease voters are a majority, and are enough for a failover if one of them fails.
+ * 3. A majority of the members, and of the lease voters, stays up. If one more node fails, a failover is still possible.
+ *
  * A node whose leaders are evicted counts as down, since it may stop at any moment.
  */
 
@@ -30,13 +33,13 @@ export interface BatchView extends Observations {
   isServing(node: NodeId): boolean;
 }
 
-/** Why a candidate must wait. */
+/** The reason why a node cannot join the current restart batch. */
 export type BatchLimit = "FirstNode" | "NotInSync" | "SharedSlot" | "MaxUnavailable" | "Majority" | "Interruption";
 
 export interface RestartBatch {
   /** The nodes of the batch, excluding the request's `first` node. */
   readonly nodes: readonly NodeId[];
-  /** The members that keep serving. */
+  /** The number of members that keep serving while the batch restarts. */
   readonly stayingCount: number;
   readonly waiting: ReadonlyMap<NodeId, BatchLimit>;
 }
@@ -76,17 +79,20 @@ export function chooseBatch(state: ClusterState, request: BatchRequest, view: Ba
   return { nodes, stayingCount: up.size, waiting };
 }
 
-/** How many lease voters must stay up: one that may fail, plus enough others to revoke its lease. This is always a majority. */
+/**
+ * Returns how many lease voters must stay up during a restart batch.
+ * If one more node fails, the rest must still be able to revoke its lease.
+ * The result is always a majority.
+ */
 function countNeededToStay(voterCount: number): number {
   return 1 + countNeededPromises(voterCount - 1);
 }
 
 /**
- * Orders the candidates for a restart batch.
- * Nodes whose leaders are already evicted come first, so that a repeated request gets the same batch.
- * Nodes on the same machine or in the same zone as `first` come next. They can usually restart together, because placement keeps
- * them from sharing slots. A node from another zone could share slots with all of them, so choosing it earlier would keep them
- * all out of the batch.
+ * Orders the candidates for a restart batch:
+ * 1. Nodes whose leaders are already evicted, so that a repeated request gets the same batch.
+ * 2. Nodes on the same machine or in the same zone as `first`. They rarely share slots, so many can restart together.
+ * 3. All other nodes. One of these, if chosen earlier, could exclude all of group 2 by sharing slots with them.
  */
 function orderCandidates(state: ClusterState, { first, candidates }: BatchRequest): NodeId[] {
   const placeOf = (id: NodeId) => {
@@ -125,7 +131,8 @@ function findNeighbours(state: ClusterState): ReadonlyMap<NodeId, ReadonlySet<No
 }
 
 /**
- * The nodes of slots that have no leader, or have a replica that could not take over.
+ * Returns the nodes that hold a degraded slot. A slot is degraded if it has no leader, or if one of its replicas could not take
+ * over.
  * Learners are ignored, because they may still be copying.
  */
 function findWeakNodes(state: ClusterState, observed: Observations): ReadonlySet<NodeId> {

@@ -1,6 +1,6 @@
 /**
- * Updates of a standby's record, used both for replicator reports and for metadata recovery from the nodes. Pure.
- * Invariant: a promotion is kept if either the metadata or the nodes record it, and nothing else opens a standby for writes.
+ * Updates a standby's record after a replicator's report, or when the metadata is recovered from the nodes. Pure.
+ * Invariants: only a promotion opens a standby for writes. A promotion is kept if the metadata or the nodes have recorded it.
  */
 
 import { splitKeysOf } from "../../../../node/meta/tables/split-keys.ts";
@@ -10,7 +10,10 @@ import { isAwaitingSource, type TableRecord } from "../../core/cluster-state.ts"
 
 type Layout = Pick<TopologyTable, "slots" | "hashSeed" | "firstKeys" | "leaders" | "orderedKeys">;
 
-/** Applies a layout to a table that is not placed yet. The table then no longer waits for its source. */
+/**
+ * Gives a standby that is not placed yet its layout, such as the slot count and the hash seed.
+ * This ends its wait for the source table.
+ */
 export function withLayout(record: TableRecord, layout: Layout): TableRecord {
   const { slots, hashSeed, firstKeys, leaders, orderedKeys } = layout;
   const { standby, ...rest } = record;
@@ -40,8 +43,9 @@ export function withFoundStandby(record: TableRecord, found: TopologyTable): Tab
   const { table, spec } = record;
   if (table.isPromoted) return record;
   if (found.isPromoted) {
-    // The table was promoted after the metadata backup, so take `consistency` and `quota` from the nodes' topology.
-    // A standby restricts both fields, and they may have changed since the promotion.
+    // The table was promoted after the metadata backup. A promotion lifts a standby's restrictions on `consistency` and `quota`,
+    // so both may have changed since.
+    // Take them from the node's topology.
     const later = table.standby && { consistency: found.consistency, quota: found.quota };
     return asPromoted({ ...record, spec: { ...spec, ...later }, table: { ...table, ...later } });
   }
@@ -50,8 +54,9 @@ export function withFoundStandby(record: TableRecord, found: TopologyTable): Tab
 }
 
 /**
- * Matches a table that was declared before the nodes reported against the table of the same name in their topology.
- * If both are the same standby, promoted or not, returns the declared record with the found layout. Otherwise returns undefined.
+ * Checks whether `declared` and `found` are the same standby, whether promoted or not.
+ * `declared` was declared before the nodes reported, and `found` is the table of that name in a node's topology.
+ * If they match, returns `declared` with the layout of `found`. Otherwise returns undefined.
  */
 export function matchFoundStandby(declared: TableRecord, found: TopologyTable): TableRecord | undefined {
   const { standby, hashSeed, slots, firstKeys } = declared.table;

@@ -37,8 +37,8 @@ export function withStandbyShape(requested: RequestedSpec, stored: TableSpec | u
 }
 
 /**
- * Returns the field of `replicaOf.shape` that contradicts `actual`, if any.
- * The result's `has` is a text that continues the sentence "the table has …".
+ * Compares the layout in a standby's `replicaOf.shape` with `actual`. Returns undefined if they agree.
+ * Otherwise returns the mismatched `field`, and in `has` a text such as "16 slots, not 8".
  */
 export function findShapeMismatch(
   stated: StandbySpec["shape"],
@@ -129,8 +129,8 @@ function findChangeFault(
       "replicaOf.promote",
       "has replicaOf.promote, which cannot be removed, because a promotion cannot be undone",
     );
-  // Allow a change of `replicaOf.promote` until the metadata records the promotion's outcome.
-  // Restored metadata may hold an outdated `promote`, which must be replaceable by the value that was actually used.
+  // `replicaOf.promote` may still change until the metadata records the finished promotion.
+  // After a metadata restore, the stored value may be outdated, and the owner must be able to correct it.
   if (current.standby?.promoted === undefined) return undefined;
   return refuse(
     "replicaOf.promote",

@@ -2,8 +2,8 @@
  * Applies a replicator's report to the metadata (docs/formats/metadata.md, "Standby tables"). Pure.
  *
  * Invariants
- * 1. The first reported source that fits the spec fixes the table's shape permanently.
- * 2. A table is promoted only if its spec requests it, and within one epoch. It never becomes a standby again.
+ * 1. A standby takes its layout from the first reported source table that matches its spec. The layout never changes after that.
+ * 2. A standby is promoted only if its spec requests it. The promotion happens in a single epoch, and is permanent.
  */
 
 import { dropAbsent } from "../../../../node/base/plain-data.ts";
@@ -36,7 +36,7 @@ const REQUEST_CHANGED: StandbyProblem = {
 
 export interface ReportOutcome {
   readonly state: ClusterState;
-  /** Why the reported source was rejected. */
+  /** Why the manager rejected the source table that the replicator reported. */
   readonly problem?: StandbyProblem;
 }
 

@@ -1,7 +1,8 @@
 /**
  * Computes the build progress of a table's ordered index from the nodes' last reports. Pure.
- * Invariant: a replica counts as ready only if its node holds it, and has reported it ready since the index was last switched on.
- * The index is on disk, so the last report of a node that is down still counts.
+ * A replica's index counts as ready only if its node holds the replica and has reported the index as ready.
+ * Reports from before the index was last enabled are ignored.
+ * The last report of a node that is down still counts, because the index is stored on disk.
  */
 
 import type { NodeId, ReplicaId, TableId } from "../../../../node/meta/ids.ts";

@@ -1,12 +1,13 @@
 /**
- * Decides when a table's `readOnly` is in force, and stores that in its record (docs/decisions/0069-read-only-tables.md). Pure.
+ * Confirms that all nodes enforce a table's `readOnly`, and stores the confirmation (docs/decisions/0069-read-only-tables.md).
+ * Pure.
  *
- * Invariants
- * 1. `readOnly` is confirmed only when every node with a replica has the setting on its disk, and every replica except learners
- *    has all earlier log entries. A node applies a topology before it stores it.
- * 2. The epoch that nodes must reach comes from a committed state that has the setting, so it is never too low.
- * 3. A confirmation stays until the setting is removed. Replicas added later get their roles from topologies that have the
- *    setting.
+ * A confirmation needs two things:
+ * 1. Every node with a replica has stored a topology with `readOnly`. A node applies a topology before storing it.
+ *    The required epoch is taken from a committed state with `readOnly`, so it cannot be too low.
+ * 2. Every replica, except learners, has all earlier log entries.
+ *
+ * The confirmation stays until `readOnly` is removed. Replicas that are added later are read-only from the start.
  */
 
 import { listSome } from "../../../../node/base/text/list-some.ts";
@@ -34,7 +35,7 @@ export interface ReadOnlyView extends Observations {
   epochsOf(node: NodeId): { readonly knownEpoch: number; readonly keptEpoch: number } | undefined;
 }
 
-/** A table whose `readOnly` is set or was just removed, with the epoch at which this version of the table was first seen. */
+/** A table whose `readOnly` is set or was just removed. `epoch` is the epoch in which this version of `table` was first seen. */
 interface Watched {
   readonly table: TopologyTable;
   readonly epoch: number;
@@ -50,7 +51,11 @@ export class ReadOnlyWatch {
     this.#view = view;
   }
 
-  /** Sets `readOnlyConfirmed` on the tables whose `readOnly` is now in force. `state` must be committed. @param nowMs since 1970. */
+  /**
+   * Sets `readOnlyConfirmed` on the tables whose nodes now all enforce `readOnly`.
+   * @param state the committed state.
+   * @param nowMs the time in ms since 1970.
+   */
   plan(state: ClusterState, nowMs: number): ClusterState {
     for (const id of this.#watched.keys()) if (!state.tables.has(id)) this.#watched.delete(id);
     let { tables } = state;
@@ -117,8 +122,8 @@ export class ReadOnlyWatch {
   }
 
   #listBehind(slot: SlotAssignment, firstEnd: number): NodeId[] {
-    // Replicas must reach the log index at which writes stopped. If a failover has shortened the log since, its current end is
-    // enough.
+    // Each replica must reach `firstEnd`, the log index at which writes stopped.
+    // If a failover has since shortened the log, it need only reach the log's current end.
     const end = Math.min(firstEnd, this.#endOf(slot));
     const hasAll = (replica: Replica): boolean => isReplicaInSync(replica, this.#view) && this.#indexOf(replica) >= end;
     return slot.replicas.filter((replica) => !replica.isLearner && !hasAll(replica)).map(({ node }) => node);

@@ -1,10 +1,11 @@
 /**
- * Manages the users of tables in the metadata: users that a spec declares, and dynamic users, which ACL SETUSER creates. Pure.
+ * Manages the users of tables in the metadata. Pure. Declared users come from the spec, and dynamic users from ACL SETUSER.
  *
  * Invariants
  * 1. Updating the spec keeps the dynamic users, unless the spec declares a user of the same name.
  * 2. No login (`<table>_<user>`) equals the name of a table.
- * 3. Users are limited per table and per cluster, so that a record fits a transaction and a topology fits a request.
+ * 3. Users are limited per table, so that its record fits in one store transaction.
+ *    They are also limited per cluster, so that the topology fits in one HTTP request.
  * 4. An ACL change that a node relays is applied once, even if its retry reaches another manager.
  */
 
@@ -85,7 +86,10 @@ export function findLoginClash(state: ClusterState, name: string): UsersFault | 
   return { code: "NameInUse", message, path: "name" };
 }
 
-/** Replaces the declared users in `before` with `wanted`. Users from ACL SETUSER are kept unless `wanted` has the same name. */
+/**
+ * Replaces the declared users in `before` with `wanted`. A user from ACL SETUSER is kept unless `wanted` has a user of the same
+ * name.
+ */
 export function declareUsers(
   state: ClusterState,
   before: readonly TableUser[] | undefined,
@@ -100,7 +104,10 @@ export function declareUsers(
   return isSameData(users, before) ? before : users;
 }
 
-/** Merges the declared users with the dynamic users, which ACL SETUSER created. If both have a name, the declared user wins. */
+/**
+ * Merges the declared users with the dynamic users, which ACL SETUSER created.
+ * If a name is in both lists, the declared user wins.
+ */
 export function joinUsers(
   declared: readonly TableUser[],
   dynamic: readonly TableUser[],
