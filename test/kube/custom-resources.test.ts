@@ -262,7 +262,7 @@ describe.runIf(hasControlPlane())("the CustomResourceDefinitions", () => {
     };
     const scope = { namespace, name, subresource: "status" as const };
     const changed = await api.client.merge<Custom>(TABLES, { scope, body });
-    expect(changed.status).toEqual(body.status);
+    expect(changed.status).toEqual({ observedGeneration: 0, ...body.status });
     expect(changed.spec).not.toHaveProperty("replicas");
     const wrong = { status: { conditions: [{ type: "Ready", status: "Maybe", reason: "X", message: "" }] } };
     await expect(api.client.merge(TABLES, { scope, body: wrong })).rejects.toThrow("Unsupported value");

@@ -270,7 +270,8 @@ function rootSchema(resource: Resource): StructuralSchema {
       kind: { type: "string" },
       metadata: { type: "object" },
       spec: toStructuralSchema(resource.spec),
-      status: toStructuralSchema(resource.status),
+      // Flux and Helm take an object without a status for healthy. An outdated generation makes them wait for the operator.
+      status: { ...toStructuralSchema(resource.status), default: { observedGeneration: 0 } },
     },
     "x-kubernetes-validations": resource.rules,
   };

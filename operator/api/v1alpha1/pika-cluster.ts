@@ -373,7 +373,9 @@ export const clusterSpec = z
     deletionPolicy: z
       .enum(["Retain", "Delete"])
       .default("Retain")
-      .describe("Whether to keep or delete the volumes when the PikaCluster is deleted."),
+      .describe(
+        "Whether to keep or delete the volumes when the PikaCluster is deleted. If the namespace is deleted, the reclaimPolicy of the StorageClass decides.",
+      ),
   })
   .meta(withRules(CLUSTER_SPEC_RULES))
   .describe("Desired state of the cluster.");

@@ -258,7 +258,9 @@ export const tableSpec = z
     deletionPolicy: z
       .enum(["Retain", "Delete"])
       .default("Retain")
-      .describe("Whether to keep or delete the data when the PikaTable is deleted."),
+      .describe(
+        "Whether to keep or delete the data when the PikaTable is deleted. They are always kept if another PikaTable waits to adopt them.",
+      ),
   })
   .meta(withRules([...TABLE_SPEC_RULES, ...STANDBY_SPEC_RULES]))
   .describe("Desired state of the table.");

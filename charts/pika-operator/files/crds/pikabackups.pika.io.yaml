@@ -188,6 +188,8 @@ spec:
                         format: date-time
                         description: When the status last changed. For Reconciling, a new generation also counts as a change.
                         pattern: ^(?:(?:\d\d[2468][048]|\d\d[13579][26]|\d\d0[48]|[02468][048]00|[13579][26]00)-02-29|\d{4}-(?:(?:0[13578]|1[02])-(?:0[1-9]|[12]\d|3[01])|(?:0[469]|11)-(?:0[1-9]|[12]\d|30)|(?:02)-(?:0[1-9]|1\d|2[0-8])))T(?:(?:[01]\d|2[0-3]):[0-5]\d:[0-5]\d(?:\.\d+)?(?:Z))$
+              default:
+                observedGeneration: 0
           x-kubernetes-validations:
             - rule: self.metadata.name.size() <= 200
               message: metadata.name must be at most 200 characters, because it is part of a key in the archive

@@ -777,7 +777,7 @@ spec:
                           maxLength: 253
                 deletionPolicy:
                   type: string
-                  description: Whether to keep or delete the data when the PikaTable is deleted.
+                  description: Whether to keep or delete the data when the PikaTable is deleted. They are always kept if another PikaTable waits to adopt them.
                   enum:
                     - Retain
                     - Delete
@@ -1070,6 +1070,8 @@ spec:
                         format: date-time
                         description: When the status last changed. For Reconciling, a new generation also counts as a change.
                         pattern: ^(?:(?:\d\d[2468][048]|\d\d[13579][26]|\d\d0[48]|[02468][048]00|[13579][26]00)-02-29|\d{4}-(?:(?:0[13578]|1[02])-(?:0[1-9]|[12]\d|3[01])|(?:0[469]|11)-(?:0[1-9]|[12]\d|30)|(?:02)-(?:0[1-9]|1\d|2[0-8])))T(?:(?:[01]\d|2[0-3]):[0-5]\d:[0-5]\d(?:\.\d+)?(?:Z))$
+              default:
+                observedGeneration: 0
           x-kubernetes-validations:
             - rule: self.metadata.name.size() <= 40 && self.metadata.name.matches('^[a-z]([-a-z0-9]*[a-z0-9])?$')
               message: metadata.name must be at most 40 lower-case letters, digits and '-', starting with a letter (RFC 1035), because the names of child objects are derived from it

@@ -35,10 +35,10 @@ describe.each(customResourceDefinitions().map((definition) => [definition] as co
     expect(silent.filter((path) => !/\[\]\.name$|issuerRef$/.test(path))).toEqual([]);
   });
 
-  test("has only scalar defaults, and none in the status", () => {
+  test("has only scalar defaults in the spec, and a default status that no operator has observed", () => {
     const objects = [...nodesOf(spec)].filter(([, node]) => typeof node.default === "object");
     expect(objects.map(([path]) => path)).toEqual([]);
-    expect([...nodesOf(status)].filter(([, node]) => "default" in node).map(([path]) => path)).toEqual([]);
+    expect([...nodesOf(status)].flatMap(([, node]) => node.default ?? [])).toEqual([{ observedGeneration: 0 }]);
   });
 
   test("has every field that its printer columns and scale subresource refer to", () => {
