@@ -112,7 +112,7 @@ describe.runIf(hasControlPlane())("PikaTables", () => {
     await place.apply([cluster, table("first", { tableName: "t" })]);
     await place.ready("pikatables", "first");
     await place.apply([table("second", { tableName: "t" }), table("wide", { replicas: 3 })]);
-    await until("second", "Stalled", "Conflict");
+    await until("second", "Reconciling", "Conflict");
     await until("wide", "Reconciling", "InsufficientCapacity");
     await place.edit("pikaclusters", "demo", { spec: { nodes: { replicas: 3 } } });
     await place.ready("pikatables", "wide");

@@ -58,6 +58,8 @@ export class MemoryApi implements Transport {
   #answer({ verb, path: whole }: ApiRequest, path: string, body: Fields): object {
     const [, query = ""] = whole.split("?");
     if (verb === "create") return this.#create(path, body);
+    if (verb === "list" && query === "")
+      return { items: [...this.objects].flatMap(([key, object]) => (key.startsWith(`${path}/`) ? [object] : [])) };
     const isStatus = path.endsWith("/status");
     const target = isStatus ? path.slice(0, -"/status".length) : path;
     const stored = this.objects.get(target);

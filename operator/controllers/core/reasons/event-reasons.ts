@@ -24,7 +24,11 @@ export const EVENT_REASONS = {
   Renewing: "The operator is restarting a pod for a rolling update.",
   Restored: "The restore of a PikaTable has completed.",
   Retired: "A node left the cluster for good.",
+  RevisionNotUpdated:
+    "A pod template changed without a restart, and Kubernetes refuses that template or the pods' new revision label. The pods keep running.",
   Scaled: "The number of nodes changed.",
+  TableRetained:
+    "A deleted PikaTable with `deletionPolicy: Delete` left its table to a PikaTable that waits to adopt it.",
   Undrained: "A scale-in was cancelled, and the node takes replicas again.",
   Updated: "A rolling update finished.",
   WritesAllowed: "The managers accepted the removal of a table's `readOnly`.",

@@ -15,7 +15,7 @@ export const READY_REASONS = {
   CertificateNotReady: "cert-manager has not issued the Certificate of `tls.certManager`.",
   CertManagerMissing: "The spec has `tls.certManager`, and cert-manager's CRD is not installed.",
   ClusterNotFound: "The PikaCluster of a table or backup does not exist or is being deleted.",
-  Conflict: "An older PikaTable has the same table name in this cluster.",
+  Conflict: "An older PikaTable has the same table name in this cluster. This wait becomes `Stalled` within a minute.",
   ConvertingEngine:
     "A node is down while it converts its data to another storage engine. This wait never becomes `Stalled`.",
   Creating: "The cluster's first objects or its internal certificates are being created.",
@@ -63,7 +63,8 @@ export const READY_REASONS = {
   SlotsWithoutLeader: "Some slots have no leader and are not served.",
   Suspending: "`spec.suspend` is set and pods are still stopping.",
   TablesNotReady: "All slots are served and in sync, but a table is not ready.",
-  Terminating: "The object, or a child that must be created again, is still being deleted.",
+  Terminating:
+    "The object, a child that must be created again, or an older PikaTable of the same table is still being deleted.",
   TooManyBackups: "The cluster already has 1,024 older PikaBackups.",
   UnsupportedVersion: "`spec.version` is newer than the operator, or too old for the cluster's feature level.",
   Updating: "A rolling update is restarting pods.",

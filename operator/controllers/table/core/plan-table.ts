@@ -24,13 +24,8 @@ import { keptNodeCount } from "../../pods/core/node-count.ts";
 import { findStandbyFault, withStandby } from "../../standby/core/plan-standby.ts";
 import { findUnplaced } from "../../status/core/balance.ts";
 import { isOwn, planCredentialsOnly, planUsers, readTablePasswords, type UsersPlan } from "./plan-users.ts";
-import {
-  awaitsRestore,
-  type LiveTable,
-  type TableObservation,
-  type TablesView,
-  tableNameOf,
-} from "./table-observation.ts";
+import { findConflict } from "./successor.ts";
+import { awaitsRestore, type TableObservation, type TablesView, tableNameOf } from "./table-observation.ts";
 
 /** The finalizer that a PikaTable carries while deleting it requires deleting its table from the cluster. */
 export const TABLE_FINALIZER = "pika.io/table";
@@ -252,9 +247,8 @@ export function judgeRefusal(
 
 function findBar(observation: TableObservation): Blocker | undefined {
   const { live, spec, cluster, siblings } = observation;
-  const name = tableNameOf(live);
-  const older = siblings.find((other) => tableNameOf(other) === name && isOlder(other, live));
-  if (older) return fail("Conflict", `PikaTable ${older.metadata.name} is older and has the table ${name} already`);
+  const conflict = findConflict(live, siblings);
+  if (conflict) return conflict;
   if (!cluster)
     return waitFor("ClusterNotFound", `spec.clusterRef.name: there is no PikaCluster ${spec.clusterRef.name}`);
   if (cluster.metadata.deletionTimestamp !== undefined) {
@@ -283,13 +277,6 @@ function findCapacityFault({ spec, cluster }: TableObservation): Blocker | undef
     return waitFor("InsufficientCapacity", message);
   }
   return undefined;
-}
-
-function isOlder(a: LiveTable, b: LiveTable): boolean {
-  const age = ({ metadata }: LiveTable) => [metadata.creationTimestamp ?? "", metadata.uid ?? ""] as const;
-  const [aTime, aUid] = age(a);
-  const [bTime, bUid] = age(b);
-  return aTime === bTime ? aUid < bUid : aTime < bTime;
 }
 
 function requestOf(observation: TableObservation, passwordHashes: string[]): TableDeclaration {

@@ -26,6 +26,7 @@ import { settleUsage, sizeText, tableUsageOf } from "../../status/core/usage.ts"
 import { judgeOrderedKeys, orderedKeysPartOf } from "./ordered-keys-status.ts";
 import type { TablePlan } from "./plan-table.ts";
 import { judgeReadOnly } from "./read-only-status.ts";
+import { CONFLICT_DEADLINE_MS } from "./successor.ts";
 import { dynamicUsersPartOf, quotaPartOf, reportUsers } from "./table-conditions.ts";
 import type { TableObservation, TableStatus, TablesView } from "./table-observation.ts";
 
@@ -120,7 +121,7 @@ function usageBefore({ keys, bytes, usageTime }: TableStatus) {
 
 export function tableProgressOf(observation: TableObservation, { blocker, known }: TablePlan): ProgressInput {
   const { live, manager, nowMs } = observation;
-  return {
+  const progress: ProgressInput = {
     before: live.status?.conditions,
     generation: live.metadata.generation ?? 0,
     blocker,
@@ -139,6 +140,9 @@ export function tableProgressOf(observation: TableObservation, { blocker, known 
     // `EtcdUnavailable` is a failure even for a new table, because it means that etcd refused a request of the leading manager.
     failures: ["EtcdUnavailable"],
   };
+  if (blocker?.reason !== "Conflict") return progress;
+  // Progress in the cluster does not resolve a conflict, so it must not extend the deadline.
+  return { ...progress, deadlineMs: Math.min(progress.deadlineMs, CONFLICT_DEADLINE_MS), progressedMs: 0 };
 }
 
 function movesOf(manager: TablesView) {

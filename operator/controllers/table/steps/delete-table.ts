@@ -1,4 +1,7 @@
-/** Deletes the data of a deleted PikaTable, and then removes the finalizer. Always stops the reconcile. */
+/**
+ * Deletes the data of a deleted PikaTable, unless another PikaTable waits to adopt them, and then removes the finalizer.
+ * Always stops the reconcile.
+ */
 
 import { codeOf } from "../../../../node/base/errors.ts";
 import { PIKA_TABLES } from "../../../resources/kinds.ts";
@@ -8,6 +11,7 @@ import { findForbiddenClusters } from "../../forbidden.ts";
 import { type StepResult, stop } from "../../step-runner.ts";
 import { clusterKeyOf, type ParsedTable } from "../context.ts";
 import { waitForManager } from "../core/plan-table.ts";
+import { findSuccessor } from "../core/successor.ts";
 import { type LiveTable, tableNameOf } from "../core/table-observation.ts";
 import { setFinalizer } from "../finalizer.ts";
 import { callManagers, pollManagers } from "../manager-calls.ts";
@@ -37,6 +41,15 @@ async function deleteData(context: ParsedTable, cluster: LiveCluster): Promise<B
   const { namespace = "", name = "", uid = "", generation } = live.metadata;
   const known = view.tables.find((table) => table.name === tableNameOf(live));
   if (known?.owner !== uid) return undefined;
+  // The cache may lack a PikaTable that was created a moment ago.
+  const { items } = await runtime.client.listPage(PIKA_TABLES, { namespace, parameters: {}, signal });
+  const successor = findSuccessor(live, items as readonly LiveTable[], known);
+  if (successor) {
+    const message = `the table ${known.name} is not deleted, because PikaTable ${successor.metadata.name} waits to adopt it`;
+    const event = { type: "Normal", reason: "TableRetained", action: "Reconcile", message } as const;
+    runtime.events.record({ resource: PIKA_TABLES, object: live, ...event });
+    return undefined;
+  }
   // Bypass the cache: the user may have switched to Retain during the poll, or while the watch was silent.
   const current = await runtime.client.get<LiveTable>(PIKA_TABLES, { namespace, name }, { signal });
   if (current) caches.tables.put(current);

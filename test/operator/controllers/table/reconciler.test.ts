@@ -236,6 +236,17 @@ describe("a table that is being deleted with its data", () => {
     expect(it.now()?.metadata.finalizers).toEqual([]);
   });
 
+  test("leaves its data to a renamed PikaTable that the cache does not have yet", async () => {
+    const it = scene(ending);
+    it.known.push({ ...mine(it), spec: { slots: 4 } } as TableReply);
+    const spec = { clusterRef: { name: "demo" }, tableName: "orders", slots: 4 };
+    it.api.put(`${PATH}-renamed`, { metadata: { namespace: "team", name: "orders-renamed" }, spec });
+    await it.step();
+    expect(it.told).toEqual([]);
+    expect(it.events).toEqual(["TableRetained"]);
+    expect(it.now()?.metadata.finalizers).toEqual([]);
+  });
+
   test("loses its finalizer at once with Retain, even if its spec has unknown fields", async () => {
     const it = scene({ ...ending, spec: { deletionPolicy: "Retain", later: "soon" } });
     await it.step();

@@ -103,12 +103,33 @@ test.each<[string, object, Partial<TableObservation>, string, string]>([
     "an older one",
     { tableName: "t" },
     { siblings: [live("first", { tableName: "t" }, "2025-01-01T00:00:00Z")] },
-    "Fail",
+    "Wait",
     "Conflict",
   ],
 ])("a blocked table reports the blocker and is not sent to the managers: %s", (_, spec, over, kind, reason) => {
   expect(plan(observeTable(spec, over)).blocker).toMatchObject({ kind, reason });
   expect(plan(observeTable(spec, over)).desired).toBeUndefined();
+});
+
+test("a conflict becomes Stalled after a minute despite progress in the cluster, until the older PikaTable is deleted", () => {
+  const older = live("first", { tableName: "orders" }, "2025-01-01T00:00:00Z");
+  let table = live("orders", {});
+  const stateAt = (seconds: number, sibling: LiveTable): string | undefined => {
+    const nowMs = NOW_MS + seconds * 1000;
+    const nodes = [memberReply("demo-nodes-0", { lastSyncMs: nowMs })];
+    const manager = { kind: "Leads", status: leads(3).status, clusterId: CLUSTER_ID, tables: [], nodes } as const;
+    const observation = observeTable({}, { live: table, siblings: [sibling, table], manager, nowMs });
+    const status = tableStatusOf(observation, plan(observation));
+    table = { ...table, status: withTransitionTimes(table.status, status, nowMs) };
+    return status.conditions?.[1]?.type;
+  };
+  expect([0, 58, 61, 70].map((seconds) => stateAt(seconds, older))).toEqual([
+    "Reconciling",
+    "Reconciling",
+    "Stalled",
+    "Stalled",
+  ]);
+  expect(stateAt(80, { ...older, metadata: { ...older.metadata, deletionTimestamp: "now" } })).toBe("Reconciling");
 });
 
 test("a waiting table becomes Stalled after the cluster's progress deadline, counted from the last edit", () => {

@@ -1,0 +1,63 @@
+/**
+ * The rules for two PikaTables that name the same table. Pure.
+ * A rename in Git creates the new object before it deletes the old one, so a brief conflict is normal and must lose no data.
+ */
+
+import type { TableReply } from "../../../../node/meta/api/manager-api.ts";
+import { DEFAULT_SLOTS, findRangeChange, keyLayoutOf } from "../../../api/v1alpha1/table/distribution.ts";
+import { declareStandby, standbyPlanOf } from "../../../api/v1alpha1/table/standby-spec.ts";
+import { type Blocker, waitFor } from "../../core/task.ts";
+import { clusterNameOf, type LiveTable, type TableSpec, tableNameOf } from "./table-observation.ts";
+
+/** A conflict becomes `Stalled` after this time. Flux and Helm delete the old object of a rename within seconds. */
+export const CONFLICT_DEADLINE_MS = 60_000;
+
+/** Returns a blocker while an older PikaTable among `siblings` has the table of `live`. */
+export function findConflict(live: LiveTable, siblings: readonly LiveTable[]): Blocker | undefined {
+  const name = tableNameOf(live);
+  const older = siblings.filter((other) => tableNameOf(other) === name && isOlder(other, live));
+  const staying = older.find(({ metadata }) => metadata.deletionTimestamp === undefined);
+  if (staying) {
+    const problem = `PikaTable ${staying.metadata.name} is older and has the table ${name} already`;
+    return waitFor("Conflict", `${problem}: delete one of the two PikaTables`);
+  }
+  const [leaving] = older;
+  return (
+    leaving && waitFor("Terminating", `PikaTable ${leaving.metadata.name} has the table ${name}, and is being deleted`)
+  );
+}
+
+/**
+ * Returns a PikaTable that waits for the table of `deleted`, and can adopt it with its data.
+ * @param tables all PikaTables of the namespace.
+ */
+export function findSuccessor(
+  deleted: LiveTable,
+  tables: readonly LiveTable[],
+  known: TableReply,
+): LiveTable | undefined {
+  return tables.find(
+    (other) =>
+      other.metadata.deletionTimestamp === undefined &&
+      clusterNameOf(other) === clusterNameOf(deleted) &&
+      tableNameOf(other) === known.name &&
+      canAdopt(other, known),
+  );
+}
+
+/** Reads the raw spec and ignores faults that can be fixed later, such as a missing Secret. They must not cost the data. */
+function canAdopt(table: LiveTable, known: TableReply): boolean {
+  const spec = { slots: DEFAULT_SLOTS, ...(table.spec as Partial<TableSpec>) };
+  if (spec.restore || spec.replicaOf) return false;
+  if (known.standby && known.standby.state !== "Promoted") return false;
+  const { splitKeys: _, ...stored } = known.spec;
+  const wanted = declareStandby({ ...stored, ...keyLayoutOf(spec) }, standbyPlanOf(spec, known.name), known);
+  return wanted.slots === known.spec.slots && findRangeChange(known.spec, wanted) === undefined;
+}
+
+function isOlder(a: LiveTable, b: LiveTable): boolean {
+  const age = ({ metadata }: LiveTable) => [metadata.creationTimestamp ?? "", metadata.uid ?? ""] as const;
+  const [aTime, aUid] = age(a);
+  const [bTime, bUid] = age(b);
+  return aTime === bTime ? aUid < bUid : aTime < bTime;
+}

@@ -1,0 +1,42 @@
+import { expect, test } from "vitest";
+import type { TableReply } from "../../../../../node/meta/api/manager-api.ts";
+import { findConflict, findSuccessor } from "../../../../../operator/controllers/table/core/successor.ts";
+import type { LiveTable } from "../../../../../operator/controllers/table/core/table-observation.ts";
+
+const DELETED = { deletionTimestamp: "2026-01-02T00:00:00Z" };
+const RANGES = { spec: { slots: 2, splitKeys: ["m"] } };
+
+/** The creation times are equal, so the names give the order of age. */
+function table(name: string, spec: object = {}, metadata: object = {}): LiveTable {
+  return {
+    metadata: { name, uid: name, ...metadata },
+    spec: { clusterRef: { name: "demo" }, tableName: "t", slots: 2, ...spec },
+  };
+}
+
+const old = table("a", {}, DELETED);
+
+test.each<[string, boolean, LiveTable, object]>([
+  ["the same shape", true, table("b"), {}],
+  ["other mutable fields", true, table("b", { replicas: 3, leaders: "Together", orderedKeys: true }), {}],
+  ["a field of a later release", true, table("b", { later: true }), {}],
+  ["the same ranges", true, table("b", { slots: 64, splitKeys: ["m"] }), RANGES],
+  ["no shape, for a promoted standby", true, table("b", { slots: 64 }), { ...RANGES, standby: { state: "Promoted" } }],
+  ["no replicaOf, for a standby", false, table("b"), { standby: { state: "Following" } }],
+  ["other slots", false, table("b", { slots: 64 }), {}],
+  ["other ranges", false, table("b", { splitKeys: ["n"] }), RANGES],
+  ["another distribution", false, table("b"), RANGES],
+  ["restore", false, table("b", { restore: {} }), {}],
+  ["replicaOf", false, table("b", { replicaOf: { url: "s3://bucket" } }), {}],
+  ["another cluster", false, table("b", { clusterRef: { name: "other" } }), {}],
+  ["another table name", false, table("b", { tableName: "u" }), {}],
+  ["a deletion timestamp", false, table("b", {}, DELETED), {}],
+])("a PikaTable with %s is a successor: %s", (_, isSuccessor, waiting, stored) => {
+  const known = { name: "t", spec: { slots: 2 }, ...stored } as TableReply;
+  expect(findSuccessor(old, [old, waiting], known)).toBe(isSuccessor ? waiting : undefined);
+});
+
+test("only an older PikaTable that is not being deleted is a conflict", () => {
+  const all = [old, table("b"), table("c")];
+  expect(all.map((each) => findConflict(each, all)?.reason)).toEqual([undefined, "Terminating", "Conflict"]);
+});
