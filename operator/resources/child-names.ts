@@ -42,6 +42,10 @@ export const CREDENTIALS_HASH = "pika.io/credentials-hash";
 /** A user sets this annotation of a PikaCluster to the cluster's id, to have the metadata in an empty etcd rebuilt from the nodes. */
 export const REBUILD_METADATA = "pika.io/rebuild-metadata";
 export const INPUT_HASH = "pika.io/input-hash";
+/** The label in which Kubernetes records the revision of each StatefulSet pod. */
+export const REVISION_LABEL = "controller-revision-hash";
+/** The revision from which a pod was created. The operator sets this annotation when it changes `REVISION_LABEL`. */
+export const CREATED_REVISION = "pika.io/created-revision";
 /** Annotation on volume claims and StatefulSets: the id of the cluster whose data they hold. */
 export const CLUSTER_ID = "pika.io/cluster-id";
 /**

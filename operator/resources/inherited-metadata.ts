@@ -1,7 +1,7 @@
 /** What the objects of a cluster inherit: `spec.inheritedMetadata` without the keys that are reserved. Pure. */
 
 import type { Metadata } from "../kube/core/inherited-keys.ts";
-import { labelsOf, RESTARTED_AT } from "./child-names.ts";
+import { labelsOf, RESTARTED_AT, REVISION_LABEL } from "./child-names.ts";
 import type { ClusterBlueprint } from "./cluster-blueprint.ts";
 
 const RESERVED_PREFIX = "pika.io/";
@@ -9,7 +9,7 @@ const RESERVED_PREFIX = "pika.io/";
 /** The operator's own labels, and those that the StatefulSet controller puts on pods. */
 const RESERVED_LABELS: readonly string[] = [
   ...Object.keys(labelsOf("", "node")),
-  "controller-revision-hash",
+  REVISION_LABEL,
   "statefulset.kubernetes.io/pod-name",
   "apps.kubernetes.io/pod-index",
 ];

@@ -17,6 +17,8 @@ export class ClusterMemory {
   readonly lostVolumes: VolumeReplacer;
   /** The last failure to write the read-only token, and the monotonic time of the next attempt. */
   tokenFault: { readonly message: string; readonly dueMs: number } | undefined;
+  /** The monotonic time before which a refused update of the pods' revision labels is not retried. */
+  revisionsDueMs = 0;
 
   constructor(deps: MonitoringDeps & VolumeReplacerDeps) {
     this.claims = new ClaimWatch(deps.clock);

@@ -32,6 +32,7 @@ import { restartPods } from "./steps/restart-pods.ts";
 import { sendDesiredState } from "./steps/send-desired-state.ts";
 import { unlabelPods } from "./steps/unlabel-pods.ts";
 import { updateClaims } from "./steps/update-claims.ts";
+import { updateRevisions } from "./steps/update-revisions.ts";
 import { writeClusterStatus } from "./steps/write-status.ts";
 
 const STEPS: Step<ClusterContext>[] = [
@@ -59,7 +60,7 @@ const STEPS: Step<ClusterContext>[] = [
         drainNodes,
         restartPods,
       ]),
-      when(hasBlueprint, [inheritMetadata, replaceLostVolumes]),
+      when(hasBlueprint, [inheritMetadata, updateRevisions, replaceLostVolumes]),
     ]),
     // The add-ons never affect Ready, and are applied even if a step above has failed.
     applyArchiver,

@@ -55,6 +55,7 @@ const DROPPED: ReadonlySet<string> = new Set([
   "epoch",
   "pika.io/intent-hash",
   "controller-revision-hash",
+  "pika.io/created-revision",
   "deletionGracePeriodSeconds",
 ]);
 /** Whose status is the operator's word. */

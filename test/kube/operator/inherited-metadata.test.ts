@@ -7,6 +7,7 @@ import { hasControlPlane } from "../control-plane/shared-control-plane.ts";
 import { OperatorAccount } from "../ground/operator-account.ts";
 import { OperatorGround, type OperatorPlace } from "../ground/operator-ground.ts";
 import { untilRest } from "../ground/rest.ts";
+import { untilRolledOut } from "../ground/revisions.ts";
 
 const KINDS = [
   ["v1", "pods"],
@@ -82,10 +83,14 @@ describe.runIf(hasControlPlane())("inheritedMetadata", () => {
     await place.apply([cluster({ labels: { team: "search", ...reserved }, annotations: restart })]);
     await untilAllHave("search");
     await place.ready("pikaclusters", "demo");
+    await untilRolledOut(place);
     await untilRest(operator);
+    for (const set of await place.list("apps/v1", "statefulsets")) {
+      const team = set.metadata.name === "demo-manager" ? "managers" : "search";
+      expect(set).toMatchObject({ spec: { template: { metadata: { labels: { team } } } } });
+    }
     expect(await podIds()).toEqual(pods);
 
-    // The StatefulSet creates this pod again from the revision that has the first labels.
     await place.api.delete(place.path("v1", "pods", "demo-nodes-1"));
     const isNew = async () => (await podIds()).filter((uid) => !pods.includes(uid)).length === 1;
     await waitFor(isNew, { timeoutMs: 60_000, what: "the new pod" });
@@ -93,6 +98,7 @@ describe.runIf(hasControlPlane())("inheritedMetadata", () => {
 
     await place.edit("pikaclusters", "demo", { spec: { inheritedMetadata: null } });
     await untilAllHave();
+    await untilRolledOut(place);
     const objects = await objectsOf(place);
     expect(JSON.stringify([...objects.values()].map(({ annotations }) => annotations))).not.toContain("inherited");
     expect(objects.get("pods/demo-nodes-0")?.labels).toMatchObject({

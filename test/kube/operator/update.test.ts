@@ -5,10 +5,14 @@
 
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from "vitest";
 import { MAX_FEATURE_LEVEL, releaseOfLevel } from "../../../node/meta/protocol-version.ts";
+import { ApiError } from "../../../operator/kube/api-error.ts";
+import type { Transport } from "../../../operator/kube/transport.ts";
 import { waitFor } from "../../support/wait-for.ts";
+import { isDryRun } from "../control-plane/dry-run.ts";
 import type { KubeObject } from "../control-plane/kube-api.ts";
 import { hasControlPlane } from "../control-plane/shared-control-plane.ts";
 import { conditionOf, type Manifest, OperatorGround, type RunningOperator } from "../ground/operator-ground.ts";
+import { untilRolledOut } from "../ground/revisions.ts";
 
 const API = "pika.io/v1alpha1";
 /** The manager reaches the highest feature level, which no earlier version can run. */
@@ -125,6 +129,41 @@ describe.runIf(hasControlPlane())("rolling restarts", () => {
     const after = await uidsOf();
     expect(Object.keys(after)).toEqual(Object.keys(before));
     for (const [name, uid] of Object.entries(after)) expect(uid, name).not.toBe(before[name]);
+  }, 200_000);
+
+  test("an upgrade that keeps etcd's image completes etcd's rollout without a restart, once Kubernetes admits its template", async () => {
+    await begin({ replicas: 1 }, { replicas: 1 });
+    const before = await uidsOf();
+    await operator.stop();
+    const refuseEtcdPods = (transport: Transport): Transport => ({
+      send: async (request) => {
+        if (isDryRun(request) && request.body?.includes('"name":"shop-etcd-0"'))
+          throw new ApiError("the policy denied the pod", { status: 422, reason: "Invalid" });
+        return transport.send(request);
+      },
+      open: (request) => transport.open(request),
+      close: () => transport.close(),
+    });
+    const release = { ...NEXT, etcdImage: "localhost/etcd:test" };
+    operator = await place.operator({ release, wrapTransport: refuseEtcdPods });
+    await edit({ version: VERSION });
+    await place.ready("pikaclusters", "shop");
+    const events = () => place.list<KubeObject & { readonly reason: string }>("v1", "events");
+    await waitFor(async () => (await events()).some(({ reason }) => reason === "RevisionNotUpdated"));
+    const [etcd] = await podsOf("etcd");
+    expect(etcd?.metadata.annotations?.["pika.io/created-revision"]).toBeUndefined();
+
+    // The revisions now differ as an earlier operator leaves them.
+    const upgraded = await uidsOf();
+    await operator.stop();
+    operator = await place.operator({ release });
+    await untilRolledOut(place);
+    await looked();
+    expect(await uidsOf()).toEqual({ ...upgraded, "shop-etcd-0": before["shop-etcd-0"] });
+    const [relabelled] = await podsOf("etcd");
+    expect(relabelled?.metadata.annotations).toMatchObject({
+      "pika.io/created-revision": etcd?.metadata.labels?.["controller-revision-hash"],
+    });
   }, 200_000);
 
   test("update.paused blocks all restarts, and allowInterruption: false blocks a restart that would make slots refuse writes", async () => {

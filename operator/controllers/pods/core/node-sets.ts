@@ -3,10 +3,12 @@
 import {
   COMPONENT_LABEL,
   type Component,
+  CREATED_REVISION,
   nameOf,
   nodeSetName,
   RESTARTED_AT,
   RESTARTS_SINCE,
+  REVISION_LABEL,
   type Role,
 } from "../../../resources/child-names.ts";
 import type { NodeSpread } from "../../../resources/node-spread.ts";
@@ -30,6 +32,11 @@ export function isBackupPod({ metadata }: Pod): boolean {
 export function isReady(pod: Pod): boolean {
   if (pod.metadata.deletionTimestamp !== undefined) return false;
   return pod.status?.conditions?.some(({ type, status }) => type === "Ready" && status === "True") ?? false;
+}
+
+/** The StatefulSet revision from which the pod was created. Its label may name a later one (plan-revisions.ts). */
+export function createdRevisionOf({ metadata }: Pod): string | undefined {
+  return metadata.annotations?.[CREATED_REVISION] ?? metadata.labels?.[REVISION_LABEL];
 }
 
 /** Returns when the pod became ready, in ms since 1970, or 0 if it is not ready. */

@@ -14,7 +14,7 @@ import { type ClusterObservation, type Pod, type StatefulSet, weakSlots } from "
 import { type Blocker, COMPLETE, retry, type TaskResult, waitFor } from "../../core/task.ts";
 import { diagnosePod, isRefused } from "./diagnose-pods.ts";
 import { claimNameOf, memberNamed } from "./node-places.ts";
-import { awaitsRestart, isReady, podsOf, setsOf } from "./node-sets.ts";
+import { awaitsRestart, createdRevisionOf, isReady, podsOf, setsOf } from "./node-sets.ts";
 import { type BatchPlan, planBatch } from "./plan-batch.ts";
 import { describeConverting, findConverting } from "./plan-engine.ts";
 
@@ -22,8 +22,6 @@ import { describeConverting, findConverting } from "./plan-engine.ts";
 const ROLES: readonly Role[] = ["etcd", "manager", "node"];
 /** A pod that is not ready this long after its start counts as broken. */
 const START_MS = 60_000;
-/** The label in which Kubernetes records the revision of each StatefulSet pod. */
-const REVISION_LABEL = "controller-revision-hash";
 
 export interface PodRestart {
   readonly pod: Pod;
@@ -168,7 +166,7 @@ function hashOf({ metadata }: Pod): string | undefined {
 function isLeftBehind(observation: ClusterObservation, role: Role, pod: Pod): boolean {
   if (isReady(pod) || diagnosePod(pod) === undefined) return false;
   const status = setOfPod(observation, role, pod)?.status;
-  const revision = pod.metadata.labels?.[REVISION_LABEL];
+  const revision = createdRevisionOf(pod);
   return status?.updateRevision !== undefined && revision !== undefined && revision !== status.updateRevision;
 }
 

@@ -1,0 +1,64 @@
+/**
+ * Labels the pods that need no restart with their StatefulSet's newest revision, so that Kubernetes completes the rollout.
+ * The cluster works without this step, so a refusal is only an event and never affects `Ready`.
+ */
+
+import { messageOf } from "../../../../node/base/errors.ts";
+import { isOtherUid, statusOf } from "../../../kube/api-error.ts";
+import { keyOf } from "../../../kube/core/api-object.ts";
+import { CREATED_REVISION, REVISION_LABEL } from "../../../resources/child-names.ts";
+import { PODS, STATEFUL_SETS } from "../../../resources/kinds.ts";
+import { storeOf } from "../../caches.ts";
+import type { Pod, StatefulSet } from "../../core/cluster-observation.ts";
+import { createdRevisionOf } from "../../pods/core/node-sets.ts";
+import { planRevisions, type RevisionChange } from "../../pods/core/plan-revisions.ts";
+import { findRefusal } from "../../pods/pod-refusals.ts";
+import type { StepResult } from "../../step-runner.ts";
+import { recordEvent } from "../cluster-events.ts";
+import type { PlannedCluster } from "../context.ts";
+
+/** A refusal is retried slowly, because a person has to change a role, a quota or an admission policy. */
+const REFUSED_RETRY_MS = 60_000;
+
+export async function updateRevisions(context: PlannedCluster): Promise<StepResult> {
+  const { caches, clock, memory, observation, plan } = context;
+  if (!plan.update || !context.areChildrenApplied || clock.monotonicMs() < memory.revisionsDueMs) return;
+  // If applyChildren has changed a template, for example to revert a manual edit, the observed revision is not the newest.
+  const isUnchanged = (set: StatefulSet): boolean =>
+    storeOf(caches, STATEFUL_SETS).byKey(keyOf(set))?.metadata.generation === set.metadata.generation;
+  if (!observation.sets.every(isUnchanged)) return;
+  for (const change of planRevisions(observation, plan.update.outdatedCount)) {
+    const refusal = await relabelPods(context, change);
+    if (refusal === undefined) continue;
+    memory.revisionsDueMs = clock.monotonicMs() + REFUSED_RETRY_MS;
+    const message = `the pods of StatefulSet ${change.set.metadata.name} stay at an earlier revision: ${refusal}`;
+    recordEvent(context, { type: "Warning", reason: "RevisionNotUpdated", action: "Reconcile", message });
+  }
+}
+
+/** Returns Kubernetes' refusal of the newest template or of a patch. @throws if the API server does not answer. */
+async function relabelPods(
+  { runtime, caches, signal }: PlannedCluster,
+  { set, revision, pods }: RevisionChange,
+): Promise<string | undefined> {
+  const { client } = runtime;
+  const [leaving] = pods;
+  // A deleted pod will be recreated from the newest template, so check that Kubernetes admits such a pod.
+  const refusal = await findRefusal({ set, name: leaving.metadata.name ?? "", leaving }, { client, signal });
+  if (refusal !== undefined) return refusal;
+  for (const pod of pods) {
+    if (!runtime.isLeading) break;
+    const { namespace = "", name = "", uid } = pod.metadata;
+    const annotations = { [CREATED_REVISION]: createdRevisionOf(pod) };
+    const body = { metadata: { uid, labels: { [REVISION_LABEL]: revision }, annotations } };
+    try {
+      caches.pods.put(await client.merge<Pod>(PODS, { scope: { namespace, name }, body, signal }));
+    } catch (error) {
+      const status = statusOf(error);
+      if (status === 404 || isOtherUid(error)) break;
+      if (status === undefined) throw error;
+      return messageOf(error);
+    }
+  }
+  return undefined;
+}
