@@ -1,5 +1,5 @@
 # A production cluster. Pods of the same role run on different machines, memory is reserved, every table has a password,
-# only two namespaces may connect, and volumes are never deleted. All tables are backed up to S3.
+# only two namespaces may connect, and the volumes outlive the PikaCluster. All tables are backed up to S3.
 # It needs one machine for each of its six nodes, and a bucket.
 #   kubectl create secret generic default-password -n production --from-literal=password="$(openssl rand -hex 24)"
 #   kubectl create secret generic orders-password -n production --from-literal=password="$(openssl rand -hex 24)"
@@ -16,6 +16,7 @@ spec:
     storage:
       size: 200Gi
       # Choose a class with allowVolumeExpansion: true and volumeBindingMode: WaitForFirstConsumer.
+      # It also needs reclaimPolicy: Retain, or deleting the namespace deletes the volumes despite deletionPolicy: Retain.
       storageClassName: fast
       onScaleIn: Retain
     config:

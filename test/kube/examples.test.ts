@@ -210,13 +210,14 @@ function readField(object: unknown, path: string): unknown {
   return path.split(".").reduce((at, key) => (at as Record<string, unknown> | undefined)?.[key], object);
 }
 
-test("the Flux example declares its target namespace, because Flux does not create it", () => {
+test("the Flux example declares its target namespace, which Flux does not create, and protects it from pruning", () => {
   const objects = readObjects("gitops/flux/clusters.yaml");
   const name = readField(
     objects.find(({ kind }) => kind === "Kustomization"),
     "spec.targetNamespace",
   );
-  expect(objects).toContainEqual({ apiVersion: "v1", kind: "Namespace", metadata: { name } });
+  const annotations = { "kustomize.toolkit.fluxcd.io/prune": "disabled" };
+  expect(objects).toContainEqual({ apiVersion: "v1", kind: "Namespace", metadata: { name, annotations } });
 });
 
 describe.runIf(hasHelm())("the chart", () => {

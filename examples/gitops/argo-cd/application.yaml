@@ -49,6 +49,9 @@ spec:
   syncPolicy:
     # No automatic pruning: removing a file by mistake must not delete a PikaCluster.
     automated: {prune: false, selfHeal: true}
+    # Deleting the namespace would delete every volume claim in it, even with deletionPolicy: Retain.
+    # Only a StorageClass with reclaimPolicy: Retain would then keep the data.
+    # Argo CD does not prune the namespace of CreateNamespace. Protect one that is in Git: docs/operations/gitops.md.
     syncOptions: [CreateNamespace=true, ServerSideApply=true, RespectIgnoreDifferences=true, SkipDryRunOnMissingResource=true]
     # Retry until the operator's Application has installed the CRDs.
     retry:

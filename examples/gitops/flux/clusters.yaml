@@ -4,6 +4,10 @@ apiVersion: v1
 kind: Namespace
 metadata:
   name: production
+  annotations:
+    # Deleting the namespace would delete every volume claim in it, even with deletionPolicy: Retain.
+    # Only a StorageClass with reclaimPolicy: Retain would then keep the data.
+    kustomize.toolkit.fluxcd.io/prune: disabled
 ---
 apiVersion: source.toolkit.fluxcd.io/v1
 kind: GitRepository
@@ -33,3 +37,5 @@ spec:
   wait: true
   # No automatic pruning: removing a file by mistake must not delete a PikaCluster.
   prune: false
+  # With force, Flux would delete a PikaCluster or PikaTable whose edit the API server refuses.
+  force: false
