@@ -31,7 +31,7 @@ const SLOW = [
 /** A file belongs to the first project that takes it. */
 const PROJECTS = {
   long: matches(
-    "test/{sweep,stops,prometheus,image}/**",
+    "test/{sweep,stops,prometheus,image,flux}/**",
     "test/{migration/migration,standby/standby,releases/older-releases}.test.ts",
     "test/packaging/{installed-from-git,whole-release}.test.ts",
   ),

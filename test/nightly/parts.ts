@@ -60,6 +60,7 @@ export const PARTS: Readonly<Record<string, Part>> = {
   "kube-standby": long("kube-standby"),
   "kube-automatic": long("kube-automatic"),
   prometheus: long("prometheus"),
+  flux: long("flux"),
   "apps-asynchronous": long("apps"),
   "apps-consistent": long("apps", "ARGS=--consistent"),
   // No registry has the specs of node-redis, so those are run by hand.

@@ -56,6 +56,7 @@ const TEST_LONG: Readonly<Record<string, Part>> = {
     args: [VITEST, "run", "--maxWorkers=3", "test/sweep/"],
   },
   prometheus: tests(["prometheus/"], "the dashboard and the alerts in a real Prometheus, under load and faults"),
+  flux: tests(["flux/"], "Flux's engine applies, prunes and waits on a control plane"),
   "kube-install": onKubernetes("install", "installation and everyday use"),
   "kube-chart": onKubernetes("cluster-chart", "the chart for a cluster, its notes and its helm test"),
   "kube-data": onKubernetes("data", "data outlive updates, deletion and lost volumes"),

@@ -1,0 +1,33 @@
+/** `helm upgrade --wait` of a chart with Pika's resources. test/flux/flux.test.ts runs the same commits with Flux's engine. */
+
+import { execFile } from "node:child_process";
+import { mkdirSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { promisify } from "node:util";
+import { onTestFinished, test } from "vitest";
+import { hasHelm } from "../../chart/helm.ts";
+import { hasControlPlane, shareControlPlane } from "../control-plane/shared-control-plane.ts";
+import { OperatorGround } from "../ground/operator-ground.ts";
+import { programPath } from "../tool-cache.ts";
+import { createRepository, installAndRename, toYaml } from "./sync-scenario.ts";
+
+test.runIf(hasHelm() && hasControlPlane())(
+  "Helm waits for an operator and a Secret, and renamed PikaTables keep their tables",
+  async () => {
+    const plane = await shareControlPlane();
+    const ground = await OperatorGround.open(plane);
+    onTestFinished(() => ground.close(), 60_000);
+    const place = await ground.place();
+    const chart = createRepository();
+    mkdirSync(join(chart, "templates"));
+    writeFileSync(join(chart, "Chart.yaml"), toYaml([{ apiVersion: "v2", name: "shop", version: "1.0.0" }]));
+    await installAndRename(place, async (manifests, timeoutSeconds) => {
+      writeFileSync(join(chart, "templates/resources.yaml"), toYaml(manifests));
+      const target = ["--kubeconfig", plane.kubeconfig, "--namespace", place.namespace];
+      const flags = ["--install", "--wait", `--timeout=${timeoutSeconds}s`, "--disable-openapi-validation"];
+      // The operator runs in this process, so Helm must not block it.
+      return (await promisify(execFile)(programPath("helm"), ["upgrade", "shop", chart, ...target, ...flags])).stdout;
+    });
+  },
+  400_000,
+);
