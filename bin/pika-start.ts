@@ -1,6 +1,6 @@
 /**
- * The program's entry point, and the only file that reads the environment.
- * It installs the SIGTERM and SIGINT handlers first, because loading the rest of the program takes a while.
+ * The entry point of `pika`, and the only file that reads the environment.
+ * It installs the SIGTERM and SIGINT handlers before it loads the other modules, which takes a while.
  * The kernel drops a signal to a container's PID 1 if that process has no handler.
  * Without early handlers, a pod that is deleted during loading would run until the end of its grace period.
  */

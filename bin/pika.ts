@@ -34,7 +34,7 @@ import { PROCESS_SUMMARIES } from "../operator/process-summaries.ts";
 const ROOT = join(import.meta.dirname, "..");
 const USAGE_ERROR = 2;
 const EXIT_DELAY_MS = 500;
-/** The first argument if bin/pika was called as kubectl-pika. */
+/** bin/pika passes this marker as the first argument when it is invoked under the name kubectl-pika. */
 const AS_PLUGIN = "__kubectl";
 
 const clock = new SystemClock({ keepsAlive: true });
@@ -46,7 +46,7 @@ function readVersion(): string {
     : "unknown";
 }
 
-/** Starts this program as a detached process, with the same Node flags. */
+/** Starts another `pika` as a detached process, with the same Node.js flags as this one. */
 function spawnSelf(args: readonly string[], logFile: string, env?: NodeJS.ProcessEnv) {
   const log = openSync(logFile, "a");
   const program = [...process.execArgv, process.argv[1] ?? join(ROOT, "bin/pika-start.ts")];
@@ -284,8 +284,8 @@ function exitOnOutputError(error: Error): void {
 }
 
 /**
- * Runs the command line. The exit code is 0 on success, 2 for a usage error, 1 for a failure, or the code that the verb has set.
- * @param signal aborts when the program is asked to stop. Its reason carries the exit code for an interrupted verb.
+ * Runs the command line. The exit code is 0 on success, 1 for a failure and 2 for a usage error, unless the verb sets its own.
+ * @param signal aborts on SIGTERM or SIGINT. Its reason carries the exit code for an interrupted verb.
  */
 export async function runProgram(signal: AbortSignal, environment: NodeJS.ProcessEnv): Promise<void> {
   process.stdout.on("error", exitOnOutputError);

@@ -1,7 +1,8 @@
 /**
- * The launcher and the image start Node with settings for at least 512 MiB of memory. V8 and the allocator cannot change these
- * settings later, and the image has no shell to choose others. A process with less memory therefore re-executes itself with the
- * smaller settings in this file.
+ * Memory settings for processes that have less than 512 MiB. The launcher bin/pika and the container image always start Node.js
+ * with settings for larger processes.
+ * V8 and the allocator read their settings only at startup, and the image has no shell that could choose them.
+ * So a small process re-executes itself with the settings in this file.
  */
 
 const SMALL_BELOW_BYTES = 512 * 1024 * 1024;
@@ -10,13 +11,14 @@ const SMALL_BELOW_BYTES = 512 * 1024 * 1024;
 const SEMI_SPACE = { usual: "--max-semi-space-size=16", small: "--max-semi-space-size=4" };
 
 /**
- * The size from which malloc uses mmap instead of its heap. With the small value, the 64 KiB socket buffers use mmap.
- * On the heap, the buffers of a few large commands would waste about 10 MiB through fragmentation.
+ * malloc's mmap threshold: larger allocations use mmap instead of the heap.
+ * The `small` value moves the 64 KiB socket buffers off the heap.
+ * There, a few large commands would waste about 10 MiB through fragmentation.
  */
 const MAPPED_FROM_BYTES = { usual: "131072", small: "32768" };
 
 export interface StartSettings {
-  /** Node's own flags. */
+  /** The flags of the Node.js runtime, as in `process.execArgv`. */
   readonly flags: readonly string[];
   readonly environment: NodeJS.ProcessEnv;
 }

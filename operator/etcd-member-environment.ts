@@ -70,10 +70,7 @@ const PLACES: Readonly<Record<string, readonly [section: string, key: string]>> 
   "socket-reuse-port": ["socket-options", "reuse-port"],
 };
 
-/**
- * Options that users may not set, although the operator does not set them either: the configuration file, the WAL directory and
- * member discovery.
- */
+/** The etcd options that users may not override: the configuration file, the WAL directory and member discovery. */
 const OWN = /^(config-file|wal-dir|discovery(-.*)?)$/;
 /** Options that etcd accepts only as flags, and not in its configuration file. */
 const FLAGS_ONLY = new Set(["client-crl-file", "peer-crl-file", "raft-read-timeout", "raft-write-timeout"]);

@@ -1,4 +1,4 @@
-/** `pika etcd-member`, which runs before each member of a managed etcd, and exits when etcd may start. */
+/** `pika etcd-member`: prepares the start of one member of an operator-managed etcd. It exits when etcd may start. */
 
 import { readFileSync } from "node:fs";
 import { z } from "zod";

@@ -28,7 +28,7 @@ const MEMBER_TIMEOUT_MS = 2000;
 /** The shortest lease TTL that etcd grants. If the leading manager is lost, no slot can fail over until its lease expires. */
 const ETCD_LEASE_TTL_MS = 2000;
 
-/** Runs a manager until the signal aborts. @throws OperatingError when it cannot start or must not go on. */
+/** Runs a manager until the signal aborts. @throws OperatingError if the manager cannot start, or hits a fatal error. */
 export async function runManager(
   options: OptionValues<typeof managerOptions>,
   deps: {

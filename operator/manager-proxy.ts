@@ -15,7 +15,8 @@ export interface EtcdPlace {
 /** Whether the etcd endpoint may be reached through a proxy. `address` is `host:port`, or only the host. */
 export function mayUseProxy(address: string, { isManaged, noProxy }: EtcdPlace): boolean {
   if (isManaged) return false;
-  // The proxy URL is a placeholder. Only the decision matters here, and the gRPC library finds the real proxy itself.
+  // This function only decides whether NO_PROXY exempts the address, so a dummy proxy URL is enough.
+  // The gRPC library finds the real proxy itself.
   const environment = { HTTP_PROXY: "http://proxy", NO_PROXY: noProxy };
   return chooseProxy(`http://${address}`, { proxyUrl: undefined, environment }) !== undefined;
 }

@@ -18,8 +18,8 @@ import type { operatorOptions } from "./operator-options.ts";
 const ACCOUNT_DIRECTORY = "/var/run/secrets/kubernetes.io/serviceaccount";
 
 /**
- * The URL goes into alert annotations, which Prometheus evaluates as templates, so it may not contain braces.
- * The chart's schema has the same pattern.
+ * Matches a valid base URL for runbook links. Braces are not allowed, because the URL goes into alert annotations, which
+ * Prometheus evaluates as templates. The Helm chart's schema has the same pattern.
  */
 const RUNBOOK_BASE_URL = /^(https?:\/\/[-A-Za-z0-9._~:/?=&%@+]+)?$/;
 

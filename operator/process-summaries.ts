@@ -1,4 +1,4 @@
-/** What `pika --help` and the CLI reference say about each command that runs as a process of a cluster. */
+/** The summaries that `pika --help` and the CLI reference show for the cluster's processes, such as `pika manager`. */
 
 export const PROCESS_SUMMARIES = {
   manager: "run one manager of a cluster",

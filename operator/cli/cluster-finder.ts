@@ -1,6 +1,6 @@
 /**
- * The interface through which a verb finds its cluster. `pika` uses this machine or `--manager`, and `kubectl pika` asks
- * Kubernetes. The verbs that both programs share depend only on this interface.
+ * The interface through which a verb finds its cluster. It lets `pika` and `kubectl pika` share verbs.
+ * `pika` looks on this machine or at the `--manager` URLs. `kubectl pika` asks Kubernetes.
  */
 
 import type { Readable, Writable } from "node:stream";
@@ -24,10 +24,10 @@ export interface TableLogin {
   readonly side: Side;
   /** Defaults to the table `default`, or to the cluster's only table. */
   readonly table?: string | undefined;
-  /** A declared user of the table, by its name in `spec.users`. Absent: the table's own login. */
+  /** The declared user to log in as, by its name in `spec.users`. If absent, the table's own login is used. */
   readonly user?: string | undefined;
   readonly isAdmin?: boolean | undefined;
-  /** A client certificate and its key; both or neither. */
+  /** The files of a client certificate and its key. Either both are set, or neither. */
   readonly certFile?: string | undefined;
   readonly keyFile?: string | undefined;
 }
@@ -56,18 +56,24 @@ export interface FoundCluster {
   /** Findings about the cluster's processes that the managers cannot see. */
   listFindings(): Promise<readonly Finding[]>;
   openTable(login: TableLogin): Promise<TableAccess>;
-  /** Sets or replaces the promotion of a standby, and does not wait for it. */
+  /** Requests the promotion of a standby, replacing any earlier request. It does not wait for the promotion to finish. */
   requestPromotion(table: string, promotion: Promotion): Promise<void>;
   /** Lists the current logs. Repeated calls return the same object for the same log. */
   listLogs(): Promise<readonly LogSource[]>;
-  /** The parts of `pika report` other than the managers' state and the logs. */
+  /**
+   * Lists the files of `pika report` that depend on where the cluster runs, such as manifests and metrics.
+   * The caller adds the managers' state and the logs.
+   */
   listReportParts(): Promise<readonly ReportPart[]>;
 }
 
 export interface ClusterFinder {
   /** Help for the argument or option that names the cluster. */
   readonly nameHelp: string;
-  /** Adds the options that `find` reads. @param need whether the verb needs only the managers, or also the other processes. */
+  /**
+   * Adds the options that select a cluster, for `find` to read.
+   * @param need "managers" if the verb talks only to the managers; "processes" if it also needs the cluster's other processes.
+   */
   addOptions(command: Command, need: "managers" | "processes"): Command;
   /** Finds the cluster that `name` and the command-line options select. `command` is the running verb, which has those options. */
   find(name: string | undefined, command: Command): Promise<FoundCluster>;

@@ -90,8 +90,9 @@ async function showStatus(cluster: FoundCluster, flags: StatusFlags, output: Out
 }
 
 /**
- * If `error` is an outage of the managers, appends the findings about the cluster's processes to its message.
- * Those findings are all that `pika status` can show without a manager. Other errors are returned unchanged.
+ * If `error` means that the managers are unavailable, appends the findings about the cluster's processes or pods to its message.
+ * Other errors are returned unchanged.
+ * Without a manager, those findings are the only diagnosis that `pika status` can give.
  */
 async function explainOutage(error: unknown, cluster: FoundCluster): Promise<unknown> {
   const code = codeOf(error) ?? "";

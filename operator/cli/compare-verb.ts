@@ -32,7 +32,7 @@ export interface CompareOptions {
 }
 
 export interface CompareVerbDeps extends CopyVerbDeps {
-  /** Returns whether everything that was to be compared is equal. */
+  /** Compares the two servers. Returns true if all selected data is equal. */
   readonly compareServers: (options: CompareOptions, deps: ImportDeps) => Promise<boolean>;
 }
 

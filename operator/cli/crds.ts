@@ -11,7 +11,7 @@ interface Metadata {
   readonly labels: Readonly<Record<string, string>>;
 }
 
-/** Each definition by its file name in crds/, as a YAML document. */
+/** Returns the YAML text of each CustomResourceDefinition, keyed by its file name in crds/. */
 export function crdDocuments(version: string): ReadonlyMap<string, string> {
   return new Map(
     customResourceDefinitions().map((definition) => {

@@ -26,11 +26,11 @@ export interface ImportOptions {
 }
 
 export interface FollowOptions extends Omit<ImportOptions, "isReplacing"> {
-  /** Whether the target may already have keys. The import then deletes the target's keys that the source lacks. */
+  /** If true, the target need not be empty, and the import deletes the target's keys that the source lacks. */
   readonly deletesExtra: boolean;
   /** The value of `--overwrite`. If the import looks like a mistake, the user must confirm it by passing the target's name here. */
   readonly overwritten?: string | undefined;
-  /** If set, the names of changed keys come from this archive and not from the source server. */
+  /** If set, the import finds out which keys have changed by reading this archive, instead of asking the source server. */
   readonly archive?: FeedArchive | undefined;
 }
 
@@ -41,9 +41,9 @@ export interface FinishOptions {
 export interface FileImportOptions {
   readonly path: string;
   readonly target: GivenEnd | Address;
-  /** The only database of the file that is imported. */
+  /** If set, only this database of the file is imported. */
   readonly database?: number | undefined;
-  /** Whether a damaged file is imported up to its damage. */
+  /** If true and the file is damaged, the keys before the first damaged part are still imported. */
   readonly isSalvaging?: boolean;
   readonly isDryRun?: boolean;
   readonly isReplacing: boolean;
@@ -157,12 +157,13 @@ export function addImport(program: Command, deps: ImportVerbDeps, table?: TableE
     .addHelpText("after", table ? MORE_HELP : URL_HELP + MORE_HELP);
   addEndOptions(command, table ? ["source"] : ["source", "target"]);
   addFeedOptions(command);
-  // Collect the options that `import finish` rejects. Do so before the cluster-selecting options are added:
-  // users of `kubectl pika` pass those to every verb, so `finish` ignores them.
+  // Collect the options that `import finish` rejects. The options that select a cluster are added only afterwards, so `finish`
+  // tolerates them. Users of `kubectl pika` pass them to every verb.
   const importOptions = command.options.filter(({ long }) => long !== "--state-file");
   table?.addOptions(command);
   command.action(async (source: string, target: string | undefined, flags: ImportFlags) => {
-    // Recognize `import finish` by its missing target. A real subcommand would prevent importing an RDB file named `finish`.
+    // `import finish` is parsed as an import with the source "finish" and no target.
+    // A real subcommand would prevent importing an RDB file named `finish`.
     if (target === undefined) {
       if (source !== "finish") command.error(`error: missing required argument '${targetName}'`);
       return await finish(command, importOptions, deps);

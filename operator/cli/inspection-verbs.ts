@@ -1,4 +1,7 @@
-/** The command lines of `console`, `cli`, `logs` and `report`, for `pika` and `kubectl pika`. Each loads its code when it runs. */
+/**
+ * Defines the verbs `console`, `cli`, `logs` and `report` for `pika` and `kubectl pika`.
+ * A verb's implementation is imported only when the verb runs.
+ */
 
 import { type Command, InvalidArgumentError, Option } from "commander";
 import type { TypedTime } from "../../node/base/text/typed-time.ts";
@@ -79,7 +82,7 @@ function addConsole(program: Command, finder: ClusterFinder, deps: InspectionDep
     });
 }
 
-/** The options of a cluster with `spec.tls.clientCertificates`. */
+/** Adds the client certificate options, which are needed for a cluster with `spec.tls.clientCertificates`. */
 export function addCertificateOptions(command: Command): Command {
   return command
     .option("--cert-file <file>", "client certificate (PEM), for a cluster that requires one")
@@ -110,8 +113,9 @@ function addPrompt(program: Command, finder: ClusterFinder, deps: InspectionDeps
 }
 
 /**
- * Splits the operands of `pika cli` into the table and the Redis command. `ping` is a table in `cli ping`, but a command in `cli
- * -- ping`. Commander drops the `--`, so this function looks for it in the raw `line`.
+ * Splits the operands of `pika cli` into the table and the Redis command.
+ * In `pika cli ping`, "ping" is the table. In `pika cli -- ping`, it is the command.
+ * Commander removes `--` from `operands`, so this function looks for it in the raw `line`.
  */
 function splitOperands(operands: readonly string[], line: readonly string[]) {
   const dashes = line.indexOf("--");

@@ -1,8 +1,15 @@
 /**
- * The command line: verbs, their options and help (commander). What a verb does is injected or in its own file.
- * Verbs that read or write YAML are loaded when they run, so that the start of a node does not pay for them.
- * Exit codes: 0 done, 1 the verb failed (one message on standard error), 2 wrong usage or a restore that cannot succeed,
- * 3 an import or export left keys out, `compare` found a difference, a promoted table may lack data, or `status --check` does not know the answer.
+ * Defines the verbs, options and help of `pika` with Commander. The verbs are implemented in other files.
+ * Verbs that use YAML are imported lazily, so that they do not slow down the start of a node.
+ *
+ * Exit codes:
+ * - 0: success.
+ * - 1: the verb failed, and printed one message on standard error.
+ * - 2: a usage error, or a restore that cannot succeed.
+ * - 3 from `import` or `export`: some keys were left out.
+ * - 3 from `compare`: the two sides differ.
+ * - 3 after a promotion: the table may lack data.
+ * - 3 from `status --check`: the cluster's state is unknown.
  */
 
 import { Command, InvalidArgumentError, Option } from "commander";
@@ -29,15 +36,18 @@ import type { UpDeps } from "./local/up.ts";
 import type { Output } from "./output.ts";
 import { addVerb, groupHelp } from "./verb-groups.ts";
 
-/** A long-running process of the program: `pika node`, `pika manager`. */
+/** A verb that runs a long-lived process, such as `pika node` or `pika manager`. */
 export interface ProcessVerb {
   /** One word, or two where the first names a group of verbs: `backup run`. */
   readonly name: string;
   readonly summary: string;
   readonly options: OptionTable;
-  /** Reads its options from flags and environment, and runs until the signal aborts. */
+  /** Runs the process until the signal aborts. `layers` holds its options from the flags and the environment. */
   readonly run: (layers: readonly OptionLayer[], signal: AbortSignal) => Promise<void>;
-  /** The process runs to completion. Stopping it early is a failure, because other processes wait for its work. */
+  /**
+   * True for a process that exits when its job is done. Stopping it before then counts as a failure, because other processes
+   * depend on the result.
+   */
   readonly endsByItself?: boolean;
 }
 
@@ -56,7 +66,10 @@ export interface ProgramDeps
   readonly environment: Readonly<Record<string, string | undefined>>;
   readonly processes: readonly ProcessVerb[];
   readonly connectManagers: (access: ManagerAccess) => ManagerClient;
-  /** Prints the entries of files of lost writes, one a line. Rejects with an OperatingError that names the faulty files. */
+  /**
+   * Prints the lost writes that are saved in the given files, one per line.
+   * Rejects with an OperatingError that names the faulty files.
+   */
   readonly reportLostWrites: (
     paths: readonly string[],
     report: { readonly isJson: boolean; readonly allowsNone: boolean; readonly line: (text: string) => void },
@@ -98,7 +111,7 @@ export function createProgram(deps: ProgramDeps): Command {
   return program;
 }
 
-/** Makes each usage error name the help of its own verb. */
+/** Makes each usage error point to the `--help` of the verb that was misused. */
 export function pointToHelp(group: Command, path: string): void {
   for (const verb of group.commands) {
     const name = `${path} ${verb.name()}`;
@@ -273,7 +286,7 @@ function addProcess(program: Command, verb: ProcessVerb, deps: ProgramDeps): voi
       { describe: environmentName, values: fromEnvironment },
     ];
     return verb.run(layers, deps.signal).catch((error: unknown) => {
-      // A stop signal is not a failure for a server, even during startup.
+      // For a long-running process, SIGTERM or SIGINT is a normal exit, even if it interrupts the startup.
       if (verb.endsByItself || codeOf(error) !== "Stopped") throw error;
     });
   });

@@ -1,4 +1,4 @@
-/** The values of flags that take a time or a duration. */
+/** Parsers for command-line flags that take a time or a duration. */
 
 import { InvalidArgumentError } from "commander";
 import { parseTime, type TypedTime } from "../../node/base/text/typed-time.ts";

@@ -1,4 +1,4 @@
-/** The groups in which `--help` and the reference list the verbs. Every verb of a program is added with its group. */
+/** The headings under which `--help` and the CLI reference list the verbs. Every verb belongs to one of these groups. */
 
 import { type Command, Help } from "commander";
 import { assert } from "../../node/base/assert.ts";
@@ -22,7 +22,7 @@ export function addVerb(program: Command, name: string, group: VerbGroup): Comma
   return program.command(name).helpGroup(headingOf(GROUPS[group]));
 }
 
-/** Makes the program's help list its verbs by group. To be called after the last verb is added. */
+/** Makes `--help` list the verbs by group. Call it after the last verb is added. */
 export function groupHelp(program: Command): void {
   const headings = Object.values(GROUPS).map(headingOf);
   for (const verb of program.commands) assert(headings.includes(verb.helpGroup()), "every verb is added with a group");

@@ -1,4 +1,7 @@
-/** Renders the commands in a text so that they can be pasted. A command is marked as `pika VERB …` in backticks. Pure. */
+/**
+ * Completes the commands that a message suggests, so that the user can paste them into a shell.
+ * Each `pika VERB …` in backticks gets the right executable name and the flags that select the cluster. Pure.
+ */
 
 export interface CommandTarget {
   readonly program: "pika" | "kubectl pika";
@@ -6,19 +9,19 @@ export interface CommandTarget {
   readonly flags: readonly string[];
 }
 
-/** The verbs that both programs have, and that take the flags which select a cluster. */
+/** The verbs that `pika` and `kubectl pika` share, and that accept the flags for selecting a cluster. */
 const CLUSTER_VERBS: readonly string[] = [
   ...["status", "console", "report", "ranges", "verify"],
   ...["failover", "handover", "rebalance", "move", "cancel", "drain", "retire", "accept-loss"],
   "backup create",
 ];
-/** The verbs that both programs have, but that cannot select a cluster with `--manager`. */
+/** The verbs that `pika` and `kubectl pika` share, but that cannot select a cluster with `--manager`. */
 const LOCAL_VERBS: readonly string[] = ["cli", "logs", "backup list", "backup verify"];
 /** The verbs that take cluster-selecting flags only in `kubectl pika`. */
 const PLUGIN_VERBS: readonly string[] = ["restart", "lost-writes", "import", "export", "compare"];
 
 /**
- * Rewrites each cluster command in `text` with the target's program and flags.
+ * Rewrites the commands in `text` that act on a cluster, so that they use `target.program` and `target.flags`.
  * Other commands, such as `pika up` or `pika backup run`, stay as they are.
  */
 export function renderCommands(text: string, target: CommandTarget): string {
@@ -29,7 +32,10 @@ export function renderCommands(text: string, target: CommandTarget): string {
   );
 }
 
-/** Formats a command line from the program, `verb` and the flags that select the cluster. `verb` may include arguments. */
+/**
+ * Formats a command line for the user to run: `program` (such as `kubectl pika`), `verb`, and the flags that select the cluster.
+ * `verb` may include arguments.
+ */
 export function formatCommand({ program, flags }: CommandTarget, verb: string): string {
   return [program, verb, ...flags.map(quoteWord)].join(" ");
 }

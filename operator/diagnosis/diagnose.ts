@@ -1,8 +1,8 @@
 /**
  * Turns the state of a cluster into findings, the most harmful first. Pure.
  * Invariants:
- * 1. Unserved slots always yield an error that ranks first, unless the manager is settling.
- * 2. One fault yields one finding. A rule omits a symptom that another finding explains or describes better.
+ * 1. If slots are not served, the first finding is an error about them. This does not hold while a new manager is still settling.
+ * 2. One fault yields one finding. A rule does not report a symptom that another finding already explains.
  */
 
 import type { Finding } from "../../node/meta/api/findings-api.ts";

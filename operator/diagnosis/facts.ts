@@ -17,11 +17,17 @@ export interface ClusterFacts {
   readonly nodes: readonly NodeReply[];
   readonly tables: readonly TableFacts[];
   readonly backups: readonly NamedBackup[];
-  /** Findings that need the manager's own state, such as why a failover is blocked. */
+  /**
+   * The findings that the manager supplies itself, because they depend on its internal state.
+   * An example is why a failover is blocked.
+   */
   readonly reported: readonly Finding[];
   /** The findings of the last diagnosis, for hysteresis: a finding stays until the load is well below its threshold. */
   readonly previous: readonly PreviousFinding[];
-  /** Maps the name of each node with a replica of the table to the number of the table's slots that it leads. */
+  /**
+   * Returns the nodes that hold a replica of `table`. The map goes from a node's name to the number of the table's slots that the
+   * node leads.
+   */
   readonly holdersOf: (table: TableFacts) => ReadonlyMap<string, number>;
 }
 

@@ -9,9 +9,9 @@ export interface Health {
 }
 
 /**
- * Summarizes findings. The sentence comes from the most harmful finding, and the level from the worst severity.
- * Remarks (`info`) do not count.
- * @param calm the sentence if there is no problem.
+ * Summarizes findings as a health level and one sentence. The level is the worst severity, and the sentence describes the most
+ * harmful finding. Findings of severity `info` are not problems.
+ * @param calm the sentence to use if there is no problem.
  */
 export function judgeHealth(findings: readonly Finding[], calm: string): Health {
   const settling = findings.find(({ reason }) => reason === "ManagerSettling");

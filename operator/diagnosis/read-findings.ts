@@ -20,8 +20,8 @@ export interface Replies {
   readonly tables: readonly TableReply[];
   readonly backups?: readonly NamedBackup[] | undefined;
   /**
-   * The findings that the caller reported last, which keep a finding from flapping near its threshold.
-   * They are needed only with a manager before 0.4.0, for which the diagnosis runs in the caller.
+   * The findings of the caller's previous poll. The rules use them to keep a finding from flapping near its threshold.
+   * Needed only with managers before 0.4.0, because newer managers run the rules themselves.
    */
   readonly previous?: readonly PreviousFinding[];
 }
@@ -87,8 +87,8 @@ function listReported(status: StatusReply, tables: readonly TableReply[]): Findi
 }
 
 /**
- * Estimates which nodes hold a table's replicas, because the replies name only its leaders.
- * A node that is down is assumed to hold every table that lacks a replica.
+ * Estimates which nodes hold a table's replicas, because an old manager's replies name only the leaders.
+ * If the table is missing a replica, every node that is down is assumed to hold it.
  */
 function guessHolders({ id, slots }: TableFacts, nodes: readonly NodeReply[]): Map<string, number> {
   const isWhole = slots.withLeader === slots.total && slots.underReplicated === 0;

@@ -1,5 +1,5 @@
 /**
- * The reasons of findings, in the order of their harm to the cluster: a row's position is its rank. Pure.
+ * The table of all reasons that a finding can have, the most harmful first. Findings are sorted in this order. Pure.
  * `make docs` generates docs/reference/findings.md from this table. A released reason keeps its name and meaning.
  */
 
@@ -8,11 +8,17 @@ import type { Severity } from "../../node/meta/api/findings-api.ts";
 export interface ReasonRow {
   /** The default severity. A rule may override it. */
   readonly severity: Severity;
-  /** The kind of subject. The text of a "table" finding omits the table names, and the cluster-wide list adds them as a prefix. */
+  /**
+   * What the finding is about. The text of a "table" finding does not name its tables.
+   * Their names are prefixed when it appears among the cluster's findings.
+   */
   readonly about: "cluster" | "node" | "table";
   /** The type of the status condition that this finding affects. */
   readonly condition?: string;
-  /** The finding is also listed in `notes`, the only place where API clients before 0.4.0 can see it. */
+  /**
+   * If true, the finding is also listed in the `notes` field of the manager's reply.
+   * API clients before 0.4.0 read only that field.
+   */
   readonly isNote?: true;
   /** The manual page for this reason, as a path relative to docs/. */
   readonly manual: string;
@@ -425,8 +431,8 @@ const ROWS = {
     meaning: "A manager before 0.4.0 serves no findings. This is one of its notes, unchanged.",
   },
 
-  // Only `pika status` detects the following reasons, from local state or from Kubernetes.
-  // It lists them after the manager's findings.
+  // The following reasons do not come from a manager. `pika status` derives them from a local cluster's files or from Kubernetes,
+  // and lists them after the manager's findings.
   RestoreProcessFailed: {
     severity: "error",
     about: "cluster",
@@ -470,7 +476,7 @@ const ROWS = {
     meaning: "A node of a local cluster keeps a quarantined data directory.",
   },
 
-  // Risks and reminders.
+  // The following reasons are about risks and reminders.
   TooManyNodes: {
     severity: "warning",
     about: "cluster",

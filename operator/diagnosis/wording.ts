@@ -1,4 +1,4 @@
-/** Small pieces of the findings' sentences. Pure. */
+/** Text formatting helpers for the messages of findings. Pure. */
 
 const MAX_LISTED = 3;
 

@@ -39,7 +39,10 @@ export function statusOf(thrown: unknown): number | undefined {
   return thrown instanceof ApiError ? thrown.status : undefined;
 }
 
-/** Whether a write failed on its UID: the object was deleted (409), or was recreated under the same name (422). */
+/**
+ * Whether a write failed because the object with the expected UID is gone.
+ * The status is 409 if it was deleted, and 422 if it was recreated under the same name.
+ */
 export function isOtherUid(thrown: unknown): boolean {
   if (!(thrown instanceof ApiError)) return false;
   return thrown.status === 409 || (thrown.status === 422 && thrown.fields.includes("metadata.uid"));
@@ -86,8 +89,8 @@ export function readApiError(options: {
 }
 
 /**
- * Server-side apply reports unknown fields and duplicate names with this message.
- * Its status is 500, although the request is at fault.
+ * Matches the error with which server-side apply rejects unknown fields and duplicate names.
+ * The HTTP status is 500, although the request is at fault.
  */
 const BAD_PATCH = /^failed to create typed patch object/;
 

@@ -1,15 +1,16 @@
 /**
- * Creates, updates and deletes the child objects of an owner, with server-side apply. An intent is a child's desired state.
- * Invariants:
- * - An existing object that is not controlled by the owner's UID is never changed.
- * - No request is sent if the live object has the intent's hash and all of its field values.
- *   So a manual edit is reverted, and an idle operator writes nothing.
- * - A deletion has the object's UID and resourceVersion as preconditions.
- * - Nothing is written without a fresh Lease.
+ * Creates, updates and deletes the child objects of an owner, with server-side apply. An "intent" is a child's desired state.
  *
- * Server-side apply cannot require that an object is absent. We check that on the API server, not in the cache, but an object
- * that someone creates between the check and the apply would still get our fields.
- * A new Secret is therefore created with POST, so that our random value never replaces another operator's.
+ * Invariants:
+ * - An existing object is changed only if its controller reference has the owner's UID.
+ * - A write is skipped if the live object already has the intent's hash and field values. So an idle operator writes nothing.
+ * - A manual edit of one of the intent's fields is reverted.
+ * - A deletion has the object's UID and resourceVersion as preconditions.
+ * - The operator writes only while its leader election Lease is fresh.
+ *
+ * Creating a child has a race. We first ask the API server whether the object exists, and then apply it.
+ * If someone else creates it in between, the apply overwrites their fields.
+ * New Secrets avoid this race by using POST, so that our random value never replaces another operator's.
  */
 
 import { createHash } from "node:crypto";
@@ -103,9 +104,10 @@ export class ChildWriter {
   }
 
   /**
-   * Creates an empty child, with only its labels, type and owner. Data that must be generated only once is then added by `apply`,
-   * with the empty child's resourceVersion as a precondition.
-   * An existing child loses no fields, because this request uses a separate field manager.
+   * Creates an empty child that has only its labels, type and owner.
+   * This is the first step for data that must be generated only once.
+   * The caller then adds the data with `apply`, using the empty child's resourceVersion as a precondition.
+   * If the child already exists, it keeps its fields, because this request uses a separate field manager.
    */
   async reserve(intent: KubeObject, call: ChildCall): Promise<void> {
     const { resource, store } = call;
@@ -219,7 +221,8 @@ export class ChildWriter {
       if (statusOf(error) !== 403) throw error;
     }
     const { metadata, data, ...object } = secret as KubeObject & { readonly data?: unknown; readonly type?: string };
-    // Apply a TLS Secret directly, because Kubernetes does not allow reserving its name with an empty Secret.
+    // Other Secrets are first created empty (below), so that another operator's data is never overwritten.
+    // Kubernetes rejects an empty TLS Secret, so apply that type directly.
     // Overwriting another operator's certificate is harmless, since both are valid.
     if (object.type === "kubernetes.io/tls") {
       return await this.#client.apply(call.resource, secret, { ...options, isForced: true });

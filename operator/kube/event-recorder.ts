@@ -1,9 +1,10 @@
 /**
- * Records Kubernetes Events. Recording never blocks and never fails: events are sent one at a time in the background, from a
- * bounded queue. If sending fails, the error is logged and the event is dropped.
- * Events are written through the core API, because only that API accepts the older fields by which `kubectl describe`, `kubectl
- * get events`, Lens and k9s sort. If the core API is forbidden, as with the roles of an earlier operator, events.k8s.io is used
- * instead. Both APIs store the same objects.
+ * Records Kubernetes Events. Recording never blocks and never fails. Events go into a bounded queue, and are sent one at a time
+ * in the background. If sending fails, the error is logged and the event is dropped.
+ *
+ * Events are written through the core API. Only that API accepts the legacy fields by which kubectl, Lens and k9s sort events.
+ * The RBAC roles of older operator releases forbid the core API. The recorder then uses events.k8s.io, which stores the same
+ * objects.
  */
 
 import { BoundedQueue } from "../../node/base/bounded-queue.ts";
@@ -56,8 +57,8 @@ export class EventRecorder implements EventSink {
   readonly #queue = new BoundedQueue<() => Promise<void>>({ maxCount: MAX_QUEUED, maxWeight: MAX_QUEUED });
   #draining: Promise<void> | undefined;
   /**
-   * The suffix of the last Event's name, in microseconds since 1970. It strictly increases, which keeps events of the same second
-   * in order: tools list Events by name, and sort them by timestamps of whole seconds.
+   * The timestamp in the name of the last Event, in microseconds since 1970. It strictly increases.
+   * Tools sort Events by whole seconds, so only the names keep the Events of one second in order.
    */
   #lastStamp = 0;
 

@@ -10,7 +10,7 @@ export interface Fence {
   readonly isFresh: boolean;
 }
 
-/** @throws OperatingError `NotLeading` */
+/** Checks that this operator still holds the Lease, before the write that `what` describes. @throws OperatingError `NotLeading` */
 export function requireFresh(fence: Fence, what: string): void {
   if (fence.isFresh) return;
   throw new OperatingError("NotLeading", `${what}: skipped, because this operator does not hold the Lease`);

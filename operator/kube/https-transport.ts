@@ -242,7 +242,7 @@ export class HttpsTransport implements Transport {
   }
 }
 
-/** @throws Unanswered when the connection breaks or the reply is above the limit. */
+/** Reads a whole response body. @throws an `Unanswered` error if the connection breaks or the body exceeds `maxBytes`. */
 async function readBody(exchange: Exchange, maxBytes: number): Promise<string> {
   const chunks: Buffer[] = [];
   let sizeBytes = 0;

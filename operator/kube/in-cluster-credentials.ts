@@ -18,8 +18,8 @@ export interface InClusterOptions {
 }
 
 /**
- * How often the token is read again. A minute is enough, because the kubelet renews a token when a fifth of its lifetime is left,
- * which is at least two minutes.
+ * How often the token file is reread. The kubelet replaces a token at least two minutes before it expires (a fifth of its
+ * lifetime), so a minute is enough.
  */
 const READ_EVERY_MS = 60_000;
 
@@ -35,7 +35,8 @@ export class InClusterCredentials implements Credentials {
   }
 
   /**
-   * If the files cannot be read again, the last credentials stay in use.
+   * Returns the API server's address and the current credentials. If rereading the files fails, the previous credentials stay in
+   * use.
    * @throws OperatingError `NoCredentials` if the files have never been readable.
    */
   async current(): Promise<ApiEndpoint> {

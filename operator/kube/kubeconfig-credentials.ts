@@ -52,7 +52,7 @@ export class KubeconfigCredentials implements Credentials {
     };
   }
 
-  /** @throws OperatingError `InvalidOption` */
+  /** Returns the URL of the proxy for the API server, or undefined for a direct connection. @throws OperatingError `InvalidOption` */
   #proxyTo({ server, proxyUrl }: Pick<Cluster, "server" | "proxyUrl">): string | undefined {
     return chooseProxy(server, { proxyUrl, environment: this.#options.proxies ?? {} });
   }

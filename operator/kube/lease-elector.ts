@@ -1,8 +1,7 @@
 /**
- * Leader election among operators, with a Kubernetes Lease.
- * Invariants:
- * - `isFresh` is true only within the renew deadline, counted on the monotonic clock from when the last successful renewal was
- *   *sent*. That deadline is shorter than the time that other candidates wait.
+ * Leader election among operators, with a Kubernetes Lease. Invariants:
+ * - `isFresh` is true only for `renewDeadlineMs` after the last successful renewal was *sent*, by the monotonic clock.
+ * - Other candidates wait longer than `renewDeadlineMs` before they take the Lease.
  * - Every update has the last observed resourceVersion as its precondition.
  * - The elector never stops retrying.
  *
@@ -21,7 +20,10 @@ import type { Fence } from "./fence.ts";
 import type { KubeClient } from "./kube-client.ts";
 
 export interface LeaseElectorOptions extends LeaseOptions {
-  /** How long a leader may act after a renewal. It must be below `durationMs` by more than the clock drift, such as 10 s of 15 s. */
+  /**
+   * How long a leader may act after a renewal. It must be shorter than `durationMs`, with a margin for clock drift.
+   * Example: 10 s for a duration of 15 s.
+   */
   readonly renewDeadlineMs: number;
   /** The pause between renewals and after a failure, such as 2 s. */
   readonly retryMs: number;
@@ -127,8 +129,8 @@ export class LeaseElector implements Service, Fence {
       if (!isConflict(error)) throw error;
       const next = await this.#poll(signal);
       if (next === "wait") return this.#lose("another operator took the Lease");
-      // The conflict was with our own earlier renewal, whose response was lost.
-      // Renew now, since the deadline leaves no time for a pause.
+      // We still hold the Lease, so the write conflicted with an earlier renewal of ours whose response was lost.
+      // Retry at once, because a pause could miss the renew deadline.
       if (next === "renew") await this.#renew(signal);
     }
   }
@@ -185,8 +187,8 @@ export class LeaseElector implements Service, Fence {
   async #release(): Promise<void> {
     try {
       await this.#write(false).catch(async (error) => {
-        // The stop may have aborted a renewal that the server had already stored.
-        // That causes a conflict here, so read the Lease and retry.
+        // `stop` may have aborted a renewal that the API server had already stored.
+        // Our resourceVersion is then stale, and the release fails with a conflict. Read the Lease again and retry.
         if (!isConflict(error)) throw error;
         if ((await this.#poll()) === "renew") await this.#write(false);
       });

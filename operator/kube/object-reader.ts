@@ -14,7 +14,7 @@ export interface ReadCall extends CallOptions {
   readonly store: ObjectStore<KubeObject>;
 }
 
-/** How long a fetched object is reused if it cannot be watched. A change can go unnoticed for this long. */
+/** If a resource cannot be watched, an object fetched with GET is cached for this long. A change can go unnoticed meanwhile. */
 export const REREAD_MS = 10_000;
 /**
  * The most objects whose last fetch time is remembered, enough for a few hundred clusters.
@@ -24,7 +24,7 @@ const MAX_REMEMBERED = 10_000;
 
 export class ObjectReader {
   readonly #deps: { readonly client: KubeClient; readonly clock: Clock };
-  /** When each object was last asked for, by resource and key, oldest first. */
+  /** When each object was last fetched from the API server, keyed by resource and object key. The oldest entry is first. */
   readonly #readAtMs = new Map<string, number>();
 
   constructor(deps: { readonly client: KubeClient; readonly clock: Clock }) {
@@ -61,7 +61,10 @@ export class ObjectReader {
   }
 }
 
-/** The object to pass to `store.remove`. It has no resourceVersion, because no watch event reported the version of its deletion. */
+/**
+ * Returns a copy of `object` without its resourceVersion, for `store.remove`.
+ * When a GET finds an object missing, the version at which it was deleted is unknown.
+ */
 function withoutVersion(object: KubeObject): KubeObject {
   const { resourceVersion: _, ...metadata } = object.metadata;
   return { ...object, metadata };

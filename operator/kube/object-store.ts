@@ -30,8 +30,8 @@ export interface ObjectStoreOptions<T> {
 }
 
 /**
- * The most tombstones that are kept. Each is needed only for the few seconds in which late events can arrive, so this limit is
- * ample.
+ * The maximum number of tombstones, which remember deleted objects.
+ * This is ample, because a tombstone is needed only for the few seconds in which late events can arrive.
  */
 export const MAX_TOMBSTONES = 10_000;
 
@@ -44,7 +44,11 @@ interface Tombstone {
 /** A list in progress. Each `put` is visible at once, and `finish` removes the cached objects that the list did not contain. */
 export interface Listing<T> {
   put(object: T): void;
-  /** @param resourceVersion the list's version. Newer objects, which we wrote after the list, are kept. */
+  /**
+   * Ends the list, and removes the cached objects that it did not contain.
+   * @param resourceVersion the list's version. Cached objects with a newer version are kept, because we wrote them after the list
+   * was taken.
+   */
   finish(resourceVersion: string): void;
 }
 
@@ -96,7 +100,10 @@ export class ObjectStore<T extends KubeObject = KubeObject> {
     return this.#isUndefined;
   }
 
-  /** Whether the cache has synced, or is known to be unable to because the resource is forbidden or not installed. Stays true. */
+  /**
+   * Whether there is no need to wait for the cache. Either it has synced, or it cannot sync because the resource is forbidden or
+   * not installed.
+   */
   get isSettled(): boolean {
     return this.#hasSynced || this.#forbidden !== undefined || this.#wasUndefined;
   }
@@ -113,7 +120,10 @@ export class ObjectStore<T extends KubeObject = KubeObject> {
     if (why !== undefined) this.#settled.resolve();
   }
 
-  /** Sets `isUndefined`, until the next call of `forbid`. */
+  /**
+   * Records that the resource's CustomResourceDefinition is not installed.
+   * `isUndefined` is then true until the next call of `forbid`.
+   */
   markUndefined(): void {
     this.#forbidden = undefined;
     this.#isUndefined = true;
@@ -141,7 +151,7 @@ export class ObjectStore<T extends KubeObject = KubeObject> {
     return [...this.#objects.values()];
   }
 
-  /** The objects that the index has under the value, in the order of their names. */
+  /** Returns the objects that are filed under `value` in the named index, sorted by name. */
   byIndex(index: string, value: string): readonly T[] {
     const keys = this.#indexes.find(({ name }) => name === index)?.keys.get(value);
     if (!keys) return [];
@@ -191,8 +201,8 @@ export class ObjectStore<T extends KubeObject = KubeObject> {
 
   /**
    * Starts replacing the cache's contents with a list.
-   * @param options.isRollback the server was restored from a backup, so its objects replace cached objects with newer versions
-   * too.
+   * @param options.isRollback true if the API server was restored from a backup.
+   * Listed objects then replace cached ones even if their versions are older.
    */
   beginList(options: { readonly isRollback: boolean }): Listing<T> {
     const seen = new Set<string>();

@@ -1,9 +1,11 @@
 /**
  * Keeps an ObjectStore in sync with the API server, by listing and then watching. core/reflector-state.ts decides the steps.
- * Invariants: the reflector runs until it is stopped, whatever the server does.
- * A watch that is silent for longer than the gap between bookmarks counts as dead. At most one request is in flight.
- * If permission is missing, the reflector marks the store as forbidden and keeps retrying, so the store recovers once it is
- * granted.
+ *
+ * Invariants:
+ * - The reflector keeps running until it is stopped, whatever the server does.
+ * - At most one request is in flight.
+ * - A watch that delivers nothing for SILENCE_MS, not even a bookmark, counts as dead.
+ * - If RBAC denies access, the store is marked as forbidden. Retries continue, so the store recovers once access is granted.
  */
 
 import { type Clock, delay } from "../../node/base/clock.ts";
@@ -24,7 +26,7 @@ export interface ReflectorOptions {
   readonly namespace?: string;
   /** The number of objects per page of a list. Defaults to 500. */
   readonly pageSize?: number;
-  /** Whether the operator works without the CustomResourceDefinition. */
+  /** If true, the operator keeps working when this resource's CustomResourceDefinition is not installed. */
   readonly isOptional?: boolean | undefined;
 }
 
@@ -41,7 +43,10 @@ export interface ReflectorDeps {
 const PAGE_SIZE = 500;
 /** A watch that is silent for this long has missed two bookmarks, which the API server sends about once a minute. */
 export const SILENCE_MS = 150_000;
-/** The silence limit during a streamed list. A server that supports streamed lists sends the first object at once. */
+/**
+ * A streamed list is abandoned if the API server sends nothing for this long.
+ * The limit is short, because a server that supports streamed lists sends the first object at once.
+ */
 export const STREAM_LIST_SILENCE_MS = 20_000;
 /** Each watch lasts a random five to ten minutes, so that the watches of many reflectors do not end together. */
 const MIN_WATCH_SECONDS = 300;
@@ -196,7 +201,10 @@ export class Reflector implements Service {
     metrics.holds(this.#about, store.count);
   }
 
-  /** @throws OperatingError `StaleList` */
+  /**
+   * Starts replacing the cache's contents with a list of this version.
+   * @throws OperatingError `StaleList` if the list is refused as older than the cache.
+   */
   #beginList(resourceVersion: string): Listing<KubeObject> {
     const verdict = this.#state.judgeList(resourceVersion);
     if (verdict === "refuse") {
@@ -212,7 +220,10 @@ export class Reflector implements Service {
     return this.#deps.store.beginList({ isRollback: verdict === "rollback" });
   }
 
-  /** Lists through a watch, which then stays open. Objects arrive one by one, so no large response is buffered. */
+  /**
+   * Runs a streamed list: a watch that first sends all existing objects, and then their changes.
+   * Objects arrive one by one, so no large response is buffered.
+   */
   async #streamList(signal: AbortSignal): Promise<void> {
     const { store, clock, metrics } = this.#deps;
     metrics.listed(this.name);
@@ -224,9 +235,10 @@ export class Reflector implements Service {
       else if (event.type !== "BOOKMARK") listing.put(event.object);
       else if (event.object.metadata.annotations?.[INITIAL_END] === "true") {
         const { resourceVersion = "" } = event.object.metadata;
-        // Abandon a stale list before `finish`, which would remove the objects that the list lacks. The objects streamed so far
-        // did no harm, because the store accepts only newer versions. A rollback of the server is detected by a paginated list,
-        // which reports its version before its objects.
+        // If the list is older than the cache, abandon it. `finish` would wrongly remove the cached objects that the list lacks.
+        // The objects already streamed did no harm, because the store ignores older versions.
+        // The verdict "rollback" also abandons the list. Only a paginated list can roll the cache back, because its version is
+        // known before its objects are stored.
         if (this.#state.judgeList(resourceVersion) !== "take") throw new AbandonedWatch("the streamed list was stale");
         listing.finish(resourceVersion);
         this.#allow();

@@ -1,7 +1,7 @@
 /**
- * Reads users' Secrets on demand. A metadata-only cache shows when a Secret changes, and a requested Secret is fetched once per
- * version. So the operator holds only the Secrets that it needs.
- * Without permission to watch Secrets, changes are not reported, and a requested Secret is fetched again at most every 10 s.
+ * Reads users' Secrets on demand, so that the operator holds only the Secret data that it needs.
+ * It watches only the metadata of Secrets. A Secret's data is fetched on first use, and again after its version has changed.
+ * Without permission to watch Secrets, no change events arrive, and fetched data is cached for 10 s.
  */
 
 import type { V1Secret } from "@kubernetes/client-node";
@@ -11,14 +11,14 @@ import type { CallOptions, KubeClient } from "./kube-client.ts";
 import { REREAD_MS } from "./object-reader.ts";
 import type { ObjectStore } from "./object-store.ts";
 
-/** `data` holds base64. */
+/** A Kubernetes Secret. The values in `data` are base64-encoded. */
 export type Secret = KubeObject & Pick<Wire<V1Secret>, "data" | "type">;
 
 export const SECRETS: Resource = { group: "", version: "v1", plural: "secrets", kind: "Secret", isNamespaced: true };
 
 /**
- * Enough for a few Secrets in each of a thousand clusters. Beyond that, the oldest entry is dropped, and is fetched again on
- * demand.
+ * The maximum number of cached Secrets, enough for a thousand clusters.
+ * Beyond it, the oldest entry is dropped, and is fetched again on demand.
  */
 export const MAX_SECRETS = 4096;
 

@@ -38,7 +38,10 @@ export const MIN_INTERVAL_MS = 1000;
 export class StatusWriter {
   readonly #fieldManager: string;
   readonly #deps: { readonly client: KubeClient; readonly fence: Fence; readonly clock: Clock };
-  /** When each object's status was last written, by UID, oldest first; those older than the interval are dropped. */
+  /**
+   * Maps an object's UID to the time of its last status write, oldest first.
+   * An entry is dropped once the minimum interval between writes has passed.
+   */
   readonly #writtenAtMs = new Map<string, number>();
 
   constructor(
@@ -50,6 +53,7 @@ export class StatusWriter {
   }
 
   /**
+   * Writes an object's status if it has changed.
    * @param live the object as it was read from the cache.
    * @param status the complete status. Omitted fields are removed.
    */

@@ -1,6 +1,6 @@
 /**
- * `kubectl pika changes`: runs `pika changes` in the archiver's pod.
- * `--follow` and `--cursor-file` need `--url` instead, and then the command runs on this machine.
+ * `kubectl pika changes`: runs `pika changes` in the archiver's pod. With `--url`, it runs on the user's machine instead.
+ * `--follow` and `--cursor-file` work only with `--url`.
  */
 
 import type { Command } from "commander";

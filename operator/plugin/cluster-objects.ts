@@ -1,4 +1,7 @@
-/** The fields of Kubernetes objects that the plugin reads, and what they say about a pod or a cluster. Pure. */
+/**
+ * The types of the Kubernetes objects that `kubectl pika` reads, and helpers that summarize the state of a pod or a cluster.
+ * Pure.
+ */
 
 import { escapeControls } from "../../node/base/text/escape-controls.ts";
 import type { Finding } from "../../node/meta/api/findings-api.ts";

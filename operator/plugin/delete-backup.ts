@@ -32,8 +32,8 @@ export async function deleteBackup(
       if (codeOf(error) === "ManagerSettling") return messageOf(error);
       if (codeOf(error) !== "NameInUse") throw error;
     }
-    // Delete the PikaBackup only after `withdrawBackup`. If the managers are too old to delete a backup, that call throws, and
-    // the PikaBackup is kept.
+    // Delete the PikaBackup only after `withdrawBackup` has succeeded.
+    // That call throws if the managers are too old to delete backups, and the PikaBackup must then stay.
     if (object !== undefined && !isDeleted) {
       await link.kubectl.run(["delete", "pikabackups.pika.io", name, "--ignore-not-found"]);
       deps.output.line(`PikaBackup ${name} is deleted`);

@@ -54,7 +54,7 @@ async function pinContext(kubectl: Kubectl): Promise<void> {
   try {
     view = JSON.parse(await kubectl.run(["config", "view", "--minify", "--output=json"]));
   } catch (error) {
-    // A missing current context is not an error: in a pod, kubectl works without a kubeconfig, so there is nothing to pin.
+    // In a pod, kubectl works without a kubeconfig. There is then no current context, and `kubectl.scope` stays as it is.
     if (codeOf(error) === "KubectlFailed" && String(error).includes("current-context must exist")) return;
     throw error;
   }

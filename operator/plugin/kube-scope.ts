@@ -1,4 +1,7 @@
-/** kubectl's own flags, which the plugin takes, passes to every kubectl that it runs, and repeats in printed commands. Pure. */
+/**
+ * Handles kubectl's own flags, such as `--context` and `--namespace`.
+ * The plugin passes them to every kubectl process, and includes them in the commands that it suggests. Pure.
+ */
 
 import type { CommandWalk } from "../cli/completion/command-walk.ts";
 

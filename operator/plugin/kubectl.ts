@@ -22,8 +22,8 @@ export interface CallOptions {
   readonly signal?: AbortSignal | undefined;
   readonly input?: string;
   /**
-   * Set for the first call, which may need an interactive login. kubectl then gets the terminal and no timeout, and a credential
-   * plugin's messages are shown.
+   * Set for the first kubectl call, which may need an interactive login. That call can use the terminal and has no timeout.
+   * Messages from a credential plugin are shown.
    */
   readonly mayLogIn?: boolean;
 }

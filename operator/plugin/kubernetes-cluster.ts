@@ -128,8 +128,8 @@ export class KubernetesCluster implements FoundCluster {
   }
 
   /**
-   * Opens relays to the nodes. `entry` reaches any ready node. `route` maps a redirect's target to that node's relay, whose
-   * port-forward starts on first use.
+   * Opens local relays to the node pods, and returns `entry` and `route`. `entry` is the relay to any ready node.
+   * `route` maps the address in a redirect to that node's relay. A node's port-forward starts on first use.
    */
   async #relayToNodes(pods: readonly Pod[]) {
     let known: readonly Pod[] | undefined = pods;

@@ -23,7 +23,10 @@ export class KubernetesFinder implements ClusterFinder {
     this.#deps = deps;
   }
 
-  /** Adds `--cluster`, even to a verb that also takes the name as an argument. kubectl's flags are global options of the program. */
+  /**
+   * Adds `--cluster` to a verb, unless the verb already has that option.
+   * kubectl's flags, such as `--namespace`, are not added here, because they are global options of `kubectl pika`.
+   */
   addOptions(command: Command): Command {
     const hasName = command.options.some(({ long }) => long === "--cluster");
     return hasName ? command : command.option("--cluster <name>", this.nameHelp);

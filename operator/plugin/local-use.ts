@@ -1,6 +1,7 @@
 /**
- * Recognizes `kubectl pika` command lines that do not target Kubernetes. In 0.1.0 and 0.2.0, kubectl-pika was only an alias of
- * pika. A command that worked then must still reach the same cluster, and never a cluster from the kubeconfig.
+ * Recognizes `kubectl pika` command lines that are meant for a cluster outside Kubernetes.
+ * In 0.1.0 and 0.2.0, kubectl-pika was only an alias of `pika`. Commands written for those versions must keep their target, and
+ * must not reach a cluster from the kubeconfig instead.
  */
 
 import { existsSync } from "node:fs";
@@ -37,7 +38,7 @@ export function findLocalUse(
   return command.options.some(({ long }) => long === "--data-dir") && !isHelp ? "ifRunning" : "no";
 }
 
-/** The Kubernetes equivalents of verbs that only `pika` has. */
+/** For each verb that only `pika` has, the advice on what to do on Kubernetes instead. */
 const ON_KUBERNETES: Readonly<Record<string, string>> = {
   up: "apply the manifests with `kubectl apply`",
   apply: "use `kubectl apply`",

@@ -10,7 +10,7 @@ export interface ObjectWait {
   readonly timeoutMs: number;
   /** The message of the timeout error. The last progress text is appended to it. */
   readonly lateText: string;
-  /** Returns the progress, or undefined when the wait is over. */
+  /** Returns a progress message, or undefined when the wait is over. */
   readonly poll: () => Promise<string | undefined>;
 }
 

@@ -148,7 +148,8 @@ function addBackup(program: Command, finder: KubernetesFinder, deps: PluginDeps)
 }
 
 function createTableEnd(finder: KubernetesFinder): TableEnd {
-  // Find the cluster only once: a verb may open two tables, and the finder closes only the cluster that it found last.
+  // Cache the cluster, because a verb may open two tables. A second `find` would leak the first one's connections, since the
+  // finder closes only its latest result.
   let cluster: ReturnType<KubernetesFinder["find"]> | undefined;
   return {
     help: "a table of the cluster, or TABLE/N for its database N",

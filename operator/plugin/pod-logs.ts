@@ -56,9 +56,15 @@ class ContainerLog implements LogSource {
   readonly role: string;
   status: ContainerStatus;
   readonly #kubectl: Streamer;
-  /** The newest timestamp yielded so far, and the number of lines with it. They are used to skip duplicates. */
+  /**
+   * The newest timestamp yielded so far, and how many yielded lines had exactly that timestamp.
+   * The next read uses both to skip duplicates.
+   */
   #last = { stamp: "", timeMs: 0, count: 0 };
-  /** `#begun` is the container instance that was read last. `#finished` is the instance whose log was read to its end. */
+  /**
+   * Each restart of the container creates a new instance with its own log.
+   * `#begun` is the latest instance whose log we began to read. `#finished` is the latest whose log we read to the end.
+   */
   #begun: string | undefined;
   #finished: string | undefined;
 
@@ -87,8 +93,8 @@ class ContainerLog implements LogSource {
       try {
         yield* this.#stream(["--previous"], options);
       } catch {
-        // Ignore the error, because the kubelet may have removed the previous log.
-        // An error with any other cause occurs again when the current log is read below.
+        // Ignore the error, because the kubelet may have removed the previous container's log.
+        // A real problem, such as a missing permission, also fails the read of the current log below.
       }
     }
     this.#begun = instanceOf(status);

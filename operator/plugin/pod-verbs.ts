@@ -1,6 +1,7 @@
 /**
- * The verbs that run `pika` inside a pod. Lost writes are on a node's volume, and only the archiver's pod has the credentials,
- * identity or volume for reading the archive.
+ * The `kubectl pika` verbs that run `pika` inside a pod, with `kubectl exec`.
+ * Lost writes are read in a node's pod, because they are on its volume.
+ * The archive is read in the archiver's pod, because only that pod has access to it.
  */
 
 import { once } from "node:events";
@@ -47,8 +48,8 @@ function isRunning(pod: Pod): boolean {
 /** The feature level from which every node supports `pika lost-writes --allow-none`. */
 const ALLOW_NONE_LEVEL = 6;
 /**
- * Matches the error that `pika lost-writes` prints without `--allow-none` if the node has no lost writes.
- * On older nodes, only this text distinguishes that case from a failure.
+ * Matches the error with which `pika lost-writes` reports that a node has no lost writes.
+ * Older nodes lack the flag `--allow-none`, so only this text distinguishes an empty result from a real failure.
  */
 const NO_LOST_WRITES = /^pika: \/data\/lost-writes: (does not exist|holds no file)/;
 
@@ -109,7 +110,10 @@ const MANAGER_FLAGS: Readonly<Record<string, string>> = {
   "--inner-tls-dir": "--inner-tls-dir",
 };
 
-/** @throws OperatingError if the cluster runs a version before `since`. */
+/**
+ * Checks that the archiver's pod can run a verb that was introduced in version `since`.
+ * @throws OperatingError if the cluster's version is older.
+ */
 export function requireArchiverVersion(link: ClusterLink, since: string): void {
   const version = link.object.status?.version ?? since;
   if (!isNewer(since, version)) return;
@@ -117,7 +121,10 @@ export function requireArchiverVersion(link: ClusterLink, since: string): void {
   throw new OperatingError("NotSupported", `${problem}; to read the archive from this machine, pass --url`);
 }
 
-/** Runs a verb that reads the archive in the archiver's pod, and returns its exit code. @param words the arguments after `pika`. */
+/**
+ * Runs `pika` in the archiver's pod, which has access to the archive. Returns the exit code.
+ * @param words the arguments after `pika`.
+ */
 export async function runInArchiver(
   link: ClusterLink,
   words: readonly ["backup" | "changes", ...string[]],

@@ -132,8 +132,9 @@ export class PortRelay {
       upstream.unpipe(client).resume().end().unref();
       if (isAnswered) forward.answeredCount--;
       if (isAnswered || forward.answeredCount > 0 || this.#forward !== current) return;
-      // Neither this connection nor any open one has had a reply, so the pod's machine may be down.
-      // kubectl does not notice that, so kill the port-forward. The next connection starts a new one.
+      // This connection closed without a reply, and no other open connection has had one.
+      // The pod's machine may be down, which kubectl does not notice.
+      // So kill the port-forward. The next connection starts a new one.
       this.#failedPod = forward.pod;
       this.#forward = undefined;
       forward.process.kill();

@@ -1,4 +1,7 @@
-/** The parts of a Kubernetes cluster's report other than the managers' state and the logs. They include no Secrets. */
+/**
+ * Lists the parts of `kubectl pika report` that are specific to Kubernetes, such as pods, events and the operator's log.
+ * Secrets are never included.
+ */
 
 import { parseObject } from "../cli/logs/log-line.ts";
 import type { RawLine } from "../cli/logs/log-source.ts";
@@ -89,7 +92,10 @@ function describePods(pods: readonly Pod[]): string {
   return formatTable(["POD", "RESTARTS", "MACHINE", "IMAGE", "STATE"], rows);
 }
 
-/** Formats the cluster's events. Child objects are matched by name, because events outlive their pod. */
+/**
+ * Formats the Kubernetes Events of the cluster and its child objects.
+ * Events are selected by their object's name, because the object may no longer exist.
+ */
 async function describeEvents(link: ClusterLink, signal: AbortSignal): Promise<string> {
   const [events, tables, backups] = await Promise.all([
     link.kubectl.list<KubeEvent>(["events"], { signal }),

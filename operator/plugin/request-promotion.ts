@@ -1,4 +1,7 @@
-/** The Kubernetes side of `kubectl pika promote`: sets `spec.replicaOf.promote` of a PikaTable. The operator passes it on. */
+/**
+ * Implements `kubectl pika promote` by setting `spec.replicaOf.promote` in the PikaTable.
+ * The operator forwards that request to the managers.
+ */
 
 import { OperatingError } from "../../node/base/errors.ts";
 import type { Promotion } from "../../node/meta/api/standby-api.ts";
@@ -26,7 +29,7 @@ export async function requestPromotion(
   const { name, uid } = object.metadata;
   const time = timeMs === undefined ? undefined : new Date(timeMs).toISOString();
   const promote = { backup, time, expiries: expiries && EXPIRY_MODE_NAMES[expiries], acceptLoss: acceptsLoss };
-  // A JSON patch, because a merge would keep the fields of the earlier promotion.
+  // Use a JSON patch, because a merge patch would keep the fields of an earlier promotion request.
   const patch = [
     { op: "test", path: "/metadata/uid", value: uid },
     { op: "add", path: "/spec/replicaOf/promote", value: promote },

@@ -1,6 +1,6 @@
 /**
- * `kubectl pika restart`: asks for a rolling restart as `kubectl rollout restart` does, and shows its progress.
- * The operator restarts the pods when that is safe. So the restart goes on after Ctrl-C.
+ * `kubectl pika restart`: requests a rolling restart, like `kubectl rollout restart`, and shows its progress.
+ * The operator restarts each pod when that is safe. Ctrl-C stops only this command, and not the restart.
  */
 
 import { OperatingError } from "../../node/base/errors.ts";
@@ -96,7 +96,7 @@ function listPodNames(sets: readonly StatefulSet[]): string[] {
 
 /**
  * Whether the pod is ready and has the same restart annotation as its StatefulSet's template.
- * The value that this command wrote is not compared, because another restart request may have replaced it.
+ * Comparing with the template also works if someone has requested another restart meanwhile.
  */
 function isRestarted(pod: Pod, sets: readonly StatefulSet[]): boolean {
   const set = sets.find(({ metadata }) => metadata.name === pod.metadata.name.replace(/-\d+$/, ""));

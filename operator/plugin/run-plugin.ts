@@ -15,11 +15,11 @@ import { createPluginProgram, PLUGIN_NAME, type PluginDeps } from "./plugin-prog
 
 export interface RunPluginDeps extends Omit<PluginDeps, "output"> {
   readonly terminal: Terminal;
-  /** The command line of `pika`, for uses without Kubernetes. */
+  /** The plain `pika` command, which runs the command lines that do not target Kubernetes. */
   readonly pika: Command;
 }
 
-/** Runs a `kubectl pika` command. `words` are the arguments after the program's name. */
+/** Runs a `kubectl pika` command. `words` are the arguments after `kubectl pika`. */
 export async function runPlugin(words: readonly string[], deps: RunPluginDeps): Promise<void> {
   const { terminal, stdio, pika } = deps;
   const finder = new KubernetesFinder(deps);

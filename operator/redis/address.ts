@@ -1,6 +1,6 @@
 /**
  * The address of an import's source or target, parsed from a URL `redis[s]://[user[:password]@]host[:port][/database]`.
- * No message here repeats the URL, because it may hold a password.
+ * Error messages never quote the URL, because it may contain a password.
  */
 
 import { readFileSync } from "node:fs";
@@ -34,7 +34,7 @@ export interface Address extends HostAndPort {
   readonly passwordFile?: PasswordFile | undefined;
   /** Undefined if the URL has no database number. */
   readonly database: number | undefined;
-  /** Whether `ca` may hold the server's own certificate instead of a root. */
+  /** If true, `ca` may contain the server's own certificate instead of a root CA (certificate pinning). */
   readonly isPinned?: boolean;
   /** Maps a node's announced address to the address to connect to. Set if announced addresses are unreachable from this machine. */
   readonly route?: (node: HostAndPort) => HostAndPort;

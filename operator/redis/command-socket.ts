@@ -77,8 +77,8 @@ export class CommandSocket {
   }
 
   /**
-   * Writes a short ASCII argument in a loop, which is faster than native calls.
-   * For any other argument, writes nothing and returns false.
+   * A fast path that copies a short ASCII argument byte by byte, which is cheaper than a native Buffer call.
+   * For any other argument, it writes nothing and returns false.
    */
   #writeWord(text: string): boolean {
     if (text.length > WORD_BYTES) return false;

@@ -23,7 +23,10 @@ export interface Subscriber {
 }
 
 const CONNECT_SECONDS = 5;
-/** The reply timeout. It exceeds the default time for which a node lets a command wait for a new leader. */
+/**
+ * The reply timeout. During a failover, a node holds commands until the slot has a new leader.
+ * This timeout is longer than the default limit of that wait.
+ */
 const SILENCE_SECONDS = 30;
 
 function remedyOf(error: unknown, { side }: Address): string {

@@ -19,9 +19,9 @@ interface Page<Cursor> {
 }
 
 /**
- * Scans one page of keys. `from` and the returned cursor are "0" at the start and end of the scan.
- * In between, they have the form `x<Kvrocks cursor in hex>-<last key in hex>`.
- * Keys up to that last key are dropped, so nothing is copied twice if Kvrocks silently restarts the scan.
+ * Scans one page of keys, starting at the cursor `from`. The cursor is "0" at the start and at the end of the scan.
+ * Any other cursor has the form `x<Kvrocks cursor in hex>-<last returned key in hex>`.
+ * Kvrocks may silently restart a scan. To avoid duplicates, only the keys after the cursor's last key are returned.
  */
 export async function scanKvrocks(
   from: string,
@@ -41,24 +41,27 @@ export async function scanKvrocks(
 }
 
 /**
- * Returns the cursor to send after a full page of HSCAN, SSCAN or ZSCAN whose last element is `last`.
- * If the cursor is that element's name, it gets the prefix `_`, which Kvrocks strips again.
- * Without the prefix, the name `0` would end the scan, and a name that begins with `_` would lose its first character.
+ * Returns the cursor for the next HSCAN, SSCAN or ZSCAN after a full page. `last` is that page's last element.
+ * Kvrocks may use that element's name as the cursor. Some names are unsafe: `0` ends the scan, and Kvrocks strips a leading `_`.
+ * So this function escapes every name by prefixing it with `_`.
  */
 export function elementCursorOf(cursor: Buffer, last: Buffer): Buffer {
   return cursor.equals(last) ? Buffer.concat([NAME_PREFIX, last]) : cursor;
 }
 
 /**
- * Reads the number of databases from the setting `redis-databases`. Returns 1 if it is not set.
- * Probing with SELECT would not work, because Kvrocks then answers OK to every SELECT and stays in its only database.
+ * Reads the number of databases from the setting `redis-databases`, and returns 1 if it is not set.
+ * Probing with SELECT would not work: a Kvrocks with a single database answers OK to every SELECT.
  */
 export async function countKvrocksDatabases(server: Server): Promise<number> {
   const reply = await unlessRefused(server.call(["CONFIG", "GET", "redis-databases"]));
   return Number(itemsOf(reply ?? [])[1]) || 1;
 }
 
-/** The names of all namespaces but the default one, without their tokens. Listing them needs the default namespace's password. */
+/**
+ * Returns the names of a Kvrocks server's namespaces, except the default one.
+ * This works only when logged in with the default namespace's password.
+ */
 export async function findNamespaces(server: Server): Promise<readonly string[]> {
   const pairs = stringsOf((await unlessRefused(server.call(["NAMESPACE", "GET", "*"], NAMESPACES_BYTES))) ?? []);
   return pairs.flatMap((name, index) => (index % 2 === 0 && String(name) !== DEFAULT_NAMESPACE ? [String(name)] : []));

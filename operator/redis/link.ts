@@ -54,8 +54,8 @@ export function toError(address: Address, { text }: ErrorReply): OperatingError 
 }
 
 /**
- * Whether a retry may succeed after this error reply. That includes a rejected password from a file that worked before: the token
- * may have expired, and the file may soon have a new one.
+ * Whether a retry may succeed after this error reply. A rejected password counts as temporary if it comes from a password file
+ * that has worked before. The file may hold an expired token that is about to be replaced.
  */
 function isTemporary({ passwordFile }: Address, errorText: string): boolean {
   return TEMPORARY.test(errorText) || (passwordFile?.hasWorked === true && BAD_PASSWORD.test(errorText));
@@ -76,8 +76,8 @@ async function logIn(connection: Connection, address: Address, node: ClusterNode
     // They may contain a truncated password, which the masking below would miss.
     const message = reply.text.replace(/, with args beginning with.*/, "");
     const text = password === "" ? message : message.replaceAll(password, "…");
-    // A node with an id was reached at its announced address, where an unrelated server may be listening.
-    // A refusal there does not prove that the credentials are wrong, so it counts as temporary.
+    // If `node.id` is set, the cluster announced this address, and an unrelated server may be listening there.
+    // A refused login then does not prove that the credentials are wrong, so the error is retryable.
     const code = isTemporary(address, text) || node.id !== undefined ? "Interrupted" : "NotLoggedIn";
     throw new OperatingError(code, `the ${side} refuses ${what}: ${text}`);
   };

@@ -21,7 +21,7 @@ export class PasswordFile {
     try {
       this.#last = toPassword(readFileSync(this.#path)) || this.#last;
     } catch {
-      // Keep the previous password. The login will show whether it still works.
+      // The file cannot be read now, so keep the previous password.
     }
     return this.#last;
   }

@@ -1,8 +1,9 @@
 /**
- * An incremental parser for the replies of an arbitrary Redis server. A reply that exceeds its size limit is read to its end and
- * discarded, so memory is bounded and the connection stays usable. That is needed because a value's size is unknown until it is
- * fetched, and no client library offers it.
- * A `ReplyFormat` says which RESP2 and RESP3 types are accepted, and which values are built from them.
+ * An incremental parser for the replies of any Redis server. A `ReplyFormat` defines which RESP2 and RESP3 types are accepted,
+ * and which values are built from them.
+ *
+ * A value's size is unknown until it is fetched, so each reply has a size limit. A larger reply is read to its end and discarded.
+ * This bounds memory and keeps the connection usable. No client library offers such a limit.
  */
 
 import { OperatingError } from "../../node/base/errors.ts";
@@ -26,7 +27,10 @@ export interface ReplyFormat<Part> {
   readonly types: string;
   readonly maxLineBytes: number;
   readonly maxDepth: number;
-  /** The memory overhead that each part adds to a reply's size, on top of its bytes. */
+  /**
+   * The memory overhead of one parsed RESP value, in bytes. It counts towards the reply's size limit, in addition to the value's
+   * data.
+   */
   readonly partBytes: number;
   /** The message of the `NotRedis` error, which is thrown for input that this format does not accept. */
   readonly refusal: string;
@@ -36,13 +40,13 @@ export interface ReplyFormat<Part> {
   /** Builds an integer. @param exact the value, as a string if a number might lose precision. */
   integer(exact: number | string): Part;
   bulk(type: string, bytes: Buffer): Part;
-  /** A map's items alternate names and values. */
+  /** Builds an aggregate reply, such as an array or a map. For a map, `items` alternates between keys and values. */
   aggregate(type: string, items: Part[]): Part;
 }
 
 /**
- * Accepts RESP2, and the RESP3 types that a connection with client tracking receives: nulls, maps, sets and pushes.
- * The last three become arrays.
+ * The reply format that yields plain values. It accepts RESP2, plus the RESP3 types that client tracking needs: nulls, maps, sets
+ * and pushes. Maps, sets and pushes become arrays.
  */
 export const PLAIN_REPLIES: ReplyFormat<Reply> = {
   types: "+-:$*_%~>",

@@ -1,9 +1,10 @@
 /**
- * A client that reads a table's leaders and clock in advance. It provides lanes: sets of dedicated connections, which WAIT and
- * WATCH need.
- * Commands go straight to their key's leader, which avoids forwarding.
- * If a leader is unreachable, for example behind a port forward, its commands go to the URL's address.
- * A lane follows no redirects: MOVED fails the attempt with `Interrupted`, and the leaders are then read again.
+ * A Redis client that routes each command directly to its key's leader, which avoids forwarding.
+ * It reads the table's leaders and clock in advance.
+ * If a leader is unreachable, for example behind a port forward, its commands go to the address in the URL instead.
+ *
+ * Commands are sent through a `Lane`, a set of connections for one caller. WAIT and WATCH need such unshared connections.
+ * A lane does not follow redirects. On MOVED, the attempt fails with `Interrupted`, and the next attempt rereads the leaders.
  */
 
 import { OperatingError } from "../../node/base/errors.ts";
@@ -25,7 +26,10 @@ const WAIT_MS = 2000;
 const NO_WAIT_MS = 60_000;
 /** The leaders are read again after this time, because they can change without causing an error. */
 const SURVEY_MS = 15_000;
-/** After a failed connection attempt, the node is avoided for the attempt's duration multiplied by this factor. */
+/**
+ * After a failed connection attempt, the node is avoided for this many times as long as the attempt took.
+ * A failure after 1 s means a pause of 20 s.
+ */
 const UNREACHABLE_FACTOR = 20;
 
 interface Batch {
@@ -44,7 +48,10 @@ export function repliesOf(results: Result[]): Reply[] {
 }
 
 export class RoutedServer extends Server {
-  /** Whether each new connection sends PKRESTORE BEGIN, which closes the table to other clients and admits this one. */
+  /**
+   * If true, each new connection sends PKRESTORE BEGIN. That command closes the table to ordinary clients, and lets the sending
+   * connection write to it.
+   */
   isGated = false;
   /** WAIT is skipped until this time on the monotonic clock. Infinity if the table has only one node. */
   noWaitUntilMs = 0;
@@ -54,7 +61,7 @@ export class RoutedServer extends Server {
   hidesRanges = false;
   readonly #lanes = new Set<Lane>();
   readonly #unreachableUntilMs = new Map<string, number>();
-  /** The leaders that can be reached: by range in a Range table, and otherwise by Redis slot. */
+  /** The reachable leaders, indexed by Redis hash slot. In a Range table, they are indexed by range instead. */
   #leaders: readonly (ClusterNode | undefined)[] = [];
   #survey: Promise<void> | undefined;
   #surveyedMs = 0;
@@ -88,7 +95,7 @@ export class RoutedServer extends Server {
     return this.#leaders[this.ranges?.slotOf(key, 0, key.length) ?? redisSlotOf(key, 0, key.length)] ?? this.entry;
   }
 
-  /** As `leaderOf`, in a table that hashes its keys. */
+  /** Like `leaderOf`, but takes a Redis hash slot instead of a key. Not valid for a Range table. */
   leaderOfRedisSlot(redisSlot: number): ClusterNode {
     return this.#leaders[redisSlot] ?? this.entry;
   }
@@ -135,7 +142,8 @@ export class RoutedServer extends Server {
     const distribution = parseRanges(answer instanceof OperatingError ? [] : answer);
     const { leaders, nodes } = distribution ?? (await this.#readHashSlots(lane));
     const direct = new Set(leaders.filter((leader) => leader !== undefined));
-    // A table's only node is reached through the URL, because the address that it announces may be internal to a container.
+    // If the table has only one node, connect through the user's URL.
+    // The address that the node announces may be valid only inside its container.
     const isAlone = nodes.length <= 1 && !this.#needsLeaders;
     const isDirect = async (node: ClusterNode) => !isAlone && (await this.#canReach(lane, node));
     await Promise.all([...direct].map(async (node) => (await isDirect(node)) || direct.delete(node)));
@@ -165,7 +173,7 @@ export class RoutedServer extends Server {
   }
 }
 
-/** Connections to the target's nodes, for one sequence of calls at a time. */
+/** A set of connections to the target, at most one for each node. A lane serves one caller at a time. */
 export class Lane {
   readonly target: RoutedServer;
   readonly #links = new Map<string, LaneLink>();
@@ -206,7 +214,10 @@ export class Lane {
     return (await this.confirm(node, batch, database)).results;
   }
 
-  /** As `replicate`. `isConfirmed` says that no failover can lose the writes: a follower has them, or the table has one node. */
+  /**
+   * Like `replicate`, but also returns `isConfirmed`, which is true if no failover can lose the writes.
+   * That is the case if a follower has acknowledged them, or if the table has only one node.
+   */
   async confirm(
     node: ClusterNode,
     { writes, reads }: Batch,
@@ -220,8 +231,8 @@ export class Lane {
     const [followerCount] = repliesOf(results.splice(writes.length, wait.length));
     if (followerCount === 0) {
       if (clock.monotonicMs() - startMs >= WAIT_MS / 2) this.target.noWaitUntilMs = clock.monotonicMs() + NO_WAIT_MS;
-      // WAIT returned 0 without waiting, which means a failover since this connection wrote.
-      // Drop the connection, because it would keep getting 0.
+      // WAIT returned 0 long before its timeout. That means that the target failed over after a write on this connection.
+      // Drop the connection, because every later WAIT on it would return 0 too.
       else this.#drop(node, interrupted("the target has failed over"));
     }
     return { results, isConfirmed: isAlone || Number(followerCount) > 0 };
@@ -250,8 +261,9 @@ export class Lane {
   }
 
   /**
-   * Returns the lane's connection to a node, and opens it on first use. A broken connection is not replaced before `disconnect`,
-   * because a new one would silently lose the state of WATCH and WAIT.
+   * Returns the lane's connection to a node, and opens it on first use.
+   * A broken connection stays in place until `disconnect` is called.
+   * Reconnecting silently would lose the per-connection state of WATCH and WAIT.
    */
   #linkTo(node: ClusterNode): LaneLink {
     const { target } = this;
@@ -295,8 +307,9 @@ export class Lane {
 }
 
 /**
- * Returns a node's key for maps. It includes the node id, because the address in the user's URL may be a load balancer.
- * That address has no id, and so stays distinct from a node that announces the same address.
+ * Returns the string that identifies a node in maps: its address and its node id.
+ * The address from the user's URL has no id, so it never matches a specific node.
+ * That is intended, because it may be a load balancer.
  */
 function nameOf({ host, port, id = "" }: ClusterNode): string {
   return `${host}:${port} ${id}`;

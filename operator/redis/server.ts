@@ -34,7 +34,7 @@ export class Server {
   readonly clock: Clock;
   /** Counts the failures after which the server may have been replaced, or may have lost writes. */
   interruptionCount = 0;
-  /** The nodes of a cluster, which are tried in turn when the given one fails. */
+  /** The cluster's nodes. They are tried in turn if the node in the URL fails. */
   otherNodes: readonly ClusterNode[] = [];
   /** Selects the entry node: 0 is `address`, and n is `otherNodes[n - 1]`. */
   protected entryIndex = 0;
@@ -47,12 +47,15 @@ export class Server {
     this.clock = clock;
   }
 
-  /** The node that is asked first. */
+  /** The entry node, which gets every command whose slot owner is not known. Initially it is the node in the URL. */
   get entry(): ClusterNode {
     return this.otherNodes[this.entryIndex - 1] ?? this.address;
   }
 
-  /** Adopts the entry node of another client of the same cluster, since the node in the URL may be down. */
+  /**
+   * Makes this client connect through the same node as `other`, a client of the same cluster.
+   * This avoids the node in the URL, which may be down.
+   */
   enterAs(other: Server): void {
     this.otherNodes = other.otherNodes;
     this.entryIndex = other.entryIndex;
@@ -94,8 +97,9 @@ export class Server {
   }
 
   /**
-   * Like `call` for each command, at a fraction of the cost. Each result is the reply, or the OperatingError that `call` would
-   * reject with. Commands for the same key run in their order, unless the key's slot is moving.
+   * Sends the commands in a pipeline, which is much cheaper than one `call` for each.
+   * Each result is a reply, or the OperatingError that `call` would reject with.
+   * Commands for the same key run in order, unless the key's slot is being migrated.
    */
   async callEach(
     commands: readonly Command[],
@@ -115,7 +119,10 @@ export class Server {
     for (const { connection } of this.#links.values()) connection.close(reason);
   }
 
-  /** Rejects later commands with `reason`. Resolves with whether all commands in flight were answered. `close` ends the wait. */
+  /**
+   * Waits for the commands in flight, and rejects new commands with `reason`.
+   * Resolves with true if all commands in flight got a reply. Calling `close` ends the wait early.
+   */
   async drain(reason: unknown): Promise<boolean> {
     this.#closedBy ??= reason;
     const ends = await Promise.all([...this.#links.values()].map(({ connection }) => connection.drain(reason)));
@@ -190,8 +197,8 @@ export class Server {
   #refusal(node: HostAndPort, reply: ErrorReply): OperatingError {
     const error = toError(this.address, reply);
     if (error.code === "Interrupted" && !reply.text.startsWith("OOM")) this.interruptionCount++;
-    // Close the connection to force a reconnect. The host name may resolve to the new master by now, or the password file may
-    // have a new token.
+    // Close the connection, so that the retry reconnects. After READONLY, the host name may now resolve to the new master.
+    // After NOAUTH, the password file may have a new token.
     if (/^(READONLY|NOAUTH)/.test(reply.text) && error.code === "Interrupted")
       this.#links.get(`${node.host}:${node.port}`)?.connection.close(error);
     return error;
@@ -212,7 +219,7 @@ export function errorReplyOf(error: unknown): string {
   return error instanceof OperatingError ? String(error.data.reply ?? "") : "";
 }
 
-/** The reply, or undefined where the server refuses the command. */
+/** Resolves with the reply, or with undefined if the server refuses the command. Other errors are passed on. */
 export function unlessRefused<Result = Reply>(reply: Promise<Result>): Promise<Result | undefined> {
   return reply.catch((error: unknown) => (codeOf(error) === "Refused" ? undefined : Promise.reject(error)));
 }

@@ -13,15 +13,15 @@ export type Product = "Redis" | "Valkey" | "Kvrocks" | "Pika" | "Pika cluster";
 export interface ServerFacts {
   readonly product: Product;
   readonly version: string;
-  /** Whether each master has to be asked for its own keys. */
+  /** Whether the keys are spread over several masters that must be scanned separately, as in Redis Cluster. */
   readonly isSharded: boolean;
   /** The fields of INFO. */
   readonly info: ReadonlyMap<string, string>;
-  /** A Range table's ranges, if the user may ask for them. */
+  /** The ranges of a Range table. Undefined for other tables, or if the user lacks permission to read the ranges. */
   readonly distribution?: TableRanges | undefined;
 }
 
-/** A node whose keys SCAN lists. */
+/** A master node. To list all keys of a server or cluster, SCAN must run on each of its masters. */
 export interface Master {
   readonly node: ClusterNode;
   /**
@@ -68,8 +68,9 @@ async function isClusterEnabled(server: Server): Promise<boolean> {
 }
 
 /**
- * Reads a table's ranges and nodes. A user who may not list the nodes gets no error, because any node of a Pika cluster serves
- * all keys.
+ * Returns a Range table's ranges, and stores any table's nodes in `server.otherNodes`.
+ * If the user may not list the nodes, the error is ignored. One node is enough, because every node of a Pika cluster serves all
+ * keys.
  */
 async function learnTable(
   server: Server,
@@ -82,8 +83,9 @@ async function learnTable(
 }
 
 /**
- * Returns PKCLUSTER for a Standalone table, which refuses CLUSTER, and otherwise CLUSTER.
- * Even a Standalone table's nodes are worth listing, because the client can fall back on them.
+ * Returns the name of the command that lists the server's nodes, which is normally CLUSTER.
+ * A Standalone table refuses CLUSTER, so it needs PKCLUSTER. The client uses that table's node list to switch nodes after a
+ * failure.
  */
 export function clusterCommandOf({ product, info }: Pick<ServerFacts, "product" | "info">): string {
   return product === "Pika cluster" && info.get("redis_mode") === "standalone" ? "PKCLUSTER" : "CLUSTER";
@@ -177,10 +179,11 @@ export async function findDatabases(server: Server, facts: ServerFacts): Promise
 }
 
 /**
- * Counts the keys in each database of a table whose INFO keyspace section is empty.
- * The table may still have keys, because the section is also empty if a leader is missing or slow.
- * PIKA KEYSPACE is reliable: it waits or fails in that case. It returns two counts per database: all keys, and expiring keys.
- * If the user may not run it, each database is probed with SCAN, which also waits or fails.
+ * Counts the keys in each database of a table. Used when INFO keyspace is empty, which also happens if a slot's leader is missing
+ * or slow.
+ * PIKA KEYSPACE is reliable, because it waits for every leader or fails.
+ * It returns two counts per database: all keys, and expiring keys.
+ * If the user may not run PIKA KEYSPACE, each database is probed with SCAN, which is equally reliable.
  */
 async function countTableDatabases(server: Server): Promise<ReadonlyMap<number, number>> {
   const reply = await unlessRefused(server.call(["PIKA", "KEYSPACE"]));
@@ -194,8 +197,9 @@ async function countTableDatabases(server: Server): Promise<ReadonlyMap<number, 
 }
 
 /**
- * Counts the keys without an expiry in the selected database. Unlike a count of expiring keys, this is exact.
- * Undefined if the server reports no usable count.
+ * Returns the exact number of keys without an expiry in the selected database, or undefined if the server reports no usable
+ * count.
+ * Keys with an expiry are left out, because their count is only approximate.
  */
 export async function countLastingKeys(server: Server, facts: ServerFacts): Promise<number | undefined> {
   if (hasStaleCounts(facts)) return undefined;

@@ -21,7 +21,7 @@ export interface LogChange {
   /** The number of log entries that removed expired hash fields. Each entry concerns one hash. */
   readonly fieldExpiryCount: number;
   readonly evictionCount: number;
-  /** Whether all slots could be compared. Only then does a count of 0 prove anything. */
+  /** Whether the counts cover all slots. If not, a count of 0 does not prove that nothing was written. */
   readonly isComplete: boolean;
 }
 
@@ -34,8 +34,8 @@ export async function readLogs(server: Server, { product }: ServerFacts): Promis
     unlessRefused(readInfo(server, server.entry, "server")),
     unlessRefused(server.call(["PIKA", "LOGS"], REPLY_BYTES)),
   ]);
-  // A standby's log is no evidence of writes, because it also has entries for the replicator's bookkeeping and the source's
-  // housekeeping.
+  // Return no reading for a standby, because its log grows even without client writes.
+  // It also gets the replicator's bookkeeping entries, and the entries of the source's background work.
   if (info?.has("table_standby")) return undefined;
   return logReadingSchema.safeParse({ tableId: info?.get("table_id"), slots }).data;
 }

@@ -15,7 +15,7 @@ export const ASK_RANGES: Command = ["PKCLUSTER", "RANGES"];
 export interface TableRanges {
   /** The ranges, numbered in key order. These numbers can differ from the table's own slot numbers. */
   readonly ranges: KeyRanges;
-  /** The leader of each range, in key order. Undefined while it has none. */
+  /** The leader of each range, in key order. An entry is undefined while its range has no leader. */
   readonly leaders: readonly (ClusterNode | undefined)[];
   /** The distinct nodes that hold replicas. The entries of `leaders` are references to these objects. */
   readonly nodes: readonly ClusterNode[];
@@ -32,7 +32,10 @@ export function parseRanges(reply: Reply): TableRanges | undefined {
   return { ranges: new KeyRanges(firstKeys), ...parseReplicas(rows) };
 }
 
-/** Parses the rows of PKCLUSTER RANGES or CLUSTER SLOTS. Both have two fields, and then the leader and its followers. */
+/**
+ * Parses the nodes in a reply to PKCLUSTER RANGES or CLUSTER SLOTS.
+ * In each row, the third item is the leader, and the later items are its followers.
+ */
 export function parseReplicas(rows: readonly (readonly Reply[])[]): Omit<TableRanges, "ranges"> {
   const nodes = new Map<string, ClusterNode>();
   const toNode = (member: Reply) => {

@@ -22,7 +22,7 @@ export interface ReconcileResult {
 
 /** Moves one object's actual state towards its desired state. It may be called at any time, and repeatedly. */
 export interface Reconciler {
-  /** Throws on failure, and the key is then requeued with backoff. @param key `namespace/name`. */
+  /** Reconciles one object. If it throws, the key is requeued with backoff. @param key the object's `namespace/name`. */
   reconcile(key: string, signal: AbortSignal): Promise<ReconcileResult>;
 }
 
@@ -38,7 +38,7 @@ export interface ControllerOptions {
 
 export interface ControllerDeps {
   readonly reconciler: Reconciler;
-  /** All keys that exist. */
+  /** Returns the `namespace/name` keys of all existing objects of the controller's kind. */
   readonly keys: () => Iterable<string>;
   readonly has: (key: string) => boolean;
   readonly clock: Clock;
@@ -77,8 +77,8 @@ export class Controller implements Service {
   }
 
   /**
-   * Enqueues a key. While the controller is inactive, it enqueues only keys of existing objects with the priority `edit`.
-   * Nothing is lost, because `start` enqueues all keys.
+   * Enqueues a key. An inactive controller ignores most keys, which is safe because `start` enqueues all of them.
+   * While inactive, it accepts a key only if `priority` is `edit` and the object exists.
    */
   add(key: string, priority: Priority): void {
     if (!this.#isActive && !this.#deps.has(key)) this.#queue.drop(key);

@@ -1,10 +1,12 @@
 /**
  * The operator's liveness and readiness checks.
  *
- * - Live: no reflector hangs. The probe is served by the main event loop, so a blocked loop fails it too.
- *   An API server that is down or refuses requests is no reason for a restart, so each attempt counts as progress.
- * - Ready: every cache has synced or is known to be forbidden, and the operator is not stopping. A forbidden cache is reported by
- *   the controller that needs it. It fails readiness only if all essential caches are forbidden.
+ * Liveness fails if a reflector hangs, or if the event loop is too blocked to answer the probe.
+ * It does not fail while the API server is down or refuses requests, because a restart would not help.
+ *
+ * Readiness fails until every cache has synced, and while the operator is stopping.
+ * It does not wait for a cache that RBAC forbids. The controller that needs such a cache reports the missing permission.
+ * But if all essential caches are forbidden, readiness fails.
  */
 
 export interface WatchedCache {
@@ -19,8 +21,8 @@ export interface WatchedCache {
 }
 
 /**
- * A reflector without progress for this long is hung. Normal pauses are far shorter: a minute each for a bookmark, a backoff and
- * a request, and 2.5 minutes for a silent watch.
+ * A reflector that makes no progress for this long counts as hung. Normal pauses are far shorter.
+ * Waiting for a bookmark, a backoff or a response takes up to a minute each. A silent watch is dropped after 2.5 minutes.
  */
 export const HANG_MS = 10 * 60_000;
 

@@ -1,8 +1,9 @@
 /**
- * Assembles the infrastructure of the controllers: API connections, caches, writers, the Lease and health checks.
+ * Assembles the infrastructure of the controllers: API connections, caches, writers, leader election and health checks.
  * Invariants:
  * - Caches run from the start, even while another operator leads.
- * - Controllers run only while this operator leads, and every cache has synced or is forbidden.
+ * - Controllers run only while this operator leads.
+ * - Controllers start only after all caches have synced, except those that RBAC forbids.
  * - On shutdown, the controllers stop before the Lease is released.
  *
  * The Lease has its own connection, so that a renewal never queues behind a list.
@@ -73,7 +74,10 @@ const LEASE = { durationMs: 15_000, renewDeadlineMs: 10_000, retryMs: 2_000 };
 const EVENTS_FLUSH_MS = 3_000;
 
 export interface CacheSelection extends Selection {
-  /** Whether all work depends on this resource. The operator is not ready if all of its essential caches are forbidden. */
+  /**
+   * Marks a resource without which the operator can do nothing. The readiness probe fails if RBAC denies access to every
+   * essential cache.
+   */
   readonly isEssential?: boolean;
   /** If true, the controllers start even if this resource's CustomResourceDefinition is missing. */
   readonly isOptional?: boolean;

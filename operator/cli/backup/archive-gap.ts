@@ -1,6 +1,7 @@
 /**
- * Finds out whether the archive has all writes of a table, by comparing its leaders' log positions with the archived ones.
- * Each slot's position is read once, so clients that keep writing do not prolong the wait. An unknown position counts as a gap.
+ * Checks whether the archive has all writes of a table, by comparing its leaders' log positions with the archived ones.
+ * It can wait for the archive to catch up. Each leader's position is read only once, so later writes do not prolong that wait.
+ * If a slot's position is unknown, the archive counts as incomplete.
  */
 
 import { delay } from "../../../node/base/clock.ts";
@@ -32,8 +33,10 @@ export async function findArchiveGap(
   const deadlineMs = clock.monotonicMs() + waitMs;
   let ends = await sources.readLogEnds();
   let archived = await sources.readArchivedEnd();
-  // An old cluster reports no log positions, so the loop waits until the archive's newest restorable moment is after `startMs`.
-  // A wrong clock may have put that moment in the future already. Taking the maximum ensures that the archive must still advance.
+  // `startMs` is for older versions, which report no log positions. With them, the loop waits until the archive extends past
+  // `startMs`.
+  // After a clock error, the archive may already end in the future. The maximum makes the loop wait for new data in that case
+  // too.
   const startMs = Math.max(clock.wallMs(), archived?.untilMs ?? 0);
   for (let isFirst = true; ; isFirst = false) {
     const gap = ends === undefined ? compareTimes(startMs, archived) : compareEnds(ends, archived);

@@ -1,6 +1,6 @@
 /**
- * The archive queries that `pika apply --recreate` needs. They are implemented in backup/, above this layer, so the program
- * injects them.
+ * The archive queries that `pika apply --recreate` needs. bin/pika.ts injects their implementation, because this layer may not
+ * import from the top-level backup/ folder.
  */
 
 import type { SlotPosition } from "../../../node/meta/api/backup-moment.ts";
@@ -20,7 +20,7 @@ export interface RestorePreview {
   /** The cluster whose archived table would be restored. */
   readonly clusterId: string;
   readonly timeMs: number;
-  /** A `quota.maxBytes` that is enough for the restored table. Undefined without `measuresSize`. */
+  /** A `quota.maxBytes` that is enough for the restored table. Undefined unless the query set `measuresSize`. */
   readonly neededBytes: number | undefined;
 }
 
@@ -32,7 +32,10 @@ export interface ArchivedEndQuery extends ArchiveLocation {
 export interface ArchivedEnd {
   /** The table's newest restorable moment. */
   readonly untilMs: number;
-  /** The last archived log position of each slot, or undefined if the archived log does not continue from a base copy. */
+  /**
+   * The last archived log position of each slot. An entry is undefined if that slot's archived log does not connect to a base
+   * copy.
+   */
   readonly positions: readonly (SlotPosition | undefined)[];
 }
 

@@ -4,8 +4,8 @@ import type { NamedBackup } from "../../../node/meta/api/backup-api.ts";
 import { BACKUP_POSITIONS_LEVEL } from "../../../node/meta/api/backup-moment.ts";
 
 /**
- * A backup counts as late if the manager fixed its moment more than this long after the request.
- * The manager answers a request within this time.
+ * The manager normally records a backup's point in time within this long after the request.
+ * If it takes longer, the user gets a warning.
  */
 const PROMPT_MS = 3000;
 

@@ -203,7 +203,10 @@ const variableSource = z.union([
   z.strictObject({ name: z.string(), value: z.string().default("") }),
 ]);
 
-/** Resolves the pod template's proxy variables. Each overrides both the upper-case and the lower-case variable of the shell. */
+/**
+ * Returns the proxy variables from the pod template, such as HTTPS_PROXY, as environment changes for a local process.
+ * Each one overrides both the upper-case and the lower-case form in the user's environment.
+ */
 function resolveProxies({ spec }: PikaCluster, { secrets }: Manifest, report: Report): Variables {
   const variables: Record<string, string | undefined> = {};
   for (const entry of findProxyVariables(spec)) {
@@ -268,7 +271,7 @@ function withoutProxy(backup: PikaCluster["spec"]["backup"]): object | undefined
     : backup;
 }
 
-/** The fields of backups, restores and standbys that were set, and have no meaning for local processes. */
+/** Lists the backup, restore and standby fields that the manifests set but a local cluster ignores. */
 export function listIgnoredFields({ spec }: PikaCluster, { tables }: Manifest): string[] {
   const setIn = (path: string, fields: object | undefined) =>
     ["volumeClaimName", "podTemplate", "scratch"]

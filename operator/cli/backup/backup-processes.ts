@@ -112,8 +112,9 @@ export function specifyRestore(
 }
 
 /**
- * The TLS flags of a restore. They may set a server name, because a certificate from a Secret is usually issued for a DNS name
- * and not for the loopback address.
+ * Returns the TLS flags with which a restore connects to the local cluster.
+ * A certificate from a Secret usually does not cover the loopback address.
+ * The flags then set its DNS name as the expected server name.
  */
 function tlsArgs({ tls, host }: LocalPlan, state: StateDirectory): string[] {
   const fileOf = (name: string) => join(state.tlsDirectory, name);

@@ -1,6 +1,6 @@
 /**
  * The command lines of `pika backup list`, `pika backup verify` and `pika backup create`.
- * The code that reads archives is in backup/, above this layer, so the program hands it in.
+ * bin/pika.ts injects the code that reads archives, because this layer may not import from the top-level backup/ folder.
  */
 
 import { type Command, Option } from "commander";

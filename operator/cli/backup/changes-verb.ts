@@ -40,7 +40,7 @@ export interface ChangesFlags {
   readonly follow: boolean;
 }
 
-/** The first version that has the verb. */
+/** The version that introduced `pika changes`. */
 export const CHANGES_SINCE = "0.4.0";
 const INCOMPLETE = 3;
 

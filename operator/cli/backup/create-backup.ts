@@ -1,8 +1,8 @@
 /**
- * `pika backup create`: asks the manager for a named backup, and waits until the backup's point in time is fixed.
- * With `--wait`, it waits until the backup can be restored.
- * Success guarantees that later writes are not in the backup. Below feature level 4, the command cannot guarantee this, and
- * warns.
+ * `pika backup create`: asks the manager for a named backup. By default, it returns once the backup's point in time is fixed.
+ * With `--wait`, it returns once the backup can be restored.
+ * From feature level 4 on, writes made after the command returns are never in the backup.
+ * At lower levels they may be, and the command prints a warning.
  */
 
 import { randomUUID } from "node:crypto";
@@ -36,9 +36,12 @@ interface Progress {
 const POLL_MS = 250;
 /** `--wait` ends when the managers or the archiver have been failing for this long. */
 const FAILING_TIMEOUT_MS = 60_000;
-/** Without `--wait`: how long to wait for the manager to fix the backup's point in time. It is long enough for a failover. */
+/**
+ * How long `backup create` without `--wait` waits for the manager to record the backup's point in time.
+ * This is long enough to outlast a failover.
+ */
 const RECORD_MS = 30_000;
-/** Without `--wait`: how long a healthy archiver gets to store the backup, or to find that the name is taken. */
+/** How long `backup create` without `--wait` waits for a healthy archiver to store the backup or report a name conflict. */
 const STORE_MS = 10_000;
 const TRANSIENT_CODES: readonly unknown[] = ["ManagerUnavailable", "NoLeader", "StoreUnavailable", "ManagerSettling"];
 
@@ -89,7 +92,7 @@ export async function runCreateBackup(
 }
 
 /**
- * Deletes the request for a backup whose moment could not be fixed in time, and returns the error to throw.
+ * Cancels a backup request after the wait for the backup's point in time has timed out. Returns the error to throw.
  * If the request stayed, the backup would capture a later moment than the user expects.
  */
 async function withdraw(source: NamedBackupSource, name: string, cause: string): Promise<OperatingError> {

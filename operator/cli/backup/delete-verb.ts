@@ -17,7 +17,7 @@ import { type BackupRequests, withdrawBackup } from "./withdraw-backup.ts";
 export interface BackupDeletion {
   readonly location: ArchiveLocation;
   readonly name: string;
-  /** Defaults to the only cluster that has a backup of this name. */
+  /** The id of the cluster that made the backup. It can be omitted if only one cluster in the archive has a backup of this name. */
   readonly clusterId?: string | undefined;
   /** Whether the manager had a request for this backup. If so, it is not an error that the archive lacks the backup. */
   readonly wasRequested: boolean;

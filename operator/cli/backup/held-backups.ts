@@ -1,11 +1,10 @@
 /**
- * Stores the identity and the moment of each PikaBackup of a local cluster in a file of the state directory.
- * On Kubernetes, the object's uid and status hold them.
+ * Stores the id and the point in time of each PikaBackup of a local cluster, in held-backups.json.
+ * On Kubernetes, the PikaBackup's UID and status serve this purpose.
  *
- * Invariants
- * 1. A PikaBackup that is removed from the manifests and added again is a new request, and is never mistaken for the old backup.
- * 2. Once a backup's moment is fixed, it is sent with every declaration, so a manager with restored metadata cannot pick a later
- *    moment.
+ * Invariants:
+ * 1. A PikaBackup that is removed from the manifests and added again gets a new id, so it is never mistaken for the old backup.
+ * 2. A backup's point in time never changes. It is resent with every request, in case the manager's metadata was restored.
  */
 
 import { createHash } from "node:crypto";
@@ -18,7 +17,7 @@ import type { BackupRequest, HeldBackup, NamedBackup } from "../../../node/meta/
 import { countSchema } from "../../../node/meta/schemas.ts";
 import type { StateDirectory } from "../local/state-directory.ts";
 
-/** The file's entries, keyed by the id that the plan derives from a PikaBackup's name and tables. */
+/** The schema of held-backups.json. Each key is a backup id, derived from a PikaBackup's name and tables. */
 const fileSchema = z.record(
   z.string(),
   z.object({ isHeld: z.boolean(), releaseCount: countSchema, timeMs: countSchema.optional() }),

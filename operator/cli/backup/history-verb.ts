@@ -12,7 +12,7 @@ import {
   findArchive,
 } from "./archive-flags.ts";
 
-/** The first version that has the verb. */
+/** The version that introduced `pika backup history`. */
 export const HISTORY_SINCE = "0.4.0";
 const DEFAULT_LIMIT = 100;
 const MAX_LIMIT = 10_000;

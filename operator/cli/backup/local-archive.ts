@@ -1,4 +1,4 @@
-/** The archive of a local cluster, from the manifests that `pika up` or `pika apply` took last. The cluster need not run. */
+/** Finds a local cluster's archive settings in its last applied manifests. This also works while the cluster is stopped. */
 
 import { existsSync, readdirSync } from "node:fs";
 import { OperatingError } from "../../../node/base/errors.ts";

@@ -1,7 +1,8 @@
 /**
  * Reconciles a local cluster's archiver, restores and held backups with its plan.
- * A process whose settings or credentials change is restarted. A restore runs only while the manager reports its table as closed.
- * After a failure that retrying cannot fix, the restore waits for the next `pika apply`.
+ * - A process is restarted if its settings or credentials change.
+ * - A restore process runs only while its table is in the state "restoring".
+ * - A restore that has failed permanently is not retried until the next `pika apply`.
  */
 
 import { readFileSync } from "node:fs";

@@ -89,8 +89,8 @@ export async function deleteForRestore(recreation: Recreation, deps: RecreateDep
 }
 
 /**
- * Describes a standby as a restore of its source's latest moment, so that the checks for a restore can be reused.
- * If that restore is possible, the standby can be filled.
+ * Converts a standby's settings to those of a restore of its source's latest moment.
+ * This lets `--recreate` validate a standby with the checks for a restore.
  */
 function asRestore(name: string, { store, table = name, clusterID }: LocalStandby): LocalRestore {
   const moment = { time: undefined, clock: undefined, expiries: undefined, backup: undefined };

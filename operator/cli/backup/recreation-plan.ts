@@ -1,4 +1,4 @@
-/** The plan of `pika apply --recreate`. Pure. */
+/** Builds the plan of `pika apply --recreate`: what would be deleted and restored, and what blocks that. Pure. */
 
 import { present } from "../../../node/base/assert.ts";
 import { formatBytes } from "../../../node/base/text/format-bytes.ts";
@@ -24,7 +24,7 @@ export interface ObservedRecreation {
 /** The backup state of the table that `--recreate` would delete. */
 export interface VictimArchive {
   readonly isArchived: boolean;
-  /** The table is archived now, or was until it was removed from the backup. */
+  /** Whether the table is being archived now or was archived earlier. */
   readonly wasArchived: boolean;
   /** Describes why the archive may lack some of the table's writes. Undefined only if the archive has them all. */
   readonly gap: string | undefined;
@@ -66,10 +66,10 @@ export function planRecreation(observed: ObservedRecreation, archive: VictimArch
 }
 
 /**
- * Whether the user can expect the table to be restorable from the archive after its deletion. False in these cases:
- * - The table cannot be archived.
- * - The table is replaced by a standby, or by another cluster's data.
- * - The table was never archived, and is restored from a different table.
+ * Whether the user can expect that the table that `--recreate` deletes stays restorable from the archive. False in these cases:
+ * - The old table cannot be archived.
+ * - The new table is a standby, or is restored from another cluster.
+ * - The old table was never archived, and the new one is restored from a table with another name.
  */
 export function promisesArchive(observed: ObservedRecreation, wasArchived: boolean): boolean {
   const { table, clusterId, wanted, restore, preview } = observed;

@@ -1,4 +1,7 @@
-/** The command line of `pika restore`. The code that reads archives is in backup/, above this layer, so the program hands it in. */
+/**
+ * The command line of `pika restore`. The restore itself is injected as a dependency, because this layer may not import from the
+ * top-level backup/ folder.
+ */
 
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { RESTORE_TOKEN_VARIABLE } from "../../../node/base/auth/restore-token.ts";
@@ -21,7 +24,10 @@ import {
 export interface RestoreRequest extends ArchiveLocation {
   readonly table: string;
   readonly clusterId: string;
-  /** The id of the target's cluster, if the user has not chosen another cluster as the source. */
+  /**
+   * The id of the cluster that the target belongs to. If the archive has this cluster's table of that name, the restore refuses
+   * to use another cluster's data. Not set if the user has chosen a source cluster.
+   */
   readonly ownClusterId?: string | undefined;
   /**
    * The moment to restore, in a format of `parseTime`. At most one of `time` and `backup` is set.
@@ -29,7 +35,10 @@ export interface RestoreRequest extends ArchiveLocation {
    */
   readonly time: string;
   readonly backup: string;
-  /** The clock that `time` refers to. If absent, the table's clock and the store's clock must agree. */
+  /**
+   * Whether `time` refers to the timestamps in the table's log, or to those of the archive's store.
+   * Needed only if they disagree because a clock was wrong.
+   */
   readonly clock?: "table" | "store" | undefined;
   /** How the restore treats the expiries of keys. Defaults to "keep". */
   readonly expiries?: ExpiryMode | undefined;
@@ -41,7 +50,10 @@ export interface RestoreRequest extends ArchiveLocation {
   readonly database?: number | undefined;
   /** Whether a restore with `match` or `database` overwrites existing keys in the target. */
   readonly replace?: boolean | undefined;
-  /** Only opens the target to clients, after an earlier restore ended with missing keys. Nothing is read from the archive. */
+  /**
+   * If true, nothing is restored. The command only opens a table to clients that an earlier restore left closed because keys were
+   * missing.
+   */
   readonly acceptMissing?: boolean | undefined;
   readonly dryRun: boolean;
   /** Do nothing if a restore into the target has finished before. */
@@ -55,12 +67,12 @@ export interface RestoreRequest extends ArchiveLocation {
   readonly targetUrl: string | undefined;
   /** The value of PIKA_TARGET_PASSWORD. */
   readonly targetPassword: string | undefined;
-  /** A token from the environment that allows the restore to send whole slots. */
+  /** A token, read from the environment, that authorizes the restore to send whole slots to the target instead of single keys. */
   readonly restoreToken?: string | undefined;
   readonly targetPasswordFile: string;
   readonly targetCaFile: string;
   readonly targetTlsServerName: string;
-  /** A client certificate and its key; both or neither. */
+  /** The files of a client certificate and its key. Either both are set, or neither. */
   readonly targetCertFile?: string | undefined;
   readonly targetKeyFile?: string | undefined;
 }
@@ -201,14 +213,14 @@ function addKeyOptions(command: Command): void {
     );
 }
 
-/** Keeps the pattern whole, because keys may contain commas and spaces. */
+/** Collects the values of a repeated `--match`. A value is not split, because keys may contain commas and spaces. */
 function addPattern(pattern: string, previous: readonly string[] = []): readonly string[] {
   return [...previous, pattern];
 }
 
 /**
- * Validates `--time`, and returns the original text. A resumed restore compares that text with the first attempt's, because a
- * relative time such as "10m ago" would parse differently each time.
+ * Validates `--time`, and returns it unparsed. A resumed restore checks that it has the same `--time` as the first attempt.
+ * It must compare the text, because a relative time such as "10m ago" parses differently each time.
  */
 function checkTime(text: string): string {
   parseTimeOption(text);

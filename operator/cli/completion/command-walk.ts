@@ -1,9 +1,9 @@
-/** Reads the words of a command line against a tree of commands without running anything. The line may be unfinished. */
+/** Parses a possibly incomplete command line into its subcommand, options and operands, without running anything. */
 
 import type { Command, Option } from "commander";
 
 export interface CommandWalk {
-  /** The deepest command that the words name. */
+  /** The innermost subcommand on the command line so far. */
   readonly command: Command;
   /** The command's path, such as `["backup", "list"]`. */
   readonly path: readonly string[];
@@ -14,7 +14,7 @@ export interface CommandWalk {
   readonly given: readonly (readonly [flag: string, value: string])[];
   /** The option that still needs its value, if the command line ends with such an option. */
   readonly pending: Option | undefined;
-  /** There was a `--`, after which all words are operands. */
+  /** Whether the command line contains `--`. All words after it are operands. */
   readonly isLiteral: boolean;
 }
 

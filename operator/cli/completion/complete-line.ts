@@ -1,16 +1,14 @@
 /**
- * Completes the last word of a command line from the tree of commands. The answer has the form that kubectl reads from its
- * plugins, and our own shell scripts read it too: a line `word<TAB>description` for each candidate, and then `:0` if the
- * shell should offer file names, or `:4` if not.
+ * Completes the last word of a command line. The output uses kubectl's plugin completion format, which our shell scripts also
+ * read.
+ * Each candidate is a line `word<TAB>description`. The last line is `:0` if the shell should offer file names, and `:4`
+ * otherwise.
  */
 
 import type { Argument, Command, Option } from "commander";
 import { type CommandWalk, listOptions, walkCommands } from "./command-walk.ts";
 
-/**
- * Lists the existing names of a kind, such as `table`, `node` or `namespace`.
- * The kind is the placeholder of the argument or option value.
- */
+/** Lists the existing names to offer as completions. `kind` is the placeholder in the usage text, such as `table` for `<table>`. */
 export type NameLookup = (kind: string, walk: CommandWalk) => Promise<readonly string[]>;
 
 interface Candidates {
@@ -18,7 +16,10 @@ interface Candidates {
   readonly isFile?: boolean;
 }
 
-/** @param words the arguments after the program's name. The last is the one to complete, and may be empty. */
+/**
+ * Returns the completions for a partial command line.
+ * @param words the arguments after `pika` or `kubectl pika`. The last is the one to complete, and may be empty.
+ */
 export async function completeLine(program: Command, words: readonly string[], lookUp?: NameLookup): Promise<string> {
   const last = words.at(-1) ?? "";
   const [, flag, typed = last] = /^(--[^=]+)=(.*)$/s.exec(last) ?? [];
@@ -49,7 +50,8 @@ async function findCandidates(walk: CommandWalk, typed: string, lookUp: NameLook
     return { words: [...words, ["--help", "display help for command"]] };
   }
   if (command.commands.length > 0) return { words: command.commands.map((verb) => [verb.name(), verb.description()]) };
-  // `finish` is not a subcommand but takes the place of a file name, so offer it only once the user has begun to type it.
+  // In `pika import finish`, the word `finish` is in the position of a file name.
+  // Offer it only after the user has begun to type it, so that file names still complete.
   if (command.name() === "import" && operands.length === 0 && typed.length > 1 && "finish".startsWith(typed))
     return { words: [["finish", "end an import with --follow"]] };
   const last = command.registeredArguments.at(-1);

@@ -1,4 +1,7 @@
-/** `pika completion`: shell scripts that ask the program for each completion, so that they never go out of date. */
+/**
+ * `pika completion`: prints a completion script for a shell. The script runs `pika __complete` to get the candidates, so it never
+ * goes out of date.
+ */
 
 import { Argument, type Command } from "commander";
 import type { Output } from "../output.ts";
@@ -9,7 +12,7 @@ export const COMPLETE = "__complete";
 
 type Script = (program: string, name: string) => string;
 
-/** bash splits `--role=node` into three words, so the script drops the `=`. */
+/** The completion script for bash. bash splits `--role=node` into `--role`, `=` and `node`, so the script drops the `=`. */
 const bash: Script = (program, name) => `${name}() {
   local line word words=()
   for word in "\${COMP_WORDS[@]:1:COMP_CWORD}"; do

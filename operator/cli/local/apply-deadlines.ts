@@ -17,15 +17,18 @@ export const POLL_MS = 100;
 export const STALLED_MS = 60_000;
 /** How long a newly started manager may refuse connections before this is reported as an error. */
 const MANAGER_START_MS = 10_000;
-/** The timeout for an unavailable metadata store. It replaces STALLED_MS, because the user may have to start the store. */
+/**
+ * How long an apply waits for an unavailable metadata store. This is longer than the usual STALLED_MS, because the user may have
+ * to start the store.
+ */
 export const STORE_DEADLINE_MS = 600_000;
 /** The time allowed for a node to restart before a storage engine conversion, and again to catch up afterwards. */
 const RESTART_MS = 600_000;
 /** The time that each table adds to the overall deadline, for storing it and placing its slots. */
 const TABLE_MS = 1000;
 /**
- * The codes of transient errors: the manager is starting, has no leader, cannot reach or is rebuilding its store, or has changed
- * the epoch.
+ * The error codes after which a call to the manager is retried. They occur during a manager's start or election, during an outage
+ * or rebuild of the metadata store, and after an epoch change.
  */
 const TRANSIENT_CODES = new Set([
   "ManagerUnavailable",
@@ -84,7 +87,7 @@ export class ApplyDeadlines {
     this.#extend();
   }
 
-  /** Extends the deadlines while replica copies make progress, because their duration depends on the amount of data. */
+  /** Extends the deadlines each time that replica copies make progress. No fixed timeout would suit every amount of data. */
   noteCopies(progressedMs: number | undefined): void {
     if (progressedMs === undefined || progressedMs === this.#copiedMs) return;
     this.#copiedMs = progressedMs;
@@ -92,7 +95,10 @@ export class ApplyDeadlines {
     this.#extend();
   }
 
-  /** Suspends the deadlines for RESTART_MS, because an engine conversion and the catch-up after it can take any time. */
+  /**
+   * Call this whenever a node is seen converting its storage engine.
+   * Each call suspends the deadlines for RESTART_MS, so a long conversion never times out.
+   */
   noteConversion(): void {
     this.#conversionEndMs = this.#clock.monotonicMs() + RESTART_MS;
   }
@@ -109,7 +115,10 @@ export class ApplyDeadlines {
     this.#onProgress({ text, ...(this.isConverting && { isConverting: true }) });
   }
 
-  /** Reports what is missing, and pauses. @throws OperatingError `NotReady` after the deadline. */
+  /**
+   * Reports `missing`, which says what the apply is waiting for, and sleeps for `pauseMs`.
+   * @throws OperatingError `NotReady` after the deadline.
+   */
   async wait(missing: string, cause?: unknown, pauseMs = POLL_MS): Promise<void> {
     const nowMs = this.#clock.monotonicMs();
     const isStoreDown = codeOf(cause) === "StoreUnavailable" || codeOf(cause) === "ManagerSettling";

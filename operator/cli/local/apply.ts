@@ -21,7 +21,7 @@ import { describeReady, describeWaiting, planManifest, refuseOrphans } from "./u
 
 /**
  * `pika apply` waits this much longer than the supervisor's timeout, so that the supervisor normally gives up first.
- * The exception is while replicas are being copied, which extends the supervisor's timeout.
+ * Copying replicas extends only the supervisor's timeout, so `pika apply` may then be the first to give up.
  */
 const GRACE_MS = 30_000;
 const POLL_MS = 50;
@@ -35,7 +35,8 @@ export interface ApplyDeps {
 }
 
 /**
- * Runs `pika apply`. Returns true, unless it waited for a standby's promotion that could not apply the whole archive.
+ * Runs `pika apply`. Returns false if it waited for a standby's promotion, and the promoted table may lack data.
+ * Otherwise returns true.
  * @throws OperatingError that says what is wrong with the manifest, or why it did not take effect.
  */
 export async function runApply(
@@ -79,7 +80,8 @@ export async function runApply(
   for (const notice of plan.notices) deps.output.line(`note: ${notice}`);
   for (const line of describeReady(plan, state, applied)) deps.output.line(line);
   for (const line of describeBackups(plan, state, applied.restoring)) deps.output.line(line);
-  // Fail if readOnly is deferred, because a script would otherwise start its cut-over while the table is still writable.
+  // With `--wait`, fail if `readOnly` could not be applied yet. Otherwise a migration script would start its cut-over while the
+  // table is still writable.
   const writable = applied.deferred?.find(({ field }) => field === "readOnly");
   if (options.waits && writable) {
     const text = `table ${writable.table} is not read-only: spec.readOnly waits for feature level ${writable.level}`;
@@ -141,9 +143,10 @@ function describeGrowth({ heldLevel, placement }: LocalPlan): string {
 }
 
 /**
- * Polls cluster.json until the supervisor has applied the manifests.
- * With `waits`, the deadline applies only until the supervisor has read the manifests, because moving replicas can take any time.
- * The deadline is also suspended while nodes convert to another storage engine.
+ * Polls cluster.json until the supervisor has applied the manifests, for at most `deadlineMs`.
+ * There are two exceptions to the deadline:
+ * - With `waits`, it is lifted once the supervisor has read the manifests, because moving replicas can take arbitrarily long.
+ * - It is suspended while nodes convert to another storage engine.
  */
 async function untilApplied(
   state: StateDirectory,

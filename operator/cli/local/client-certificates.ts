@@ -1,4 +1,7 @@
-/** `spec.tls.clientCertificates` on this machine: the CAs that nodes check, and the certificates that restores present. */
+/**
+ * Implements `spec.tls.clientCertificates` for a local cluster. It provides the CAs against which nodes verify clients, and the
+ * client certificates for restores.
+ */
 
 import { join } from "node:path";
 import { messageOf } from "../../../node/base/errors.ts";

@@ -1,8 +1,9 @@
 /**
  * Defers the fields of a spec that need a higher feature level than the cluster has.
- * The managers' refusal names the field and the level, so this file needs no list of such fields.
- * An existing cluster or table keeps the stored value of a deferred field, and gets all other changes.
- * A new table with a deferred field is not created, because it would lack a guarantee that its manifest asks for.
+ * - An existing cluster or table keeps the old value of a deferred field. All other changes are applied.
+ * - A new table is not created yet, because it would lack a guarantee that its manifest asks for.
+ *
+ * This file needs no list of such fields, because the managers' error names the field and its level.
  */
 
 import { isDeepStrictEqual } from "node:util";
@@ -36,8 +37,9 @@ export async function putOrDefer<Spec extends object>(
       return finish("applied");
     } catch (error) {
       const later = readLevelRefusal(error);
-      // A deferred field keeps its stored value, which may conflict with the rest of the new spec.
-      // The managers then refuse the retry with `NotSupported`, and the stored spec stays unchanged.
+      // After a field is refused for its feature level, the loop retries with that field's old value.
+      // The old value may conflict with the other new fields.
+      // The managers then answer `NotSupported`, and the whole stored spec stays unchanged.
       if (later === undefined && refused.length > 0 && codeOf(error) === "NotSupported") return finish("unchanged");
       if (later === undefined) throw error;
       if (!refused.some(({ field }) => field === later.field)) refused.push(later);
@@ -49,7 +51,7 @@ export async function putOrDefer<Spec extends object>(
   }
 }
 
-/** The plan without the tables and the logins that were not created. */
+/** Returns the plan without the tables and logins whose creation was deferred until the feature level rises. */
 export function withoutDeferredTables<Plan extends { readonly tables: readonly { readonly name: string }[] }>(
   plan: Plan,
   deferred: readonly DeferredField[],

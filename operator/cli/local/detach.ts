@@ -22,7 +22,7 @@ export interface DetachDeps {
   readonly detach: (args: readonly string[], logFile: string) => number;
 }
 
-/** Added to the background process's own timeout, so that it gives up before this process does. */
+/** `pika up -d` waits this much longer than the timeout of its background process, so that the background process gives up first. */
 const GRACE_MS = 30_000;
 const POLL_MS = 50;
 
@@ -88,7 +88,7 @@ export async function startDetached(options: UpOptions, deps: DetachDeps): Promi
   );
 }
 
-/** The reason that the background process gave, which is the last line of its log. */
+/** Returns the error with which the background `pika up` failed to start. That error is the last line of its log. */
 function readStartError(logFile: string): string {
   const last = readFileSync(logFile, "utf8").trimEnd().split("\n").at(-1) ?? "";
   return last.startsWith("pika: ") ? last.slice("pika: ".length) : `did not start; ${logFile} says why: ${last}`;

@@ -1,7 +1,9 @@
 /**
- * The `--engine` flags of a local cluster's nodes. A running node's flag changes only when that node is due to convert, so a
- * restart after a crash never starts a second conversion. RocksDB is the default for a new database, so it is passed only to a
- * node that needs converting.
+ * Tracks the `--engine` flag of each node of a local cluster. A node converts its data when it starts with the flag for another
+ * engine.
+ * A running node's flag changes only when it is that node's turn to convert.
+ * So a node that crashes and restarts does not convert out of turn.
+ * RocksDB is the default for a new database, so its flag is passed only to a node that must convert.
  */
 
 import type { NodeReply } from "../../../node/meta/api/manager-api.ts";
@@ -39,7 +41,10 @@ export class LocalEngines {
   }
 }
 
-/** Whether the node's current engine, or the engine that it would use for a new database, differs from `wanted`. */
+/**
+ * Whether the node must restart to use the storage engine `wanted`.
+ * This is the case if its data is in another engine, or if it is configured to create new databases with another engine.
+ */
 export function needsRestart({ load }: NodeReply, wanted: StorageEngine): boolean {
   return (engineOf(load) ?? wanted) !== wanted || (load?.storage?.requested ?? "RocksDB") !== wanted;
 }

@@ -1,4 +1,7 @@
-/** The findings about a local cluster that no manager knows: its processes, its deferred fields and the files of its nodes. */
+/**
+ * Findings about a local cluster that the managers cannot detect. They concern its processes, the fields that wait for a feature
+ * level, and the nodes' files.
+ */
 
 import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";

@@ -29,7 +29,7 @@ export function describeHolds(holds: QuotaHolds): string[] {
   );
 }
 
-/** Notes about a valid quota that may not be what its author meant. */
+/** Returns warnings about a quota that is valid but probably a mistake, such as a small `maxBytes` without a unit. */
 export function listQuotaWarnings(table: PikaTable): string[] {
   const { maxBytes = "" } = table.spec.quota ?? {};
   const confirmation = readConfirmation(table.metadata);

@@ -6,7 +6,7 @@ import { bareHost } from "../../../node/base/network/host-port.ts";
 
 export const DEFAULT_HOST = "127.0.0.1";
 
-/** The value of `--host`, without brackets. */
+/** Validates the value of `--host`, and strips the brackets from an IPv6 address. */
 export function parseLocalHost(text: string): string {
   const host = bareHost(text);
   if (host === "::1" || (isIPv4(host) && host.startsWith("127."))) return host;

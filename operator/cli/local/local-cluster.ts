@@ -1,9 +1,13 @@
 /**
- * Reconciles a local cluster with a plan: the local counterpart of the Kubernetes operator.
- * Flow of `apply`: start missing processes → send the manager the desired state → wait until every slot has a leader and every
- * follower is in sync → wait for changes of `consistency` and `readOnly` → convert the nodes to the plan's engine.
- * Each step is idempotent, so a newer plan simply starts over.
- * `settle` runs next. It waits for replica moves, and removes surplus nodes.
+ * Reconciles a local cluster with a plan. This is the local counterpart of the Kubernetes operator. `apply` has these steps:
+ * 1. Start the missing processes.
+ * 2. Send the desired state to the manager.
+ * 3. Wait until every slot has a leader and every follower is in sync.
+ * 4. Wait until changes of `consistency` and `readOnly` have taken effect.
+ * 5. Convert the nodes to the plan's storage engine.
+ *
+ * Each step is idempotent, so a newer plan simply starts over. After `apply`, `settle` waits for replica moves and removes
+ * surplus nodes.
  */
 
 import { type Clock, delay } from "../../../node/base/clock.ts";
@@ -35,7 +39,7 @@ import {
   type Waiting,
 } from "./tables.ts";
 
-/** The calls to the manager. The API's client implements them. */
+/** The manager API calls that a local cluster needs. `ManagerClient` implements them. */
 export type ManagerPort = ScalingDeps["manager"] &
   TablePort & {
     restartBatch: ManagerClient["restartBatch"];
@@ -54,7 +58,7 @@ export interface LocalClusterDeps extends ScalingDeps {
   readonly specify: (plan: LocalPlan) => readonly ProcessSpec[];
   /** Returns why a starting node is not ready yet, or undefined once it is ready. */
   readonly askReadiness: (node: LocalNode) => Promise<string | undefined>;
-  /** Whether a node converts its database to another engine. */
+  /** Asks a node whether it is currently converting its database to another storage engine. */
   readonly askConverting: (node: LocalNode) => Promise<boolean>;
 }
 
@@ -68,7 +72,7 @@ export class LocalCluster {
   readonly #deps: LocalClusterDeps;
   readonly #tables: LocalTables;
   readonly #engines = new LocalEngines();
-  /** Whether each node's process was started with client certificates required. */
+  /** Records, for each node process, whether it was started with the flag that requires client certificates. */
   readonly #checksClients = new Map<string, boolean>();
   /**
    * The generation that the manager had stored before this process applied its first plan.
@@ -82,10 +86,11 @@ export class LocalCluster {
   }
 
   /**
-   * Applies the plan, except for the `deferred` fields, which need a higher feature level, and the quotas in `holds`.
+   * Applies the plan. The result lists what was left out: `deferred` fields need a higher feature level, and quotas in `holds`
+   * need the user's confirmation.
    * `generation` starts at 1 in each supervisor process, and grows with each plan.
-   * @throws OperatingError `NotReady` with what is missing, after 60 s without progress while the metadata store answers, or
-   * after `longestApplyMs` while nothing is copied or converted.
+   * @throws OperatingError `NotReady` after 60 s without progress. An outage of the metadata store does not count.
+   * @throws OperatingError `NotReady` after `longestApplyMs` in total. Replica copies and engine conversions extend this limit.
    * @throws the manager's error if it refuses the plan, or the signal's reason on abort.
    */
   async apply(options: {
@@ -112,23 +117,25 @@ export class LocalCluster {
       ...plan.placement,
       ...(plan.backup && { backup: { ...(plan.backup.tables && { tables: plan.backup.tables }), expectsHeld: true } }),
     };
-    // A new cluster has no stored spec. Pass an empty one, so that `putOrDefer` still applies the fields that are not deferred.
-    // The cluster needs those fields before its feature level can rise.
+    // A new cluster has no stored spec, and without one `putOrDefer` would apply nothing if a field is deferred.
+    // So pass an empty spec.
+    // The other fields must be applied, or the feature level could never rise.
     const deferred = await putOrDefer(wanted, stored.spec ?? ({} as typeof wanted), (spec) =>
       deadlines.untilAccepted(() => this.#deps.manager.putCluster({ owner, generation, spec })),
     );
     await deadlines.untilAccepted(() => reconcileDrains(plan, this.#deps));
     await this.#changeZones(deadlines, plan);
-    // Wait until the manager has heard from the nodes. Restored metadata may lack a table or have an old quota, and putting the
-    // table earlier would override the nodes' newer state.
+    // Send the tables only after the manager has heard from the nodes.
+    // If the manager's metadata was restored, it may lack a table or have an outdated quota.
+    // Sending the tables at that point would override the nodes' newer state.
     if (plan.tables.some(hasEvictionPolicy)) await this.#untilStatus(deadlines, plan, hasHeardNodes);
     const first = await this.#tables.put(deadlines, { tables: plan.tables, owner, generation });
     deferred.push(...first.deferred);
     const { unpromoted } = first;
     const tableCount = withoutDeferredTables(plan, deferred).tables.length;
     let status = await this.#untilReady(deadlines, plan, tableCount);
-    // Recheck the quotas that wait for confirmation. Right after a start, a quota may have waited only because its table's size
-    // was not known yet.
+    // Retry the quotas that were held back for the user's confirmation.
+    // Right after a start, table sizes are unknown, so even a harmless quota may have been held back.
     const tables = plan.tables.filter(({ name }) => first.holds.has(name));
     const { holds } = tables.length > 0 ? await this.#tables.put(deadlines, { tables, owner, generation }) : first;
     if (await this.#awaitModeChanges(deadlines, plan)) status = await this.#untilReady(deadlines, plan, tableCount);
@@ -141,8 +148,8 @@ export class LocalCluster {
   }
 
   /**
-   * Checks which quotas of an applied plan still wait for the user's confirmation, and returns them.
-   * They are sent to the manager again, so that it keeps reporting them.
+   * Returns the plan's quota changes that still wait for the user's confirmation.
+   * It also resends those changes to the manager, so that the cluster's status keeps showing them.
    * @throws the manager's error, for example if a newer plan was applied meanwhile.
    */
   recheckHolds(plan: LocalPlan, planGeneration: number): Promise<QuotaHolds> {
@@ -154,8 +161,8 @@ export class LocalCluster {
   }
 
   /**
-   * Starts missing processes. A node that is converting to an engine that the plan no longer wants is restarted with its old
-   * engine.
+   * Starts missing processes. Also cancels any storage engine conversion that the plan no longer asks for, by restarting that
+   * node with its old engine.
    */
   async #startProcesses(plan: LocalPlan): Promise<void> {
     const { supervisor, askConverting } = this.#deps;
@@ -248,8 +255,9 @@ export class LocalCluster {
   }
 
   /**
-   * If the plan sets a storage engine, asks the nodes why they are not ready, and returns their answers.
-   * A node may still be in a conversion that began at `pika up` or under an earlier plan. That extends the deadlines.
+   * Returns each unready node's reason for not being ready. Returns an empty list if the plan sets no storage engine.
+   * Extends `deadlines` while a node converts its data to another engine, even if `pika up` or an earlier plan began that
+   * conversion.
    */
   async #describeStarts(deadlines: ApplyDeadlines, plan: LocalPlan, { nodes }: StatusReply): Promise<string[]> {
     if (plan.engine === undefined) return [];
@@ -286,13 +294,13 @@ export class LocalCluster {
         const status = await manager.status();
         const { moves } = status;
         answeredMs = clock.monotonicMs();
-        // Moves that the user has cancelled count as a blocker only if they keep a node from leaving.
+        // A move that the user has cancelled counts as a blocker only while a scale-in is unfinished.
         const matters = ({ reason }: { readonly reason: string }) => reason !== "Cancelled" || !isShrunk;
         const isMoved = moves ? isAtRest(moves) && !moves.obstacles.some(matters) : !status.isSettling;
         const isQuiet = isShrunk && isMoved && (moves === undefined || (await this.#isInPlace(plan, moves)));
         quietMs = isQuiet ? quietMs + MOVES_POLL_MS : 0;
-        // The status shows the moves that the manager planned last, and may be up to REPLAN_MS old.
-        // To finish sooner than that, confirm with `moves()`, which computes a fresh plan.
+        // The moves in the status can be up to REPLAN_MS old, so "no moves" is reliable only after that long.
+        // To finish sooner, call `moves()`, which makes the manager compute a fresh plan.
         if (isQuiet && (moves === undefined || quietMs > REPLAN_MS || (await manager.moves()).count === 0))
           return { ...status, notes: [...(await this.#listBlockers(plan)), ...status.notes] };
         const rest = isShrunk ? "waiting for links and leaders" : LEAVING;
@@ -321,8 +329,8 @@ export class LocalCluster {
   }
 
   /**
-   * Restarts the nodes whose zone has changed, because a local zone is only a startup flag.
-   * They restart one at a time, each once the cluster is ready.
+   * Restarts the nodes whose zone has changed, because a local node gets its zone from a startup flag.
+   * It restarts one node at a time, and waits for the cluster to be ready before each restart.
    */
   async #changeZones(deadlines: ApplyDeadlines, plan: LocalPlan): Promise<void> {
     const findMisplaced = async () => {
@@ -385,8 +393,8 @@ export class LocalCluster {
 }
 
 /**
- * Describes a pending change of `consistency` or `readOnly`, or returns undefined if there is nothing to wait for.
- * `readOnly` is ignored for a table that is closed for a restore. `pika up` starts the restore only after this wait has ended.
+ * Describes a pending change of `consistency` or `readOnly` that the apply must wait for. Returns undefined if there is none.
+ * A table that awaits a restore is not checked for `readOnly`, because `pika up` starts the restore only after the apply.
  */
 function describeModeChange({ name, spec, presentConsistency, readOnly, restore }: KnownTable): string | undefined {
   if (presentConsistency !== undefined) return `table ${name} is changing to ${spec.consistency}`;
@@ -407,8 +415,8 @@ function processOf({ index }: LocalNode): string {
 }
 
 /**
- * Whether the cluster has finished starting. A cluster that is unready only because of full disks counts as started.
- * The user must be able to free space by deleting keys or adding nodes.
+ * Whether the cluster has finished starting. Full disks are ignored, although they make the cluster unready.
+ * Otherwise the start would fail, and the user could not free space by deleting keys or adding nodes.
  */
 function isStarted({ isReady, writeFaults, isSettling, storeFault, nodes, tables, behind }: StatusReply): boolean {
   if (isReady || writeFaults === undefined || isSettling || storeFault !== undefined) return isReady;

@@ -88,7 +88,7 @@ export function findSharedBindings({ tables }: Manifest): ManifestProblem[] {
   });
 }
 
-/** Returns notices about passwords that are used verbatim but look like a mistake. */
+/** Returns a warning for each password that looks like a mistake. Such a password is still used exactly as given. */
 export function listPasswordWarnings(manifest: Manifest, cluster: PikaCluster): string[] {
   const logins = manifest.tables.flatMap(({ object: { spec } }) => [spec, ...(spec.users ?? [])]);
   const refs = [cluster.spec.auth?.adminSecretRef, ...logins.map(({ passwordSecretRef }) => passwordSecretRef)];

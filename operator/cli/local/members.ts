@@ -1,6 +1,7 @@
 /**
- * Reads a stopped local cluster's members and id from the newest topology file of its nodes.
- * `pika up` starts all members, even if the manifests ask for fewer, because they are needed until their data has moved.
+ * Reads a stopped local cluster's id and node list from the newest topology file in the nodes' data directories.
+ * `pika up` must start all of those nodes, even if the manifests now ask for fewer.
+ * A surplus node is needed until its data has moved.
  */
 
 import { existsSync, readdirSync, readFileSync } from "node:fs";
@@ -15,13 +16,17 @@ const topologyFile = z.object({
   nodes: z.array(z.object({ name: z.string(), state: z.string() })),
 });
 
-/** The highest index of a member node plus one, or 0 if no node has run here. @param path the state directory. */
+/**
+ * Returns the size of a local cluster, computed as the highest index of a non-retired node plus one.
+ * Returns 0 if no node has run yet.
+ * @param path the state directory.
+ */
 export function countLocalMembers(path: string): number {
   const members = readNewest(path).nodes.filter(({ state }) => state !== "retired");
   return Math.max(0, ...members.map(({ name }) => Number(/-nodes-(\d+)$/.exec(name)?.[1] ?? -1) + 1));
 }
 
-/** The id of the cluster whose nodes ran here; undefined if none did. */
+/** Returns the cluster id that the nodes have stored under the state directory `path`, or undefined if no node has run yet. */
 export function findLocalClusterId(path: string): string | undefined {
   return parseClusterId(readNewest(path).clusterId ?? "");
 }

@@ -1,9 +1,12 @@
 /**
- * Plans the local processes of one cluster from its manifests. Pure, so that `up` and `apply` decide alike.
- * All processes listen on a loopback address. Node i has the client port base + 21 + 10·i, followed by its peer port and its HTTP
- * port. Managers use base, base + 1, …, and the archiver base + 10. With the default base of 9200, the first client port is 9221.
- * Unsupported fields are refused with a reason. Fields that apply only on Kubernetes (pods, volumes, Services) produce a notice,
- * and are never dropped silently.
+ * Plans the local processes of one cluster from its manifests. Pure, so that `pika up` and `pika apply` get the same plan.
+ * Unsupported fields are refused with a reason. Fields that apply only on Kubernetes (pods, volumes, Services) are ignored with a
+ * notice.
+ *
+ * All processes listen on a loopback address. Their ports are offsets from a base, which defaults to 9200:
+ * - Manager i: base + i.
+ * - The archiver: base + 10.
+ * - Node i: base + 21 + 10·i for clients. The next two ports are for peers and for HTTP.
  */
 
 import type { OptionTable } from "../../../node/base/options.ts";
@@ -68,11 +71,14 @@ export interface LocalTable extends ReturnType<typeof tablePlacementOf>, KeyLayo
   readonly restore?: LocalRestore;
   readonly restoreSource?: RestoreSource;
   readonly standby?: LocalStandby;
-  /** Set if the manifest explicitly says `leaders: Spread`. If it omits `leaders`, a promoted standby keeps its source's setting. */
+  /**
+   * Set if the manifest explicitly says `leaders: Spread`. This differs from omitting `leaders`, in which case a promoted standby
+   * keeps its source's setting.
+   */
   readonly statesSpread?: true;
   /**
-   * Set if the manifest explicitly says `orderedKeys: false`. If it omits the field, a promoted standby keeps its source's
-   * setting.
+   * Set if the manifest explicitly says `orderedKeys: false`. This differs from omitting the field, in which case a promoted
+   * standby keeps its source's setting.
    */
   readonly statesUnordered?: true;
   /** The value of the annotation with which the user confirms a quota that would evict most of the table. */
@@ -81,7 +87,7 @@ export interface LocalTable extends ReturnType<typeof tablePlacementOf>, KeyLayo
 
 export interface LocalPlan {
   readonly cluster: string;
-  /** The address that all processes listen on, without brackets. */
+  /** The IP address that all processes listen on. An IPv6 address has no brackets here. */
   readonly host: string;
   readonly nodes: readonly LocalNode[];
   /** The nodes that a scale-in removes. They keep running until their replicas have moved. */
@@ -89,10 +95,13 @@ export interface LocalPlan {
   readonly onScaleIn: "Retain" | "Delete";
   /** The storage engine for all nodes. If absent, each node keeps its current engine. */
   readonly engine?: StorageEngine | undefined;
-  /** The most nodes that restart together for a change. Absent: 1. */
+  /** The maximum number of nodes that a rolling restart stops at once. Defaults to 1. */
   readonly maxUnavailable?: number | undefined;
   readonly managerPorts: readonly number[];
-  /** From `spec.nodes.config`: the startup options by flag, and the options that nodes apply while they run. */
+  /**
+   * The options from `spec.nodes.config`. `startFlags` has those that a node reads only at startup, keyed by flag.
+   * `liveConfig` has those that can change at runtime.
+   */
   readonly startFlags: Readonly<Record<string, string>>;
   readonly liveConfig: Readonly<Record<string, string>>;
   /** The upper limit for the feature level, from `spec.featureLevel`. */
@@ -121,11 +130,11 @@ export type LocalPlanResult =
 export interface LocalPlanOptions {
   readonly portBase: number;
   readonly host?: string | undefined;
-  /** With etcd, all requested managers run. The embedded store supports only one manager. */
+  /** Whether an etcd was given. Without one, only a single manager runs, because the embedded metadata store supports no more. */
   readonly hasEtcd: boolean;
   /** The options that `spec.nodes.config` may set. */
   readonly nodeOptions: OptionTable;
-  /** How many nodes the cluster of that name has already. */
+  /** Returns how many nodes the named cluster has from an earlier run. */
   readonly countMembers?: (cluster: string) => number;
 }
 
@@ -134,7 +143,7 @@ const PORTS_PER_NODE = 10;
 /** The limit on local nodes, which keeps their ports within the valid range. */
 const MAX_LOCAL_NODES = 64;
 
-/** Decides the processes and tables of the one cluster in a manifest, or says what is wrong with it. */
+/** Plans the processes and tables of the manifest's single PikaCluster. If the manifest is invalid, returns its problems instead. */
 export function planLocalCluster(manifest: Manifest, options: LocalPlanOptions): LocalPlanResult {
   const problems: ManifestProblem[] = [...manifest.problems];
   const cluster = manifest.clusters[0];
@@ -268,7 +277,7 @@ function describeIgnored(field: string): string {
   return `${field} has no effect outside Kubernetes and is ignored`;
 }
 
-/** Fields that were set and have no meaning for local processes. */
+/** Lists the fields that the PikaCluster sets but a local cluster ignores, because they apply only on Kubernetes. */
 function kubernetesOnly(cluster: PikaCluster): string[] {
   const { spec } = cluster;
   const set: [string, boolean][] = [

@@ -5,7 +5,7 @@ import { createServer } from "node:net";
 import { codeOf, OperatingError } from "../../../node/base/errors.ts";
 import type { LocalPlan } from "./plan.ts";
 
-/** How many other port bases are tried, BASE_STEP ports apart. */
+/** If a port is busy, this many other values of `--port-base` are probed to suggest a free one. They are BASE_STEP apart. */
 const OTHER_BASES = 20;
 const BASE_STEP = 100;
 /** The highest allowed port base. The nodes need several hundred ports above it. */

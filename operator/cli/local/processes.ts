@@ -13,7 +13,10 @@ const MANAGER_GROUP = 0;
 /** The archiver stops after the nodes, so that it stores their last writes. */
 export const ARCHIVER_GROUP = 1;
 const NODE_GROUP = 2;
-/** Restores and replicators stop before the nodes that they write to. */
+/**
+ * The supervisor group of restores and replicators. Higher groups stop first, so these processes stop before the nodes that they
+ * write to.
+ */
 export const WRITER_GROUP = 3;
 
 export function managerUrls({ host, managerPorts }: LocalPlan): string[] {

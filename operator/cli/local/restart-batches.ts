@@ -1,4 +1,4 @@
-/** Splits the nodes that a local cluster restarts for a change into batches, as the operator does (`update.maxUnavailable`). */
+/** Plans the batches of a local cluster's rolling restart. Like the operator, it honours `update.maxUnavailable`. */
 
 import { OperatingError } from "../../../node/base/errors.ts";
 import type { RestartBatchReply } from "../../../node/meta/api/restarts-api.ts";
@@ -7,16 +7,16 @@ import type { LocalNode } from "./plan.ts";
 
 interface BatchDeps {
   readonly manager: Pick<ManagerClient, "restartBatch">;
-  /** Shows the manager's choice to the user. */
+  /** Prints a message about the batch of nodes that the manager has chosen to restart. */
   readonly report: (text: string) => void;
 }
 
 type Choice = Pick<RestartBatchReply, "nodes" | "limit">;
 
 /**
- * Yields the batches of nodes to restart. The first node restarts alone, so that a bad change breaks only one node. The manager
- * chooses each later batch on demand, and the caller asks only once the cluster is ready again.
- * If the manager cannot answer, the batch has one node.
+ * Yields the batches of nodes to restart. The first node restarts alone, so that a bad change breaks only one node.
+ * The manager chooses each later batch. If the manager cannot answer, the batch has one node.
+ * The caller must wait until the cluster is ready before it takes the next batch.
  */
 export async function* listBatches(
   due: readonly LocalNode[],

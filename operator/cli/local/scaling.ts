@@ -16,7 +16,7 @@ export interface ScalingDeps {
   readonly removeData: (process: string) => void;
 }
 
-/** The owner recorded on scale-in drains. Drains with another owner, such as `pika drain`, are not cancelled here. */
+/** The `owner` of the drains that a scale-in starts. Scaling cancels only these drains, and never one that `pika drain` started. */
 const OWNER = "local";
 
 interface LocalMember extends NodeReply {
@@ -47,8 +47,8 @@ export async function reconcileDrains(plan: LocalPlan, deps: ScalingDeps): Promi
 }
 
 /**
- * Takes the next scale-in step. Returns true if the scale-in was already complete.
- * It stops one node at a time, because a stopped node that is not retired yet cannot give its lease vote.
+ * Takes the next scale-in step. Returns true if there was nothing left to do.
+ * Nodes are stopped and retired one at a time, because a node that is stopped but not retired leaves a lease vote missing.
  * @throws the manager client's error. Retiring a node fails with `NodeAlive` until the manager has noticed that the node is down.
  */
 export async function shrink(plan: LocalPlan, deps: ScalingDeps): Promise<boolean> {

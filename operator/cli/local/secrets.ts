@@ -1,6 +1,7 @@
 /**
- * Writes what Kubernetes would have in Secrets as files of a local cluster: the certificate for clients, and a directory for
- * each `connectionSecret`, as a pod would mount it.
+ * Writes the files that take the place of Kubernetes Secrets in a local cluster.
+ * These are the TLS certificate that nodes present to clients, and one directory for each `connectionSecret`, laid out like a
+ * mounted Secret.
  */
 
 import { X509Certificate } from "node:crypto";
@@ -33,8 +34,8 @@ export async function writeCertificate(plan: LocalPlan, state: StateDirectory, n
 }
 
 /**
- * Writes the connection Secrets as directories. Call it only once the nodes have the passwords and the TLS mode that the Secrets
- * contain.
+ * Writes each connection Secret as a directory of files. Call it only after the nodes have applied the plan's passwords and TLS
+ * mode, so that the written credentials work.
  */
 export function writeBindings({ host, tables, nodes, tls }: LocalPlan, state: StateDirectory): void {
   const caFile = join(state.tlsDirectory, "ca.crt");
@@ -58,8 +59,8 @@ export function writeBindings({ host, tables, nodes, tls }: LocalPlan, state: St
 }
 
 /**
- * The directory of the generated test certificate. It is separate from the active certificate, so clients can keep their CA if
- * the user tries a Secret and then switches back.
+ * Returns the directory of the generated test certificate. The certificate stays there while one from a Secret is in use.
+ * If the user switches back, clients can still use their old CA file.
  */
 function trialDirectory(state: StateDirectory): string {
   return join(state.path, "tls-trial");
@@ -77,7 +78,7 @@ function readTrial(state: StateDirectory, host: string, nowMs: number): LocalCer
   }
 }
 
-/** Issues a test CA and a certificate. The CA's key is discarded, so trusting the CA means trusting only this certificate. */
+/** Issues a test CA and one certificate. The CA's private key is discarded, so the CA can never sign another certificate. */
 async function issueTrial({ cluster, host }: LocalPlan, nowMs: number): Promise<LocalCertificate> {
   const validity = { notBeforeMs: nowMs - DAY_MS, notAfterMs: nowMs + LIFE_MS };
   const ca = await issueAuthority(cluster, validity, "trial");

@@ -1,15 +1,16 @@
 /**
- * A local cluster's state directory, `<data-dir>/<cluster>/`, which contains:
- *   cluster.json  the ports, the supervisor and the running processes (rewritten on every change)
- *   secret        the cluster's secret, 64 hex digits, readable by the owner only
- *   read-only-token  derived from the secret; it allows only reading the cluster's state
- *   manifest.yaml the manifests that `up` or `apply` took last, joined
- *   tls/, tls-trial/, bindings/<name>/  the certificate served to clients, the generated test certificate, and connection Secrets
- *   client-certificates/  the CAs that may issue client certificates, and the certificates of restores
- *   logs/         one file per process
- *   node-<i>/, manager-<i>/  data of the processes
- *   archiver/, restore-<table>/, replicator-<table>/  the CA certificates of their archive, and temporary data
- * Refuses to serve two supervisors at once.
+ * A local cluster's state directory, `<data-dir>/<cluster>/`. Only one supervisor may use it at a time. It contains:
+ * - `cluster.json`: the ports, the supervisor and the running processes. It is rewritten on every change.
+ * - `secret`: the cluster secret as 64 hex digits, readable only by the owner.
+ * - `read-only-token`: the read-only token, which is derived from the secret.
+ * - `manifest.yaml`: the manifests of the last `pika up` or `pika apply`, in one file.
+ * - `tls/`: the certificate that nodes present to clients.
+ * - `tls-trial/`: the generated test certificate.
+ * - `bindings/<name>/`: the connection Secrets.
+ * - `client-certificates/`: the CAs that may issue client certificates, and the client certificates of restores.
+ * - `logs/`: one log file per process.
+ * - `node-<i>/`, `manager-<i>/`: the data directories.
+ * - `archiver/`, `restore-<table>/`, `replicator-<table>/`: temporary data, and the CA certificates of the archive's store.
  */
 
 import { randomBytes } from "node:crypto";
@@ -30,7 +31,7 @@ const clusterRecord = z.object({
   /** The `pika up` that supervises the cluster. */
   supervisor: processRecord,
   portBase: z.int(),
-  /** Absent in records of 0.2.0 and older, which ran on 127.0.0.1. */
+  /** Absent if version 0.2.0 or older wrote the record. Those versions always listened on 127.0.0.1. */
   host: z.string().optional(),
   managers: z.array(z.string()),
   nodes: z.array(z.object({ name: z.string(), clientPort: z.int(), httpPort: z.int() })),
@@ -45,11 +46,11 @@ const clusterRecord = z.object({
   message: z.string(),
   /** A progress message for the current phase. It can be slightly out of date. */
   progress: z.string().optional(),
-  /** Nodes are converting their data, which has no deadline. */
+  /** True while nodes convert their data to another storage engine. `pika apply` does not time out meanwhile. */
   isConverting: z.boolean().optional(),
   /**
-   * The progress and the blocker of work that continues in the phase "ready": replica moves, scale-in, restores, standbys and
-   * held backups.
+   * Background work that continues after the phase becomes "ready": replica moves, scale-in, restores, standbys and held backups.
+   * `text` describes the progress, and `obstacle` the blocker, if any.
    */
   moves: z.object({ text: z.string(), obstacle: z.string().optional() }).optional(),
   /** The fields of the manifests that wait for a feature level. */
@@ -83,7 +84,7 @@ const clusterRecord = z.object({
       }),
     )
     .optional(),
-  /** Why restores have given up. */
+  /** The error messages of failed restores. */
   failures: z.array(z.string()).optional(),
   /** The last unexpected exit of each process. */
   exits: z.array(z.object({ name: z.string(), how: z.string(), at: z.string() })).optional(),

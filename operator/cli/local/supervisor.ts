@@ -18,7 +18,7 @@ export interface ProcessSpec {
   readonly name: string;
   /** Lower groups start first and stop last. */
   readonly group: number;
-  /** The program's arguments. A change takes effect at the next start of the process. */
+  /** The command-line arguments of the process. A change takes effect at its next start. */
   readonly args: readonly string[];
   /** Changes to the environment that the process inherits. */
   readonly variables?: Variables;
@@ -117,7 +117,10 @@ export class Supervisor {
     this.#processes.delete(name);
   }
 
-  /** Ends all processes, the highest group first, each group at once. Idempotent. */
+  /**
+   * Stops all processes, group by group, starting with the highest group. The processes of one group stop in parallel.
+   * Idempotent.
+   */
   async stop(): Promise<void> {
     this.#isStopped = true;
     const groups = new Set([...this.#processes.values()].map(({ spec }) => spec.group));

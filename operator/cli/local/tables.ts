@@ -32,7 +32,7 @@ export type KnownTable = SizedTable &
     | "standby"
   >;
 
-/** The parts of a plan that are not applied. */
+/** The parts of a plan that cannot be applied yet. They wait for a higher feature level, the user's confirmation, or a promotion. */
 export interface Waiting {
   readonly deferred: readonly DeferredField[];
   readonly holds: QuotaHolds;
@@ -56,9 +56,9 @@ interface TableIntent {
   readonly generation: number;
 }
 
-/** Up to this many tables are put one after the other, so they are created in the order of the manifests. */
+/** With at most this many tables, they are sent to the manager one at a time. That creates them in the order of the manifests. */
 const FEW_TABLES = 32;
-/** This many tables are applied at once. The managers place them together, and the nodes get one topology for them. */
+/** The number of tables that are sent to the manager concurrently. The manager can then place them all in one topology update. */
 const TABLES_AT_ONCE = 16;
 
 export class LocalTables {
@@ -79,8 +79,8 @@ export class LocalTables {
       })
       .filter(({ name, spec, heldQuota, restoreSource }) => {
         const has = before.get(name);
-        // Generation 0 means that the managers' metadata was restored. Send the table even if its spec is unchanged, because its
-        // replicas do not move until it is declared again.
+        // Generation 0 means that the managers' metadata was restored. The managers then move none of the table's replicas until
+        // they get its spec again. So send the spec even if it is unchanged.
         if (has?.owner !== owner || has.generation === 0) return true;
         if (restoreSource && !isDeepStrictEqual(has.restoreSource, restoreSource)) return true;
         return !isDeclared(has.spec, spec) || !isDeepStrictEqual(has.heldQuota, heldQuota);
@@ -110,8 +110,9 @@ export class LocalTables {
     const { known, holds } = await this.#readTables(tables);
     for (const [name, { held }] of holds) {
       const table = known.get(name);
-      // Skip a table whose spec may come from restored metadata, because only `pika apply` may declare that table again.
-      // Such a table has generation 0, but this shows only after the manager has settled.
+      // Generation 0 means that the table's spec comes from restored metadata.
+      // Skip such a table, because only `pika apply` may declare it again.
+      // Also skip a table while a new manager is still settling, because its generation is not reliable yet.
       if (!table?.generation || table.isSettling) continue;
       await manager.putTable(name, { ...intent, spec: table.spec, heldQuota: held });
     }
@@ -134,7 +135,7 @@ export class LocalTables {
   }
 }
 
-/** Builds the table's spec for the manager, without the adjustments for a standby. */
+/** Builds the table spec that is sent to the manager. The spec of a standby is adjusted in a later step. */
 export function specOfTable(table: LocalTable, hashPassword: (password: string) => string): TableSpec {
   const { replicas, consistency = "Asynchronous", clientRouting, password } = table;
   const passwordHashes = hashPasswords([password, table.previousPassword], hashPassword);

@@ -46,7 +46,7 @@ export interface UpDeps {
   readonly output: Output;
   readonly clock: Clock;
   readonly random: () => number;
-  /** Starts a process of this program whose output goes to the file. */
+  /** Returns a function that starts a `pika` child process, with its output going to `logFile`. */
   readonly launch: (logFile: string) => Launch;
   readonly connect: (options: {
     readonly urls: readonly string[];
@@ -73,7 +73,7 @@ export function planManifest(manifest: Manifest, options: LocalPlanOptions): Loc
   throw new OperatingError("InvalidManifest", result.problems.map(formatProblem).join("\n"));
 }
 
-/** Plans a cluster from manifest files, including the nodes that it has from an earlier run in `dataDir`. */
+/** Builds a local cluster's plan from manifest files. The plan also covers the nodes that an earlier run left in `dataDir`. */
 export function planFiles(files: readonly ManifestFile[], options: UpOptions, nodeOptions: OptionTable): LocalPlan {
   const { portBase, host, etcd, dataDir } = options;
   const countMembers = (cluster: string) => countLocalMembers(new StateDirectory(dataDir, cluster).path);
@@ -147,7 +147,7 @@ class UpRun {
   #deferred: readonly DeferredField[] = [];
   #holds: QuotaHolds = new Map();
   #unpromoted: readonly string[] = [];
-  /** How each process ended last, by its name. */
+  /** The most recent exit of each process, by process name. */
   readonly #exits = new Map<string, { readonly name: string; readonly how: string; readonly at: string }>();
   #progressReportedMs = 0;
   #tokenFault = "";
@@ -238,8 +238,8 @@ class UpRun {
   }
 
   /**
-   * Reconciles the replicators. This runs even while manifests are being applied or have failed, so that they cannot delay a
-   * promotion.
+   * Reconciles the replicators of the standbys. This runs independently of applying manifests, so that a slow or failed apply
+   * cannot delay a promotion.
    */
   async #followStandbys(): Promise<void> {
     // Errors are ignored here, because the status line reports an unreachable manager.
@@ -319,7 +319,8 @@ class UpRun {
       await this.#backups.settle(plan, noteMoves, signal);
       await this.#standbys.settle(noteMoves, signal);
       this.#applyPromoted();
-      // Fetch the notes again. The earlier ones still say that the restored tables and standbys are closed.
+      // Fetch the cluster's status notes again. The ones from above still say that the restored tables and standbys are closed to
+      // clients.
       if (this.#restoring.length > 0 || hasStandbys) ({ notes } = await this.#cluster.settle(plan, noteMoves, signal));
       this.#restoring = [];
       noteMoves(undefined, notes);
@@ -374,8 +375,9 @@ class UpRun {
       const wait = (this.#restoring.length > 0 || this.#standbys.isBusy) && this.#moves ? ` · ${this.#moves.text}` : "";
       const backup = status.backup ? ` · backup ${status.backup.health}` : "";
       this.#deps.output.status(`${describeProgress(status)}${backup}${wait}`);
-      // Resend the list of held backups, because after a manager election, nothing is pruned until the new leader has that list.
-      // Errors are ignored here, because a refusal shows in the backup status.
+      // Resend the list of held backups in case a new manager was elected.
+      // The archive is not pruned until the leading manager has that list.
+      // Errors are ignored here, because they show in the backup status.
       if (status.backup) await this.#backups.hold(this.#plan).catch(() => undefined);
       if (await this.#hasReleasedHold()) {
         this.#deps.output.line("a quota that waited would now evict at most half of its table: applying it");
@@ -399,7 +401,7 @@ class UpRun {
 
   /**
    * Writes the phase of the apply, such as "ready" or "failed", to cluster.json.
-   * Does nothing if manifests newer than `generation` have arrived, even if they were refused.
+   * Does nothing if newer manifests, valid or not, have superseded `generation`.
    */
   #setPhase(phase: ClusterRecord["phase"], message: string, generation = this.#generation): void {
     if (generation !== this.#generation) return;

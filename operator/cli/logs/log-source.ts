@@ -12,7 +12,7 @@ export interface RawLine {
 }
 
 export interface LogRead {
-  /** Unix time in milliseconds. The source may omit older lines. */
+  /** The Unix time in milliseconds from which log lines are wanted. A log source may skip older lines, but need not. */
   readonly sinceMs: number | undefined;
   /** Wait for more lines until the process ends or the signal aborts. */
   readonly follows: boolean;
@@ -20,7 +20,7 @@ export interface LogRead {
 }
 
 export interface LogSource {
-  /** The name of the pod or process. A second container is `pod/container`. */
+  /** The name of the pod or process. For a pod's additional containers, the name is `pod/container`. */
   readonly name: string;
   readonly role: string;
   /**

@@ -1,6 +1,6 @@
 /**
- * `pika logs`: reads what the processes have logged, prints it in the order of time, and can then follow them.
- * The lines of one process keep their order. New lines are sorted within batches of a quarter of a second.
+ * `pika logs`: prints the merged logs of a cluster's processes in time order, and can then follow them.
+ * The lines of one process keep their order. While following, lines are sorted only within each batch of 250 ms.
  */
 
 import { once } from "node:events";
@@ -35,7 +35,10 @@ type Logs = Pick<FoundCluster, "listLogs">;
 /** A line with its sort time, which never decreases within one process's log. */
 type Sortable = readonly [orderMs: number, line: LogLine];
 
-/** The total number of lines that are buffered for sorting. Each process gets an equal share, for its newest lines. */
+/**
+ * The maximum number of log lines that are buffered for sorting. The limit is split evenly among the processes, and each keeps
+ * its newest lines.
+ */
 export const MAX_HELD_LINES = 300_000;
 /** The limit on followed logs. On Kubernetes, each needs its own kubectl process. */
 export const MAX_FOLLOWED = 50;
@@ -117,7 +120,7 @@ class LogPrinter {
     await this.#flush();
   }
 
-  /** Follows the logs until it throws the signal's reason or a `Forbidden` error. */
+  /** Follows the logs, and never returns normally. @throws the abort signal's reason, or a `Forbidden` error. */
   async follow(cluster: Logs): Promise<void> {
     const ending = new AbortController();
     const signal = AbortSignal.any([this.#deps.signal, ending.signal]);

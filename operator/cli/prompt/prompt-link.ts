@@ -1,4 +1,4 @@
-/** The prompt's connection to a node. It reads only while a reply is awaited, and has no timeout. */
+/** One connection of `pika cli` to a node. It reads from the socket only while the caller awaits a reply, and it has no timeout. */
 
 import { codeOf, messageOf, OperatingError } from "../../../node/base/errors.ts";
 import type { Address, HostAndPort } from "../../redis/address.ts";

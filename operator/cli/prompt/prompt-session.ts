@@ -1,6 +1,7 @@
 /**
- * The prompt's session in a table: it logs in, follows redirections, and connects again with the same login, table,
- * database and protocol. It never sends a command twice that may have run, and never continues a transaction on another connection.
+ * The connection of `pika cli` to a table. The session logs in and follows redirects.
+ * After a reconnect, it restores the login, table, database and protocol.
+ * It never resends a command that may have run, and never continues a transaction on another connection.
  */
 
 import { type Clock, delay } from "../../../node/base/clock.ts";

@@ -1,6 +1,6 @@
 /**
- * Reads RESP2 and RESP3 replies for display, in whatever pieces they arrive. Unlike `PLAIN_REPLIES`, it keeps each
- * reply's type, and numbers as their text: a 64-bit integer does not fit a JavaScript number. Pure.
+ * Parses RESP2 and RESP3 replies incrementally, for display. Unlike `PLAIN_REPLIES`, it keeps each reply's RESP type.
+ * Numbers are kept as text, because a 64-bit integer does not fit a JavaScript number. Pure.
  */
 
 import { OperatingError } from "../../../node/base/errors.ts";
@@ -11,7 +11,7 @@ export type ShownReply =
   | { readonly kind: "status" | "error" | "integer" | "double" | "bignum" | "boolean"; readonly text: string }
   | { readonly kind: "string" | "verbatim"; readonly bytes: Buffer }
   | { readonly kind: "nil" }
-  /** A map's items alternate names and values. */
+  /** An aggregate reply. For a map, `items` alternates between keys and values. */
   | { readonly kind: "array" | "set" | "map" | "push"; readonly items: readonly ShownReply[] };
 
 const LINES = { "+": "status", "-": "error", ",": "double", "(": "bignum", "#": "boolean" } as const;

@@ -1,6 +1,7 @@
 /**
- * `pika cli`: one command, the commands of standard input, or a prompt. Lines are quoted as for redis-cli.
- * The prompt's history stays in memory, since commands hold keys, values and passwords.
+ * `pika cli`: runs Redis commands from the command line, from standard input, or at an interactive prompt.
+ * Quoting works as in redis-cli.
+ * The prompt's history is never written to disk, because commands contain keys, values and passwords.
  */
 
 import { once } from "node:events";

@@ -1,4 +1,4 @@
-/** `pika ranges`: a table's ranges, and split keys that would divide it evenly. It changes nothing. */
+/** `pika ranges`: prints a table's ranges, and proposes split keys that would divide the table evenly. It changes nothing. */
 
 import { delay } from "../../../node/base/clock.ts";
 import { codeOf, OperatingError } from "../../../node/base/errors.ts";
@@ -11,7 +11,10 @@ import { describeMissing, quoteKey } from "../status/insight-text.ts";
 import type { StepDeps } from "../steps/at-epoch.ts";
 import { formatSplitKeys, formatVisibleJson } from "./split-keys-text.ts";
 
-/** The manager waits only briefly for a node's key sample, but keeps a late sample, so a retry can succeed. */
+/**
+ * Retries of the request for split keys. The request fails if a node is slow to send its sample of keys.
+ * The manager keeps a sample that arrives late, so a retry can succeed.
+ */
 const RETRIES = { count: 2, pauseMs: 1000 };
 const NO_PROPOSAL = "the read-only token shows no proposed split keys, because they are names of keys";
 

@@ -15,7 +15,7 @@ export function formatSplitKeys(splitKeys: readonly string[]): string {
   );
 }
 
-/** Formats JSON with invisible characters escaped, most of which JSON.stringify leaves as they are. */
+/** Formats JSON, and escapes invisible characters. JSON.stringify alone leaves most of them unescaped. */
 export function formatVisibleJson(value: object): string {
   return JSON.stringify(value, null, 2).replaceAll(INVISIBLE, (mark) =>
     mark.replaceAll(/[\s\S]/g, (unit) => `\\u${toHex(unit.charCodeAt(0), 4)}`),

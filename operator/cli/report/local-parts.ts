@@ -1,4 +1,4 @@
-/** The parts of a local cluster's report other than the managers' state and the logs. */
+/** Lists the parts of `pika report` that are specific to a local cluster, such as its manifests and the metrics of its processes. */
 
 import type { Clock } from "../../../node/base/clock.ts";
 import { hostPort } from "../../../node/base/network/host-port.ts";

@@ -1,4 +1,4 @@
-/** A log as a part of a report. */
+/** Turns one process's log into a file of `pika report`. */
 
 import type { RawLine } from "../logs/log-source.ts";
 import { redactLogLine } from "./redaction.ts";

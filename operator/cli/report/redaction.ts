@@ -1,6 +1,8 @@
 /**
- * Redacts resources, replies and log lines for a bug report. It removes passwords and their hashes, user-supplied variables,
- * arguments and annotations, and the keys and values of tables. Secret objects are never passed to it. Pure.
+ * Redacts resources, replies and log lines for a bug report. Secret objects are never passed in. Pure. It removes:
+ * - passwords and password hashes;
+ * - user-supplied environment variables, arguments and annotations;
+ * - the keys and values of tables.
  */
 
 import { isFields } from "../../../node/base/plain-data.ts";
@@ -13,12 +15,12 @@ type Fields = Readonly<Record<string, unknown>>;
 /** Matches the names of fields that hold a secret or a table's keys. References such as `passwordSecretRef` do not match. */
 const SECRET_FIELD = /(password|passwd|requirepass|token|secret|secretIds|hash(es)?|(split|first)Keys)$/i;
 /**
- * Annotations that are kept, because Kubernetes or the operator writes them.
- * `last-applied-configuration` is excluded, because it is a copy of the manifest.
+ * Matches the annotations that need no redaction, because Kubernetes or the operator writes them.
+ * It does not match `last-applied-configuration`, which is a copy of the user's manifest.
  */
 const KNOWN_ANNOTATION =
   /^(pika\.io|([a-z.]+\.)?kubernetes\.io)\/(?!last-applied-configuration|description|change-cause)/;
-/** The containers whose arguments the operator writes. */
+/** The containers whose arguments come from the operator and not from the user, so they need no redaction. */
 const OWN_CONTAINERS: readonly unknown[] = [
   "node",
   "manager",
@@ -29,7 +31,10 @@ const OWN_CONTAINERS: readonly unknown[] = [
   "replicator",
   "operator",
 ];
-/** Log fields with client-supplied content. A user name may be a mistyped password, and `text` comes from a script's redis.log. */
+/**
+ * The log fields to redact because clients supply their content. `user` may hold a password that was typed as the user name.
+ * `text` holds what a Lua script passed to `redis.log`.
+ */
 const CLIENT_FIELDS = ["user", "text", "value", "keys", "args", "argv", "channel"];
 
 const QUOTED = String.raw`"(?:[^"\\]|\\.)*(?:"|$)`;
@@ -82,7 +87,8 @@ export function redactLogLine(text: string): string {
   // In the operator's log, `key` is the name of a resource and not a Redis key, so it is kept.
   const names = "controller" in line ? CLIENT_FIELDS : [...CLIENT_FIELDS, "key"];
   const hidden = names.filter((name) => name in line).map((name) => [name, REDACTED]);
-  // Releases up to 0.5.0 do not set `isOfCommand`, so also recognize a failed command by the message.
+  // Whether this line logs a failed client command. Releases up to 0.5.0 do not log the field `isOfCommand`, so the message text
+  // is checked too.
   const isOfCommand = line.isOfCommand === true || String(line.msg).includes("command failed");
   return JSON.stringify(
     redactData({ ...line, ...Object.fromEntries(hidden), ...(isOfCommand && { error: framesOf(line.error) }) }),

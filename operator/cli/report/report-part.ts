@@ -1,4 +1,4 @@
-/** One file of a report. */
+/** Defines `ReportPart`, one file in the .tar.gz that `pika report` writes. */
 
 import { stringify } from "yaml";
 import type { Clock } from "../../../node/base/clock.ts";
@@ -9,7 +9,7 @@ import { redactData } from "./redaction.ts";
 export interface ReportPart {
   /** The file's path inside the report archive. */
   readonly path: string;
-  /** Returns the redacted text, or undefined if there is nothing to report. An error that it throws is noted in the archive. */
+  /** Returns the file's redacted text, or undefined if there is nothing to report. If it throws, the report records the error. */
   read(signal: AbortSignal): Promise<string | undefined>;
 }
 

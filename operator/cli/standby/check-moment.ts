@@ -1,8 +1,7 @@
 /**
  * Checks whether a standby can be promoted at a given backup or time.
  * The managers relay the question to the standby's replicator, and store nothing.
- * During the check, the standby limits how far it advances in the archive.
- * The same limit applies during a real promotion whose backup or time has not been found yet.
+ * During the check, the replicator holds the standby back, so that it does not advance past the moment in question.
  */
 
 import { delay } from "../../../node/base/clock.ts";
@@ -22,7 +21,10 @@ interface Question {
   readonly waits: boolean;
 }
 
-/** The timeout for the replicator's answer. It does not answer while it copies slots or its store is down. */
+/**
+ * How long to wait for the replicator to check the requested moment.
+ * The replicator does not answer while it copies slots, or while the archive's store is down.
+ */
 const ANSWER_MS = 10_000;
 const LASTING_REASONS = [
   "PromotionPassed",

@@ -1,6 +1,6 @@
 /**
- * Keeps a replicator running for each standby of a local cluster's plan, from the table's creation until its promotion or deletion.
- * While no manager answers, the replicators stay as they are.
+ * Runs one replicator for each standby of a local cluster, until the standby is promoted or deleted.
+ * While no manager answers, no replicator is started or stopped.
  */
 
 import { isDeepStrictEqual } from "node:util";
@@ -87,8 +87,8 @@ export class LocalStandbys {
       state.removeDataOf(process);
     }
     for (const { name, standby } of open) {
-      // Leave the replicator unchanged if the manifest drops `replicaOf` or names another source.
-      // The manager refuses both changes.
+      // If the manifest drops `replicaOf` or names another source, the manager refuses that change.
+      // So leave the replicator as it is.
       const known = this.#known.get(name);
       if (standby === undefined || hasOtherSource(known, standby)) continue;
       // Add the table's id to the spec, so that recreating the table changes the spec and restarts the replicator.
@@ -98,7 +98,10 @@ export class LocalStandbys {
     }
   }
 
-  /** Resolves when the plan's standbys are filled, and promoted if that is requested. @throws only the signal's reason. */
+  /**
+   * Waits until every standby in the plan has copied its source, and every requested promotion has finished.
+   * @throws only the abort signal's reason.
+   */
   async settle(report: (wait: Wait) => void, signal: AbortSignal): Promise<void> {
     const { clock } = this.#deps;
     const stalls = new Map<string, StandbyStall>();

@@ -1,6 +1,6 @@
 /**
- * Requests a promotion directly from the managers. They store it with the table, so it survives a restart of `pika up`, and later
- * manifests do not undo it (standby-declaration.ts).
+ * Requests a promotion directly from the managers, which store the request with the table.
+ * The request therefore survives a restart of `pika up`, and later manifests do not undo it (standby-declaration.ts).
  */
 
 import { OperatingError } from "../../../node/base/errors.ts";
@@ -13,7 +13,7 @@ interface TableSource {
   putTable(name: string, request: PutTableRequest): Promise<unknown>;
 }
 
-/** Matches the owner of a table that the operator manages, which is the uid of its PikaTable. */
+/** Matches a Kubernetes UID. If the operator manages a table, the table's `owner` is the UID of its PikaTable. */
 const KUBERNETES_UID = /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/;
 
 /**

@@ -1,6 +1,6 @@
 /**
- * `pika promote`: requests the promotion of a standby, and waits until the nodes have opened the table.
- * It can be repeated. It never reports success for another moment than the one that was asked for.
+ * `pika promote`: requests the promotion of a standby, and waits until the nodes have opened the table for writes.
+ * The command is safe to repeat. It fails if the table was promoted at a different moment than the user requested.
  */
 
 import { createInterface } from "node:readline";
@@ -26,11 +26,12 @@ interface PromoteOptions {
   readonly table: string;
   readonly promotion: Promotion;
   /**
-   * Whether --backup, --time or --latest was given. If not, the moment of an earlier promotion request is kept.
-   * That moment may have been chosen to exclude a bad write, and rerunning `pika promote` just to wait must not change it.
+   * Whether the user chose a moment with --backup, --time or --latest.
+   * If not, the moment of an earlier promotion request is kept.
+   * This lets the user rerun `pika promote` just to wait, without changing a moment that was chosen to exclude a bad write.
    */
   readonly hasMoment: boolean;
-  /** If absent, the expiry mode of an earlier request is kept. */
+  /** The value of `--expiries`. If absent, the mode from an earlier promotion request for this table is kept. */
   readonly expiries?: ExpiryMode | undefined;
   /** If false, a user at a terminal is asked to confirm. */
   readonly isConfirmed: boolean;
@@ -48,9 +49,12 @@ type Standby = Pick<TableReply, "spec"> & { readonly standby: StandbyStatus; rea
 
 /** The clocks of this machine and of the source may differ by this much. */
 const CLOCK_SKEW_MS = 60_000;
-/** How long the request may take to reach the managers. On Kubernetes, it goes through the operator. */
+/** How long a promotion request may take to reach the managers. On Kubernetes, it goes through the operator. */
 const DELIVERY_MS = 60_000;
-/** For this long after the managers get the request, a problem reported by the replicator may still concern an earlier request. */
+/**
+ * After a promotion request reaches the managers, the replicator's status can be stale for this long.
+ * A problem that it reports in that time may belong to an earlier request.
+ */
 const STALE_MS = 1500;
 const MANAGER_FAULTS = ["ManagerUnavailable", "StoreUnavailable"];
 
@@ -85,7 +89,7 @@ export async function runPromote(
     }
     if (!options.isConfirmed && deps.stdio.stdin.isTTY === true) {
       await confirm(table, deps);
-      // Check again, because the standby kept advancing while the user was confirming.
+      // Check the request again, because the standby may have passed the requested moment while the user was confirming.
       if (unchecked === undefined) await check();
     }
     await cluster.requestPromotion(table, chosen);
@@ -125,7 +129,7 @@ function choosePromotion({ promotion, hasMoment, expiries }: PromoteOptions, sto
 
 /**
  * Checks that the requested promotion is possible.
- * @returns the reason why its backup or time could not be checked; otherwise undefined.
+ * @returns undefined normally. If the requested backup or time could not be checked, returns the reason.
  * @throws OperatingError if the promotion is impossible.
  */
 async function checkRequest(

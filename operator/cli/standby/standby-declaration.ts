@@ -21,8 +21,9 @@ export function declareLocalStandby(wanted: TableSpec, table: LocalTable, known:
 
 function keepPromotion(wanted: StandbySpec, known: KnownTable | undefined): StandbySpec | undefined {
   const stored = known?.spec.replicaOf?.promote;
-  // A promoted table keeps its stored promotion. If its `replicaOf` was already removed, return undefined, so that applying an
-  // older manifest does not add `replicaOf` again.
+  // A promoted table keeps the `promote` value that the managers have stored.
+  // `stored` is undefined if the table's `replicaOf` was already removed.
+  // Returning undefined then keeps an older manifest from adding it back.
   if (known?.standby?.state === "Promoted") return stored && { ...wanted, promote: stored };
   return wanted.promote === undefined && stored ? { ...wanted, promote: stored } : wanted;
 }

@@ -1,4 +1,4 @@
-/** The progress messages and the stall detection with which `pika promote` and `pika apply --wait` wait for a standby. */
+/** Reports a standby's progress, and detects when the standby is stuck. Used while `pika promote` or `pika apply --wait` waits. */
 
 import type { Clock } from "../../../node/base/clock.ts";
 import { formatBytes } from "../../../node/base/text/format-bytes.ts";
@@ -7,8 +7,11 @@ import type { Promotion, StandbyStatus } from "../../../node/meta/api/standby-ap
 import { EXPIRY_MODE_NAMES, formatExpired } from "../../../node/meta/tables/expiry-modes.ts";
 
 /**
- * A standby counts as stuck after it has had a problem and no progress for this long. The limit exceeds these normal delays:
- * a failover, the wait for a new archive's first objects, and a promotion's wait for an unreachable store.
+ * A standby counts as stuck after it has reported a problem and made no progress for this long.
+ * The limit is longer than these normal delays:
+ * - a failover;
+ * - the time until a new archive has its first objects;
+ * - the time for which a promotion retries an unreachable archive store.
  */
 export const STUCK_MS = 45_000;
 /**
@@ -27,7 +30,10 @@ export function describeStandbyProgress({ state, reachedMs, copy }: StandbyStatu
   ].join(", ");
 }
 
-/** Describes the expired keys and fields that the promotion left out. Undefined if it counted none. */
+/**
+ * Returns a message that says how many keys and hash fields the promotion left out because they had expired.
+ * Undefined if it counted none.
+ */
 export function describeExpired({ expired }: StandbyStatus): string | undefined {
   const counted = expired && formatExpired(expired);
   const remedy = "to get them back, restore that moment with --expiries shift or drop";
@@ -45,7 +51,10 @@ export function formatPromotion({ backup, timeMs, expiries, acceptsLoss }: Promo
   return `{${fields.join(", ")}}`;
 }
 
-/** Whether the standby keeps following its source because it cannot find the promotion's moment. That does not count as progress. */
+/**
+ * Whether a requested promotion is blocked, because its moment is already past or is not in the archive yet.
+ * The standby keeps applying its source's writes meanwhile, but that is no progress towards the promotion.
+ */
 function isFollowingMeanwhile({ state, problem }: StandbyStatus): boolean {
   return state === "Promoting" && (problem?.reason === "PromotionPassed" || problem?.reason === "WaitingForArchive");
 }

@@ -2,7 +2,7 @@
 
 import type { StatusReply } from "../../../node/meta/api/manager-api.ts";
 
-/** Code 2 is skipped because it means a usage error. Monitoring plugins also use 3 for an unknown state. */
+/** The exit codes of the status check. 2 is skipped because it means a usage error. 3 means "unknown", as in monitoring plugins. */
 export const CHECK_CODES = { served: 0, unserved: 1, unknown: 3 } as const;
 export type CheckCode = (typeof CHECK_CODES)[keyof typeof CHECK_CODES];
 

@@ -1,4 +1,4 @@
-/** Prints findings for `pika status`. It neither finds nor ranks them: operator/diagnosis does. */
+/** Prints findings for `pika status`. The findings are computed and sorted in operator/diagnosis. */
 
 import { escapeControls } from "../../../node/base/text/escape-controls.ts";
 import type { Finding } from "../../../node/meta/api/findings-api.ts";
@@ -9,7 +9,7 @@ import type { Output } from "../output.ts";
 
 const LABELS: Readonly<Record<Finding["severity"], string>> = { error: "error", warning: "warning", info: "note" };
 
-/** The lines of one finding, safe for a terminal. A problem has its remedy on a line of its own. */
+/** Formats one finding as lines that are safe for a terminal. If the finding is a problem, its remedy gets a separate line. */
 export function formatFinding(finding: Finding, target: CommandTarget): string[] {
   const { severity, text, figures = [], remedy, manual } = finding;
   const isBrief = severity === "info";

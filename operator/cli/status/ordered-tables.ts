@@ -1,4 +1,4 @@
-/** The part of `pika status` about ordered keys. A cluster without such a table prints nothing here. */
+/** Prints the section of `pika status` about tables with ordered keys. It is omitted if there are none. */
 
 import type { TableReply } from "../../../node/meta/api/manager-api.ts";
 import { describeIndexWait } from "../../../node/meta/reports/ordered-keys-report.ts";

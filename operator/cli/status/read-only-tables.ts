@@ -1,4 +1,4 @@
-/** The part of `pika status` about `readOnly`. A cluster whose tables all take writes prints nothing here. */
+/** Prints the section of `pika status` about read-only tables. It is omitted if there are none. */
 
 import type { TableReply } from "../../../node/meta/api/manager-api.ts";
 import { describeReadOnly, type ReadOnlyStatus } from "../../../node/meta/tables/read-only.ts";

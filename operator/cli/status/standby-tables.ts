@@ -1,4 +1,4 @@
-/** The part of `pika status` about standbys. A cluster without any prints nothing here. */
+/** Prints the standby section of `pika status`. The section is omitted if the cluster has no standbys. */
 
 import { formatBytes } from "../../../node/base/text/format-bytes.ts";
 import { formatMoment } from "../../../node/base/text/format-time.ts";
@@ -26,8 +26,8 @@ export function printStandbys(tables: readonly TableReply[], output: Output): vo
 }
 
 /**
- * Returns `waiting` or `filling` for a standby that serves no reads yet, even if its slots are ready.
- * Otherwise returns undefined.
+ * Returns `waiting` or `filling` if the table is a standby that serves no reads yet, and otherwise undefined.
+ * Such a standby's slots may already be ready.
  */
 export function findUnfilledState({ standby }: TableReply): string | undefined {
   return standby?.state === "Waiting" || standby?.state === "Filling" ? standby.state.toLowerCase() : undefined;

@@ -34,7 +34,7 @@ export interface StatusSource {
 
 export interface StatusOptions {
   readonly isJson: boolean;
-  /** The program and the cluster-selecting flags for the commands that remedies suggest. */
+  /** Used to format the commands that remedies suggest: `pika` or `kubectl pika`, and the flags that select this cluster. */
   readonly target: CommandTarget;
   /** Findings about the cluster's processes or pods, which the managers cannot see. */
   readonly processFindings?: readonly Finding[];

@@ -1,4 +1,4 @@
-/** The part of `pika status` about quotas and users. A cluster that has neither prints nothing here. */
+/** Prints the quota and user sections of `pika status`. They are omitted if no table has a quota or users. */
 
 import { formatBytes } from "../../../node/base/text/format-bytes.ts";
 import type { TableReply } from "../../../node/meta/api/manager-api.ts";

@@ -29,7 +29,7 @@ import type { StatusOptions } from "./status.ts";
 import { printQuotas } from "./table-limits.ts";
 import { describeThreadShare, formatNodeShare } from "./thread-shares.ts";
 
-/** The limit for each list. The JSON has more. */
+/** The maximum number of rows in each list of the text output. The JSON output can have more. */
 const MAX_ROWS = 10;
 const MAX_COMMAND_LENGTH = 120;
 

@@ -1,4 +1,4 @@
-/** The parts of `pika status` about the tables' shares of the nodes' threads. */
+/** The sections of `pika status` that show how much of a node's command thread each table uses. */
 
 import type { NodeReply, TableReply } from "../../../node/meta/api/manager-api.ts";
 import { findThreadPercent } from "../../../node/meta/reports/thread-report.ts";
@@ -7,7 +7,10 @@ import { formatCount, type Output } from "../output.ts";
 /** The number of tables shown. `pika status -o json` has all tables. */
 const MAX_ROWS = 10;
 
-/** Lists the busiest tables. Prints nothing if no table has a known share or a priority. */
+/**
+ * Prints the tables that use the most time on a command thread. Prints nothing if no table has either a usage figure or a
+ * `priority`.
+ */
 export function printThreadShares(tables: readonly TableReply[], output: Output): void {
   if (tables.every(({ thread, spec }) => thread === undefined && spec.priority === undefined)) return;
   const sorted = tables.toSorted((a, b) => (b.thread?.percent ?? -1) - (a.thread?.percent ?? -1));

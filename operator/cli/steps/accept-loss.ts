@@ -30,11 +30,13 @@ export async function runAcceptLoss(source: LossSource, table: string, output: O
       isChanged: isNeeded && (await source.acceptLoss(table, { expectedEpoch })).epoch !== expectedEpoch,
     };
   });
-  // Read the table again, because the manager skips slots that have a node down, and its reply does not list them.
+  // Count the slots that still have no majority. The manager does not repair a slot that has a node down.
+  // Its reply does not list those slots, so read the table again.
   const stuck =
     isChanged && withoutMajority > 0 ? ((await source.table(table)).slots.withoutMajority ?? 0) : withoutMajority;
   const recreated = isChanged ? lost : 0;
-  // Subtract the recreated slots, because `withoutMajority` also counts the lost slots of a consistent table.
+  // Count the slots whose lost majority was replaced. `withoutMajority` includes the slots that had lost all replicas, so
+  // subtract those (`recreated`).
   const replaced = Math.max(0, withoutMajority - stuck - recreated);
   if (recreated > 0) output.line(`${recreated} of ${total} slots of ${table} were recreated empty`);
   if (replaced > 0)

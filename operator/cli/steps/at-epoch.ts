@@ -1,6 +1,6 @@
 /**
- * Retries for manual operations. Leaders also move automatically, so the epoch may change between reading the status and sending
- * a request.
+ * Retry helpers for manual operations, such as `pika failover`. A request names the epoch that it expects.
+ * The manager also changes the topology by itself, so that epoch can be outdated when the request arrives.
  */
 
 import { type Clock, delay } from "../../../node/base/clock.ts";
@@ -37,8 +37,8 @@ export async function atEpoch<T>(
 }
 
 /**
- * Retries a request after transient errors. Epoch changes and manager elections are most likely during incidents, when these
- * commands are needed.
+ * Retries a request to the managers after transient errors, such as an epoch change or a manager election.
+ * These are common during incidents, which is when users run manual operations.
  */
 export async function untilAnswered<T>(
   { clock, signal }: StepDeps,

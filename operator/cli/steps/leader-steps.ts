@@ -1,6 +1,7 @@
 /**
- * `pika failover` and `pika handover`: manual changes of slot leaders. Both fail if a slot gets no new leader.
- * There is one exception: a failover only warns if it has replaced all lost voter majorities of consistent tables.
+ * `pika failover` and `pika handover`: manual changes of slot leaders. Both normally fail if a slot gets no new leader.
+ * `pika failover` can also recover slots of consistent tables that have lost their voter majority.
+ * If there were such slots and it recovered them all, any other slot without a new leader causes only a warning.
  */
 
 import { delay } from "../../../node/base/clock.ts";

@@ -1,4 +1,7 @@
-/** `pika rebalance`, `pika cancel` and `pika move`. The managers do the work, so it goes on if a command is interrupted. */
+/**
+ * `pika rebalance`, `pika cancel` and `pika move`. The managers carry out the moves, so interrupting a command does not stop
+ * them.
+ */
 
 import { OperatingError } from "../../../node/base/errors.ts";
 import { formatBytes } from "../../../node/base/text/format-bytes.ts";

@@ -26,8 +26,8 @@ export function describeMoves(moves: MoveSummary): string {
 }
 
 /**
- * Detects stalled moves. Blocked moves count as stalled once all other moves have finished, or after STALL_MS without progress.
- * If the only blockers are nodes that are down, it always waits STALL_MS.
+ * Decides when to stop waiting for blocked moves. The wait ends after STALL_MS without progress.
+ * It ends earlier if no other move is left to run, and some blocker has a reason other than `NodeAway` (a node is down).
  */
 export class MoveStall {
   readonly #clock: Clock;
@@ -39,8 +39,8 @@ export class MoveStall {
   }
 
   /**
-   * Once the moves are stalled, returns one line for each blocker that `matter` accepts.
-   * Undefined while the wait should continue.
+   * Returns undefined while the caller should keep waiting. Once the moves are stalled, returns one line for each blocker.
+   * The predicate `matter` selects the blockers that count.
    */
   explain(moves: MoveSummary, matter: (blocker: Blocker) => boolean): string | undefined {
     const blockers = moves.obstacles.filter(matter);

@@ -1,4 +1,7 @@
-/** `pika drain` and `pika retire`, which remove a node from a cluster. At feature level 1, a draining node keeps its replicas. */
+/**
+ * `pika drain` and `pika retire`, which remove a node from a cluster.
+ * A drain moves the node's replicas away only from feature level 2 on.
+ */
 
 import { codeOf, OperatingError } from "../../../node/base/errors.ts";
 import type { NodeReply, StatusReply, TableHolding } from "../../../node/meta/api/manager-api.ts";

@@ -67,7 +67,7 @@ function toFinding(state: VerifyState): ReplicaFinding {
   return { result: state.cause === "damaged" ? "damaged" : "notCompared", reason: state.reason };
 }
 
-/** A job on a node (node/member/verify/verify-job.ts). */
+/** The client side of the job that hashes one replica on its node (node/member/verify/verify-job.ts). */
 class RemoteJob {
   readonly node: NodeId;
   state: VerifyState = { state: "open" };

@@ -1,4 +1,4 @@
-/** What `pika verify` found for one slot, and which replicas are to blame. */
+/** The result of `pika verify` for one slot, and the logic that identifies the faulty replicas. */
 
 export type ReplicaFinding =
   | { readonly result: "hashed"; readonly keyCount: number; readonly hash: string }

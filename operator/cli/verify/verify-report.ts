@@ -1,4 +1,4 @@
-/** What `pika verify` prints: the slots that are not known to be sound, a summary, and what to do. */
+/** Prints the result of `pika verify`: the slots that failed or could not be checked, a summary, and remedies. */
 
 import { listSome } from "../../../node/base/text/list-some.ts";
 import { formatCount, type Output } from "../output.ts";

@@ -23,8 +23,8 @@ export function findBackupFaults({ status: { backup } }: RuleInput): Finding[] {
 }
 
 /**
- * Reports recent archive damage and an overdue check. The archiver repairs damage by itself, but not its cause.
- * The time of the archiver's last report is used as the current time.
+ * Reports objects that the archive has recently lost, and an overdue integrity check.
+ * The archiver repairs such damage, but the user must still find its cause. Ages are measured at the archiver's last report.
  */
 export function findArchiveDamage({ status: { backup } }: RuleInput): Finding[] {
   const { tables = [], reportedMs = 0, check } = backup ?? {};

@@ -1,4 +1,7 @@
-/** Reports nodes whose clock is wrong, and slots whose time is ahead of the clock. Pure. */
+/**
+ * Reports nodes whose clock is wrong. Also reports slots whose stored time is in the future, because a leader's clock once ran
+ * ahead. Pure.
+ */
 
 import { listSome } from "../../../node/base/text/list-some.ts";
 import type { Finding } from "../../../node/meta/api/findings-api.ts";

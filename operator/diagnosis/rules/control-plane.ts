@@ -50,7 +50,7 @@ export function findUnapplied(input: RuleInput): Finding[] {
 
 /**
  * Reports the nodes that have not applied the table's current passwords yet.
- * `input` must have all nodes of the cluster, because even a node without the table's replicas checks its logins.
+ * Every node authenticates the table's clients, even without a replica of it. So `input` must have all nodes of the cluster.
  */
 export function findUnappliedPasswords(input: RuleInput, { name, spec, behind = [] }: TableFacts): Finding[] {
   const what = `the table's current ${spec.users ? "users and passwords" : "password"}`;

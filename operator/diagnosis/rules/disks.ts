@@ -25,12 +25,15 @@ const TITLES: Readonly<Record<DiskReason, string>> = {
   DiskSpaceLow: "Disk space is low",
 };
 
-/** A `DiskFillingUp` finding stays until the forecast time to a full disk reaches this multiple of the threshold. */
+/**
+ * Keeps `DiskFillingUp` from flapping. The finding appears if the disk is forecast to be full within NEAR_FULL_SECONDS.
+ * It clears only when the forecast reaches this multiple of that time.
+ */
 const FORECAST_HYSTERESIS = 1.5;
 
 /**
- * Reports disks that will soon be full. A node that is already low on space is skipped, because its disk finding includes the
- * forecast.
+ * Reports disks that will soon be full. Nodes that are already low on space are skipped, because their finding from
+ * `findDiskFaults` includes the forecast.
  */
 export function findFillingDisks(input: RuleInput): Finding[] {
   const known = input.previous.filter(({ reason }) => reason === "DiskFillingUp").flatMap(({ nodes = [] }) => nodes);
@@ -78,8 +81,8 @@ export function findDiskFaults({ nodes, tables, previous }: RuleInput): Finding[
 function reasonOf({ disk, roomBytes, diskBytes }: NodeLoad, previous: string | undefined): DiskReason | undefined {
   if (disk !== undefined) return REASON_OF_STATE.get(disk.state);
   if (roomBytes === undefined) return undefined;
-  // Version 0.2.0 of a node or manager reports no disk state, so derive the state from `roomBytes`.
-  // The thresholds are higher after a previous finding, so that the finding does not flap.
+  // A node or manager of version 0.2.0 reports no disk state, so derive the state from `roomBytes`.
+  // Clearing a finding takes more free space than raising it, so that the finding does not flap.
   const lowBytes = lowRoomBytes(diskBytes, 0);
   if (roomBytes <= (previous === "DiskFull" ? lowBytes / 10 : 0)) return "DiskFull";
   return roomBytes < (previous === undefined ? 1 : 1.5) * lowBytes ? "DiskSpaceLow" : undefined;

@@ -50,8 +50,8 @@ function judgeCrowding(table: TableFacts, { nodes, previous }: RuleInput): Findi
 }
 
 /**
- * The node that leads all slots of a `Together` table. Undefined while the leaders are still moving to one node, or no running
- * node reports the table.
+ * Returns the node that leads all slots of a `Together` table. Returns undefined while several nodes still lead its slots, or if
+ * no running node reports the table.
  */
 export function findSoleLeader(
   { id, isTogether }: TableFacts,
@@ -98,7 +98,10 @@ export function findUnevenRanges({ tables }: RuleInput): Finding[] {
   );
 }
 
-/** Explains an uneven range and its remedy, without revealing any key. @param range how the text refers to the range. */
+/**
+ * Returns the text and remedy for a range that is too large or too hot. They reveal no key.
+ * @param range the name to use for the range in the text.
+ */
 export function explainUneven(kind: "RangeTooLarge" | "RangeTooHot", table: string, range: string): Explanation {
   const restore = "restore the table into a new one with those (docs/operations/ranges.md)";
   if (kind === "RangeTooLarge") {

@@ -17,7 +17,8 @@ export function findOutages({ nodes }: RuleInput): Finding[] {
 
 function describeDown({ name, isAlive, isRelieved, leads }: Member): Finding {
   return makeFinding("NodeDown", {
-    // Only warn if the node handed over all its slots before it went down, because it was then stopped on purpose.
+    // Lower the severity to a warning if the node handed over all its slots before it went down.
+    // Such a node was stopped on purpose.
     ...(isRelieved && leads === 0 && { severity: "warning" }),
     title: `${name} is down`,
     text: `${name} is down: ${isAlive ? "its peers cannot reach it" : "it sends no heartbeats"}`,

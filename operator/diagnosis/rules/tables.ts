@@ -51,7 +51,10 @@ export function findRestores({ tables }: RuleInput): Finding[] {
   });
 }
 
-/** Reports tables whose consistency is changing, unless the manager has already reported what the change waits for. */
+/**
+ * Reports tables whose `consistency` setting is being changed. A table is skipped if the manager has already reported what blocks
+ * its change.
+ */
 export function findModeChanges({ tables, reported }: RuleInput): Finding[] {
   return tables.flatMap((table) => {
     const { name, spec, presentConsistency } = table;

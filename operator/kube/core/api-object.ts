@@ -59,12 +59,12 @@ export function keyOf(object: KubeObject): string {
   return objectKey(object.metadata.namespace, object.metadata.name ?? "");
 }
 
-/** The namespace in a key. */
+/** Returns the namespace part of a `namespace/name` key. */
 export function namespaceOf(key: string): string {
   return key.slice(0, Math.max(0, key.indexOf("/")));
 }
 
-/** The key that an object of this namespace and name has. */
+/** Returns `namespace/name`, the key of an object in caches and queues. */
 export function objectKey(namespace: string | undefined, name: string): string {
   return `${namespace ?? ""}/${name}`;
 }
@@ -84,8 +84,8 @@ export function isOlderVersion(a: string | undefined, b: string | undefined): bo
 }
 
 /**
- * This annotation is dropped from cached objects. The operator never reads it, and it is often larger than the rest of the
- * object.
+ * This annotation is dropped from cached objects. The operator never reads it, and it often makes up more than half of an
+ * object's size.
  */
 const LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration";
 

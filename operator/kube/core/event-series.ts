@@ -1,7 +1,9 @@
 /**
- * Deduplicates and rate-limits Kubernetes Events. A new event is written at once. Its repetitions form a series, which is updated
- * at growing intervals. New events are rate-limited for each topic, which is an object and a reason.
- * Pure: time is an argument. The number of series and topics is limited, and the least recent ones are dropped.
+ * Deduplicates and rate-limits Kubernetes Events. Pure: the time is passed in.
+ * - The first occurrence of an event is written at once. Repetitions form a *series*, which updates that Event at growing
+ *   intervals.
+ * - New events are rate-limited per *topic*, which is a pair of an object and a reason.
+ * - Memory is bounded: the least recent series and topics are dropped.
  */
 
 export type EventVerdict =

@@ -18,7 +18,10 @@ export type Metadata = { readonly [F in Field]?: Entries | undefined };
 /** The `metadata` of a merge patch. Null removes a key. */
 export type MetadataPatch = { [F in Field]?: Record<string, string | null> };
 
-/** The inherited entries whose keys `own` does not have, with the annotation that lists them. */
+/**
+ * Returns the labels and annotations of `inherited` that `own` lacks.
+ * If there are any, the result also has the annotation INHERITED_KEYS, which lists their keys.
+ */
 function addedTo(own: Metadata, inherited: Metadata): Record<Field, Entries> {
   const pick = (field: Field): Entries =>
     Object.fromEntries(Object.entries(inherited[field] ?? {}).filter(([key]) => !has(own[field], key)));

@@ -1,12 +1,12 @@
 /**
- * Compares an intent, the desired fields of an object, with the live object. Pure.
+ * Compares an "intent", which is the desired fields of an object, with the live object. Pure.
  *
  * - The intent is satisfied if each of its fields has the same value in the live object.
- *   Extra live fields, such as server defaults and other writers' fields, are ignored.
- * - Quantities are compared by value, and an empty value matches an absent field.
- * - The elements of a keyed list are matched by key. Such a list is recognized by its field name, or by its path if the name is
- *   ambiguous. Any other list is atomic for the API server, and must match in order and length.
- * - A selector may have no extra keys, because it would then select other objects.
+ * - Extra live fields, such as server defaults and other writers' fields, are ignored.
+ * - Selectors are the exception: an extra key is a difference, because it changes which objects are selected.
+ * - Quantities are compared by value. An empty value matches an absent field.
+ * - In a list with merge keys, such as `containers`, items are matched by key. These lists are recognized by field name or path.
+ * - Any other list must match in order and length, because the API server treats it as atomic.
  *
  * test/kube/operator/intents.test.ts checks these rules against the API server's own schema.
  */
@@ -32,7 +32,10 @@ const LIST_KEYS: Readonly<Record<string, readonly string[]>> = {
   conditions: ["type"],
   topologySpreadConstraints: ["topologyKey", "whenUnsatisfiable"],
 };
-/** The keys of a pod's `imagePullSecrets`. In a ServiceAccount, that list is atomic. */
+/**
+ * The merge keys of `imagePullSecrets` in a pod spec. They do not apply to a ServiceAccount, whose `imagePullSecrets` list is
+ * replaced as a whole.
+ */
 const PULL_SECRET_KEYS = ["name"];
 const CONTAINER_PORT_KEYS = ["containerPort", "protocol"];
 const SERVICE_PORT_KEYS = ["port", "protocol"];
@@ -47,7 +50,10 @@ const SELECTORS: ReadonlySet<string> = new Set([
   "nodeSelector",
   "matchLabels",
 ]);
-/** Maps whose values are quantities. `QUANTITY_FIELDS` has the fields that hold a single quantity. */
+/**
+ * The fields that map resource names to Kubernetes quantities, such as `1Gi`.
+ * `QUANTITY_FIELDS` lists the fields that hold a single quantity.
+ */
 const QUANTITY_MAPS = new Set(["limits", "requests", "capacity", "hard", "overhead"]);
 const QUANTITY_FIELDS = new Set(["sizeLimit", "storage", "divisor"]);
 /** These fields are not compared, because the items of a list response lack them. The request's path implies them anyway. */
@@ -110,15 +116,18 @@ function keysOf(path: readonly string[]): readonly string[] | undefined {
   const field = path.at(-1) ?? "";
   if (field === "imagePullSecrets") return path.length > 1 ? PULL_SECRET_KEYS : undefined;
   if (field === "ports") return portKeysOf(path.at(-3));
-  // `hasOwn`, because a field may be named like a member of Object.prototype, such as `valueOf`.
+  // Use `hasOwn`, because `field` may be the name of an Object.prototype member, such as `valueOf`.
   return Object.hasOwn(LIST_KEYS, field) ? LIST_KEYS[field] : undefined;
 }
 
-/** The keys of a `ports` list. @param list the enclosing list, such as `containers`; undefined for a Service's `spec.ports`. */
+/**
+ * Returns the merge keys that identify an item of a `ports` list, or undefined if the list has none.
+ * @param list the name of the enclosing list, such as `containers`; undefined for a Service's `spec.ports`.
+ */
 function portKeysOf(list: string | undefined): readonly string[] | undefined {
   if (list === undefined) return SERVICE_PORT_KEYS;
-  // The ports of a NetworkPolicy rule have no keys, and are compared as a whole.
-  // A manually added port is thus a difference, and gets removed.
+  // The ports of a NetworkPolicy rule have no merge keys, so the list is compared as a whole.
+  // A manually added port therefore counts as a difference, and gets removed.
   return /containers$/i.test(list) ? CONTAINER_PORT_KEYS : undefined;
 }
 

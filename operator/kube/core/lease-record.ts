@@ -10,7 +10,7 @@ import type { Wire } from "./api-object.ts";
 export type Lease = Wire<V1Lease> & { readonly metadata: NonNullable<Wire<V1Lease>["metadata"]> };
 
 export interface LeaseOptions {
-  /** Unique to this process, also across restarts. */
+  /** The Lease's `holderIdentity` for this process. No other process has it, not even this pod's process after a restart. */
   readonly identity: string;
   readonly namespace: string;
   readonly name: string;
@@ -56,8 +56,8 @@ export class LeaseRecord {
 }
 
 /**
- * The Lease to create, or to replace `current` with. It keeps the resourceVersion of `current`, so a concurrent change fails the
- * update.
+ * Builds the Lease object to write. It carries the resourceVersion of `current`, if that exists, so that a concurrent change
+ * makes the update fail.
  */
 export function leaseToWrite(
   current: Lease | undefined,

@@ -5,7 +5,7 @@
 
 import { OperatingError } from "../../../node/base/errors.ts";
 
-/** etcd refuses objects above 1.5 MiB. Even the old and the new version of an object together, as JSON, stay far below this limit. */
+/** The size limit of one watch event. It is generous, because etcd refuses objects above 1.5 MiB. */
 export const MAX_LINE_BYTES = 16 * 1024 * 1024;
 const NEWLINE = 10;
 

@@ -32,9 +32,15 @@ const LIST_BACKOFF = { initialMs: 1_000, maxMs: 60_000 };
 export const HEALTHY_WATCH_MS = 60_000;
 /** A watch that lasts less than this counts as a failure, even if the server closed it cleanly. */
 const MIN_WATCH_MS = 1_000;
-/** After this time, the next clean end of a watch triggers a full list. This limits how long a lost event leaves the cache wrong. */
+/**
+ * Once the last full list is this old, the reflector lists again when its watch next ends cleanly.
+ * This limits how long a lost event leaves the cache wrong.
+ */
 export const RELIST_MS = 30 * 60_000;
-/** After this many consecutive lists that are older than the cache, we assume that the server was restored, and accept its list. */
+/**
+ * A list response that is older than the cache is normally rejected.
+ * After this many in a row, we assume that the API server was restored from a backup, and accept the list.
+ */
 export const MAX_STALE_LISTS = 5;
 /**
  * A resource counts as forbidden (403) or missing (404) only after this many such responses in a row.
@@ -42,8 +48,8 @@ export const MAX_STALE_LISTS = 5;
  */
 const MAX_REFUSALS = 3;
 /**
- * After this many consecutive watches time out (504) waiting for our resourceVersion, we assume that the server lacks it, and
- * list again.
+ * A watch fails with 504 if the API server has not reached our resourceVersion.
+ * After this many such failures in a row, we give up on that version and list again.
  */
 const MAX_FUTURE_WATCHES = 3;
 
@@ -85,7 +91,7 @@ export class ReflectorState {
     return this.#isListDue;
   }
 
-  /** @param random in [0, 1). */
+  /** Returns the reflector's next step, a list or a watch, and the delay before it. @param random a random number in [0, 1). */
   next(nowMs: number, random: number): ReflectorStep {
     if (!this.#isListDue && this.#hasEndedCleanly && nowMs - this.#listedAtMs > RELIST_MS * (1 - random / 4)) {
       this.#isListDue = true;
@@ -100,8 +106,10 @@ export class ReflectorState {
   }
 
   /**
-   * Decides whether to accept a list with this resourceVersion. A list that is older than the cache usually comes from a lagging
-   * server, and is refused. After `MAX_STALE_LISTS` refusals the result is "rollback", since the server will never catch up.
+   * Decides whether to accept a list response with this resourceVersion.
+   * - "take": the list is at least as new as the cache.
+   * - "refuse": the list is older, probably because one API server lags.
+   * - "rollback": more than `MAX_STALE_LISTS` lists in a row were older. The server was probably restored from a backup.
    */
   judgeList(resourceVersion: string): "take" | "refuse" | "rollback" {
     if (!isOlderVersion(resourceVersion, this.#resourceVersion)) return "take";
@@ -155,7 +163,7 @@ export class ReflectorState {
     this.#listsInRow = Math.max(0, this.#listsInRow - 1);
   }
 
-  /** Records that the step `during` failed. */
+  /** Records a failed list or watch. `during` is the step that failed. */
   failed(failure: ReflectorFailure, during: ReflectorStep): void {
     this.#hasEndedCleanly = false;
     this.#retryAfterMs = failure.retryAfterMs ?? 0;
@@ -172,8 +180,8 @@ export class ReflectorState {
     if (failure.status === 403) this.#refusals++;
     if (failure.status === 404) this.#refusals = 0;
     this.#misses = failure.status === 404 ? this.#misses + 1 : 0;
-    // A 403 or 404 does not add to the list backoff. It costs the server little, and a user who adds the role or the CRD is
-    // waiting for the retry.
+    // A 403 or 404 does not increase the list backoff. Such a response is cheap for the server, and the operator should recover
+    // quickly once the missing role or CRD is added.
     const isCheap = failure.status === 403 || failure.status === 404;
     if (isCheap && during.kind !== "watch") this.#listsInRow = Math.max(0, this.#listsInRow - 1);
     if (during.kind === "watch" && failure.status === 504 && ++this.#futureWatches >= MAX_FUTURE_WATCHES) {
@@ -190,8 +198,9 @@ export class ReflectorState {
 }
 
 /**
- * Whether the same request may succeed later: the status means a missing permission, a missing resource, or overload.
- * 500 is not transient here, because a server with an old etcd uses it to reject a streamed list ("the required storage feature
+ * Whether a request that failed with this HTTP status may succeed later.
+ * That covers missing permissions, missing resources and overload.
+ * 500 is excluded, because an API server with an old etcd always answers a streamed list with 500 ("the required storage feature
  * RequestWatchProgress is disabled").
  */
 function isTransient(status: number): boolean {

@@ -8,7 +8,7 @@
 import { backoffMs } from "../../../node/base/backoff.ts";
 
 export type RequestOutcome =
-  /** The server responded. A rejected token (401) is retried only once. */
+  /** The server responded with this HTTP status. For 401 (token rejected), the request is retried only once. */
   | { readonly kind: "answered"; readonly status: number; readonly retryAfterMs: number | undefined }
   /**
    * There was no response. `wasSent` is false if the request cannot have reached the server, because no connection was
@@ -19,7 +19,10 @@ export type RequestOutcome =
 /** The maximum number of attempts of a request, including the first. Further retries are up to the work queue or the reflector. */
 export const MAX_TRIES = 4;
 const BACKOFF = { initialMs: 100, maxMs: 5_000 };
-/** A request with a longer Retry-After fails instead, so that the wait happens in the work queue and does not block the caller. */
+/**
+ * The longest Retry-After that a request waits for. With a longer one, the request fails at once.
+ * The work queue then delays the retry, so the caller is not blocked.
+ */
 export const MAX_PAUSE_MS = 5_000;
 /** The budget allows a burst of this many retries, and after that one retry per ten requests. */
 export const BUDGET_BURST = 20;

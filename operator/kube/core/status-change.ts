@@ -23,14 +23,14 @@ export interface ConditionedStatus {
 }
 
 /**
- * The condition types whose transition time is reset by each new generation, even if their status stays the same.
- * The progress deadline runs from that time. A Deployment's Progressing condition likewise restarts with each new template.
+ * For these condition types, each new `metadata.generation` resets `lastTransitionTime`, even if the status stays the same.
+ * This restarts the progress deadline after each spec change, as in a Deployment's Progressing condition.
  */
 const PER_GENERATION_TYPES: ReadonlySet<string> = new Set(["Reconciling"]);
 
 /**
- * The reasons for waits that have no deadline. When such a wait ends, the transition time is reset, so that the next step gets
- * the full deadline.
+ * The progress deadline does not apply while a condition has one of these reasons.
+ * When the reason changes, `lastTransitionTime` is reset, so that the next step gets the full deadline.
  */
 const UNTIMED_REASONS: ReadonlySet<string> = new Set(["WaitingForFeatureLevel", "ConvertingEngine"]);
 
@@ -77,12 +77,15 @@ function comparable(status: ConditionedStatus): unknown {
   return dropAbsent({ ...status, conditions });
 }
 
-/** The messages of these reasons quote errors of the API server and its webhooks. */
+/** The condition reasons whose messages quote an error from the API server or an admission webhook. */
 const QUOTING_REASONS = new Set(["EvictionBlocked", "Failed", "Forbidden", "InvalidSpec", "PodsRefused"]);
 /** A UUID, a time of day, or a word of five or more characters with a digit, such as a request id or a port. */
 const VOLATILE_WORDS = /[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}|\d\d:\d\d:\d\d(\.\d+)?|\b(?=[a-z]*\d)[a-z\d]{5,}/gi;
 
-/** Masks the ids and times in a quoted error. Otherwise each retry would have a new message, and would write the status. */
+/**
+ * Masks the ids and times in a condition message that quotes an API error.
+ * Otherwise each retry would change the message and cause a status write.
+ */
 function withoutIds(condition: Condition): Condition {
   if (!QUOTING_REASONS.has(condition.reason)) return condition;
   return { ...condition, message: condition.message.replaceAll(VOLATILE_WORDS, "#") };

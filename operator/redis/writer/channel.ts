@@ -11,8 +11,8 @@ import type { Server } from "../server.ts";
 
 export interface Channel {
   /**
-   * Whether `send` waits until a follower has the writes before it runs the reads.
-   * If not, the caller must check later for keys that a failover has lost.
+   * If true, `send` uses WAIT to confirm that a follower has the writes, and only then runs its `reads`.
+   * If false, the caller must check later whether a failover has lost keys.
    */
   readonly isConfirming: boolean;
   /**
@@ -48,8 +48,8 @@ export function sharedChannel(target: Server): Channel {
 }
 
 /**
- * A channel that confirms writes with WAIT. Valid only within `lane.attempt`.
- * @param permit awaited before each send; it resolves if this process may write.
+ * Returns a channel that confirms writes with WAIT. Use it only inside the callback of `lane.attempt`.
+ * @param permit a check that this process may still write. It is awaited before each send.
  */
 export function confirmingChannel(lane: Lane, database: number, permit: () => Promise<void>): Channel {
   return {

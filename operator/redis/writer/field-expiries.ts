@@ -1,6 +1,6 @@
 /**
- * The expiries of hash fields in an import or an export. They travel as times since 1970, as they do in a payload of DUMP,
- * so the clocks of source and target must agree.
+ * Copies the expiries of hash fields in an import or an export. They are sent as absolute Unix times, as in a DUMP payload, so
+ * the clocks of source and target must agree.
  */
 
 import { OperatingError } from "../../../node/base/errors.ts";
@@ -21,7 +21,7 @@ const CLOCK_MARGIN_MS = 10_000;
 /** The longest time that copying a hash is assumed to take. Fields with a later expiry cannot expire during the copy. */
 const LONGEST_COPY_MS = 24 * 60 * 60 * 1000;
 const MAX_WITNESS_BYTES = 1024;
-/** The size limit of an HPEXPIRETIME reply, per field. It exceeds what the reply parser counts for one integer. */
+/** The size limit of an HPEXPIRETIME reply, per field. It leaves room for one integer and the reply parser's overhead. */
 const REPLY_BYTES_A_FIELD = 1024;
 const WITNESSES_A_CALL = 1000;
 
@@ -57,8 +57,9 @@ export class FieldExpiryReader {
     this.#source = source;
     this.#isTable = product === "Pika cluster";
     this.#isUncertain = product === "Kvrocks" || this.#isTable;
-    // Probe Kvrocks with a harmless name first. It echoes the arguments of an unknown command in its error, so a line break in a
-    // real field would break the protocol.
+    // Kvrocks may lack HPEXPIRETIME, so try the command with a dummy key and field first.
+    // Its "unknown command" error echoes the arguments unescaped, so a newline in a real field name would corrupt the reply
+    // stream.
     this.#needsProbe = product === "Kvrocks";
     this.#mayHaveAny =
       this.#isUncertain || (product === "Valkey" ? isAtLeast(facts, 9) : product === "Redis" && isAtLeast(facts, 7, 4));
@@ -78,8 +79,8 @@ export class FieldExpiryReader {
       return withExpiries(pairs, itemsOf(reply).map(Number), (timeMs) => timeMs === NO_FIELD);
     } catch (error) {
       if (!this.#isUncertain || !UNSUPPORTED.test(errorReplyOf(error))) throw error;
-      // Stop asking for expiries, unless the source is a Pika cluster.
-      // Its feature level may rise during the import and enable them.
+      // The source does not support field expiries, so stop asking for them.
+      // Keep asking a Pika cluster, though. It gains that support if its feature level rises during the import.
       if (!this.#isTable) this.#mayHaveAny = false;
       return pairs;
     }
@@ -87,8 +88,8 @@ export class FieldExpiryReader {
 }
 
 /**
- * Builds the commands that set the field expiries of a hash that is written in pieces, and the checks that the target has kept
- * them.
+ * Handles the field expiries of a hash that is written in pieces. It builds the commands that set the expiries, and the checks
+ * that verify them afterwards.
  */
 export class FieldExpiryWriter {
   readonly #key: Buffer;
@@ -98,7 +99,10 @@ export class FieldExpiryWriter {
    * Expiries more than `LONGEST_COPY_MS` ahead are left out.
    */
   readonly #countsBySecond = new Map<number, number>();
-  /** The fields that `listChecks` reads back: from each piece, the field whose expiry was set last. */
+  /**
+   * A sample of fields whose expiries `listChecks` verifies in the target.
+   * Each piece contributes the field whose expiry was sent last.
+   */
   readonly #witnesses: Buffer[] = [];
 
   constructor(key: Buffer, nowMs: () => number) {
@@ -131,8 +135,8 @@ export class FieldExpiryWriter {
   }
 
   /**
-   * Yields checks that the sampled fields in `#witnesses` still have an expiry in the target.
-   * They detect a failover that kept the fields of a piece but lost their expiries.
+   * Yields checks that a sample of the hash's fields (`#witnesses`) still has expiries in the target.
+   * Fields and expiries are written by separate commands, so a failover can lose the expiries alone.
    */
   *listChecks(): Generator<{ readonly command: Command; readonly isRight: (reply: Reply) => boolean }> {
     for (let at = 0; at < this.#witnesses.length; at += WITNESSES_A_CALL) {

@@ -1,4 +1,4 @@
-/** Moves a table's Bloom filter in the chunks of BF.SCANDUMP and BF.LOADCHUNK. Memory holds one batch of chunks. */
+/** Copies a Bloom filter in chunks, with BF.SCANDUMP and BF.LOADCHUNK. Only one batch of chunks is in memory at a time. */
 
 import { createHash, hash } from "node:crypto";
 import type { Command } from "../command-socket.ts";
@@ -22,10 +22,11 @@ export async function* scanFilter(key: Buffer, ask: (command: Command) => Promis
 }
 
 /**
- * Loads a Bloom filter's chunks into the target, and reads all chunks back to verify them.
- * A chunk that was lost in a failover would leave zeros in the filter, and so cause false negatives.
- * It also registers a final check against a later failover. That check reads only the last chunk, because a failover loses the
- * newest writes first.
+ * Loads a Bloom filter's chunks into the target, and reads them all back to verify them.
+ * A chunk lost in a failover would leave zeros in the filter, which cause false negatives.
+ *
+ * A failover can also happen after this function returns, so it adds a final check to `writer`.
+ * That check reads only the last chunk, because a failover loses the newest writes first.
  */
 export async function buildFilter(
   writer: PieceWriter,

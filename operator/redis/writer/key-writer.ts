@@ -1,9 +1,12 @@
 /**
- * Writes keys to a target for an import, an RDB file or a restore: small values whole and in batches, and large ones in
- * pieces. Any write may be repeated after any failure. The caller decides when to retry, and what a refused key means.
+ * Writes keys to the target of an import or a restore. Small values are written whole, in batches.
+ * Large values are written in pieces.
+ * Every write is safe to repeat after a failure. The caller decides when to retry, and how to handle a refused key.
  *
- * Calls reject with an OperatingError: `Interrupted` if another try may succeed, `Refused` if the target does not take a
- * value, and `Changed` if it has lost pieces of one.
+ * Calls reject with an OperatingError that has one of these codes:
+ * - `Interrupted`: a retry may succeed.
+ * - `Refused`: the target rejects the value.
+ * - `Changed`: the target has lost pieces of the value.
  */
 
 import type { Clock } from "../../../node/base/clock.ts";
@@ -19,31 +22,40 @@ import { EXPIRY_MARGIN_MS, PieceWriter, placeValue } from "./piece-writer.ts";
 import { formatNumber } from "./progress.ts";
 import type { Expiry, TargetPlan, ValueType } from "./values.ts";
 
-/** `kept`: the target had the key already. `gone`: it has expired or was deleted since it was listed. */
+/**
+ * The result of copying one key. `kept` means that the target already had the key, and it was not overwritten.
+ * `gone` means that the key expired or was deleted in the source after it was listed.
+ */
 export type CopyOutcome = "copied" | "kept" | "gone";
 
 /** The state of copying one key, which persists across retries. */
 export interface KeyTask {
   readonly key: Buffer;
   readonly isReplacing: boolean;
-  /** An earlier try may have created the key, although its reply was lost. */
+  /** True if an earlier attempt got no reply, and so may already have created the key. */
   mayBeWritten: boolean;
 }
 
-/** A value that one command creates together with its expiry. */
+/** A value that is written with a single command, which also sets its expiry. */
 export interface WholeValue {
   readonly key: Buffer;
-  /** A payload for RESTORE, or with `isString` the string itself. */
+  /** A DUMP payload for RESTORE. If `isString` is set, it is the plain string value instead. */
   readonly data: Buffer;
   readonly isString?: boolean;
   readonly expiry: Expiry;
-  /** For a hash whose fields all expire: when the last field, and so the key, expires, in ms since 1970. */
+  /**
+   * Set for a hash in which every field has an expiry. It is the latest of those expiries, in ms since 1970, at which the key
+   * disappears.
+   */
   readonly endMs?: number;
 }
 
 export interface PiecewiseValue {
   readonly type: ValueType;
-  /** Adds all pieces of the value to `writer`. Each call starts from the first piece. A value without pieces counts as `gone`. */
+  /**
+   * Adds all pieces of the value to `writer`. Each call starts from the first piece.
+   * If it adds no piece, the outcome of the copy is `gone`.
+   */
   fill(writer: PieceWriter): Promise<void>;
   /** Returns the key's expiry. Called after the last piece was added. */
   readExpiry(): Expiry | Promise<Expiry>;
@@ -52,7 +64,7 @@ export interface PiecewiseValue {
 }
 
 export interface KeyWriterDeps {
-  /** `wallMs` must return the target's time. */
+  /** `clock.wallMs()` must return the target server's time, not this machine's. */
   readonly clock: Pick<Clock, "wallMs" | "monotonicMs">;
   /** Called with the size of the data that the target has taken. */
   readonly onSent: (sizeBytes: number) => void;
@@ -66,7 +78,7 @@ export interface KeyWriterDeps {
 /** The limits of one MSET, chosen so that a node does not treat it as an expensive command. */
 const MSET_ARGUMENTS = 800;
 const MSET_BYTES = 40 * 1024;
-/** The longest key of a table (docs/reference/limits.md#commands). */
+/** The maximum key length that a table accepts (docs/reference/limits.md#commands). */
 const MAX_USER_KEY_BYTES = 65_535;
 /** Matches RESTORE's error for an existing key. Redis 2.8 lacks the BUSYKEY prefix. */
 const KEY_EXISTS = /^BUSYKEY|key name is busy/;
@@ -112,19 +124,20 @@ export class KeyWriter {
   }
 
   /**
-   * Deletes the work key of `key`. Call it only if `key` is complete or absent in the target, because the work key may be the
-   * only sign that a value is partial.
+   * Deletes the work key that belongs to `key`. Do not call this while the target has a partial value under `key`.
+   * The work key may be the only marker that the value is partial.
    */
   async removePieces(key: Buffer): Promise<void> {
     const { into, marker = into } = placeValue(key, this.#plan);
-    // Ignore a refusal. If the ACL denies access to the work key, this user cannot have created it.
+    // Ignore an error reply to DEL. If the ACL denies access to the work key, this user cannot have created it, so there is
+    // nothing to delete.
     if (marker !== key) await unlessRefused(call(this.#channel, ["DEL", marker]));
   }
 
   /**
    * Writes the values in one pipeline. All their keys must be on the same node. Returns an outcome or an error for each value.
-   * If an MSET is refused, all strings in it get that error. Each command checks for an existing key itself, so the check is
-   * atomic.
+   * Strings may be combined into one MSET, and then share its error.
+   * The check for an existing key is part of each write command, so it is atomic.
    */
   async writeBatch(values: readonly WholeValue[], isReplacing: boolean): Promise<(CopyOutcome | OperatingError)[]> {
     const { writes, writeOf } = this.#toCommands(values, isReplacing);
@@ -135,7 +148,8 @@ export class KeyWriter {
     const outcomes = writeOf.map((index) => (index < 0 ? "gone" : outcomeOf(results[index] as Result)));
     const copied = values.filter((_, index) => outcomes[index] === "copied");
     if (lasting.length > 0) {
-      // Verify only the copied keys. Counting kept or refused keys could report a false loss, or hide a real one.
+      // Check that the keys that this batch wrote still exist. Skipped and refused keys are left out of the count, because they
+      // could fake a loss or hide one.
       const due = copied.length === values.length ? lasting : this.#findLasting(copied);
       const [count = 0] = due === lasting ? results.slice(-1) : await this.#channel.send(first.key, [], countKeys(due));
       if (count instanceof OperatingError) throw count;
@@ -145,7 +159,10 @@ export class KeyWriter {
     return outcomes;
   }
 
-  /** Writes one DUMP payload with RESTORE. Returns undefined if the caller must fall back to a copy by type, as in `writePieces`. */
+  /**
+   * Writes one DUMP payload with RESTORE. Returns undefined if RESTORE cannot be used.
+   * The caller must then copy the value with type-specific commands (`writePieces`).
+   */
   async restore(task: KeyTask, payload: Buffer, expiry: Expiry): Promise<CopyOutcome | undefined> {
     const { key, isReplacing } = task;
     if (this.#needsPieces(key)) return undefined;
@@ -170,8 +187,8 @@ export class KeyWriter {
   }
 
   /**
-   * The second half of `restore`: turns the result of the command from `prepare` into an outcome.
-   * In the common case, it returns synchronously.
+   * Takes the target's reply to the command that `prepare` built, and returns the outcome of copying the key.
+   * Together, `prepare` and `conclude` do the same as `restore`. In the common case, this method returns synchronously.
    */
   conclude(
     task: KeyTask,
@@ -217,8 +234,8 @@ export class KeyWriter {
   }
 
   /**
-   * Handles the failure of a single-command write. After OOM it resolves with undefined, because the value may still fit in
-   * pieces. Otherwise it rejects with the error.
+   * Handles a failed attempt to write a whole value in one command. If the error is OOM, resolves with undefined, so that the
+   * caller tries writing the value in pieces. Otherwise rejects with the error.
    */
   #failWhole(task: KeyTask, sizeBytes: number, error: unknown): Promise<undefined> {
     if (errorReplyOf(error).startsWith("OOM")) return Promise.resolve(undefined);
@@ -305,7 +322,7 @@ export class KeyWriter {
     return command;
   }
 
-  /** The keys that cannot expire before they are read back. */
+  /** Returns the keys that will not expire within EXPIRY_MARGIN_MS. Only those are sure to exist when the write is verified. */
   #findLasting(values: readonly WholeValue[]): Buffer[] {
     const untilMs = this.#deps.clock.wallMs() + EXPIRY_MARGIN_MS;
     const isLasting = ({ expiry, endMs }: WholeValue) =>
@@ -317,7 +334,8 @@ export class KeyWriter {
   #isPartial(key: Buffer): Promise<boolean> | false {
     if (this.#plan.canRename && this.#plan.target.distribution === undefined) return false;
     const { marker } = placeValue(key, this.#plan);
-    // Treat a refusal as "no marker". If the ACL denies access to the marker key, this user cannot have created it.
+    // If EXISTS is refused, assume that the key that marks a partial value does not exist.
+    // A user whose ACL denies access to that key cannot have created it.
     return marker !== undefined && unlessRefused(call(this.#channel, ["EXISTS", marker])).then((count) => count === 1);
   }
 
@@ -327,8 +345,8 @@ export class KeyWriter {
   }
 
   /**
-   * Throws `Refused` for an expiry that a Pika target cannot store. Pika would accept the command, and then lose the expiry or
-   * the key.
+   * Throws `Refused` if the target is an original Pika server that cannot store this expiry.
+   * Such a server would accept the command, and then lose the expiry or the key.
    */
   #refuseUnkeptExpiry(leftMs: number, type: ValueType): void {
     const { target } = this.#plan;

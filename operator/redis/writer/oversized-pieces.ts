@@ -1,7 +1,7 @@
 /**
- * Detects values with a piece that is too large for the target. A server reacts to such a command by closing the connection or
- * with OOM, and both look like temporary failures. So a piece counts as refused only after it has failed several times in a row,
- * while a small write succeeded in between.
+ * Detects values with a piece that is too large for the target.
+ * A server rejects an oversized command by closing the connection or with an OOM error. Both look like temporary failures.
+ * So a piece counts as too large only if it fails several times in a row, although small writes succeed between the attempts.
  */
 
 import { codeOf, messageOf, OperatingError } from "../../../node/base/errors.ts";
@@ -20,7 +20,7 @@ export interface FailedWrite {
 
 /** The value of `FailedWrite.batch` if the whole value was sent in one command. */
 export const WHOLE = -1;
-/** A command up to this size is never too large, because no server's limit can be set lower. */
+/** Every server accepts a command of this size, because the request size limit cannot be configured any lower. */
 const SAFE_BYTES = 1024 * 1024;
 const WHOLE_TRIES = 2;
 const PIECE_TRIES = 3;
@@ -60,8 +60,8 @@ export class OversizedPieces {
   }
 
   /**
-   * Retries possibly oversized values one at a time. Otherwise one of them could break a shared connection, and the others would
-   * be blamed too.
+   * Serializes the retries of values that may be too large for the target.
+   * An oversized value can break a shared connection, which would make concurrent values look oversized too.
    */
   tryAlone<Result>(work: () => Promise<Result>): Promise<Result> {
     return this.#tries.run(work);

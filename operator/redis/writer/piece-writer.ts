@@ -1,10 +1,11 @@
 /**
- * Builds one value in the target from pieces. The value is written to a temporary work key in the same slot and renamed at the
- * end, so no client sees a partial value. If renaming is impossible, the value is written under its final name, and the work key
- * marks it as incomplete.
+ * Builds one value in the target from pieces. Normally the pieces go to a temporary work key in the same slot, which is renamed
+ * at the end. So no client sees a partial value.
+ * If renaming is impossible, the pieces go directly to the final key. The work key then only marks the value as incomplete.
  *
- * A single piece is never retried: after a failure, the whole value is written again.
- * A failover may drop acknowledged pieces, so the value's length and the checks added with `expect` are verified at the end.
+ * After a failure, the whole value is written again, never just one piece.
+ * A failover may drop acknowledged pieces. To detect that, the writer finally verifies the value's length and runs the checks
+ * added with `expect`.
  */
 
 import { OperatingError } from "../../../node/base/errors.ts";
@@ -19,9 +20,9 @@ import type { FailedWrite } from "./oversized-pieces.ts";
 import { type Elements, isCoreType, LENGTH_COMMANDS, type TargetPlan, type ValueType } from "./values.ts";
 import { workKeyOf } from "./work-keys.ts";
 
-/** Data that expires within this time may be missing when it is read back. */
+/** A key or field that expires within this time may be gone by the time its write is verified. It then does not count as lost. */
 export const EXPIRY_MARGIN_MS = 2000;
-/** The TTL of a work key. It cleans up after an import or restore that is interrupted and never resumed. */
+/** The TTL of a work key. It ensures that the key disappears if an import or restore is interrupted and never resumed. */
 const WORK_KEY_SECONDS = 24 * 60 * 60;
 const BATCH_COMMANDS = 1000;
 const BATCH_BYTES = 512 * 1024;
@@ -34,7 +35,7 @@ const BATCH_ARGUMENTS = 32 * 1024;
 interface Placement {
   /** The key that the pieces are written to. */
   readonly into: Buffer;
-  /** Set if the pieces are written to the final key: a marker key that exists until the value is complete. */
+  /** A key whose existence marks the value as incomplete. Set only if the pieces are written directly to the final key. */
   readonly marker?: Buffer;
 }
 
@@ -56,7 +57,7 @@ interface Check {
 interface Finish {
   /** The time to live; undefined for no expiry. */
   readonly leftMs: number | undefined;
-  /** The expiry in ms since 1970. If set, it is sent instead of `leftMs`. */
+  /** The absolute expiry in ms since 1970. If set, it is sent to the target instead of the TTL in `leftMs`. */
   readonly atMs: number | undefined;
   readonly isReplacing: boolean;
   /** Called just before the complete value can appear under its final key. */
@@ -156,8 +157,8 @@ export class PieceWriter {
     const { commands, sizeBytes } = this.#batch;
     if (commands.length + reads.length === 0) return [];
     this.#batch = { commands: [], sizeBytes: 0, argumentCount: 0 };
-    // Set the work key's expiry right after the DEL and the first piece, so that an interrupted batch cannot leave the key behind
-    // forever.
+    // The first batch starts with a DEL and the piece that creates the work key.
+    // Insert EXPIRE right after those two, so that an interrupted batch does not leave a work key without a TTL.
     if (this.#hasWorkKey) commands.splice(2, 0, ["EXPIRE", this.into, WORK_KEY_SECONDS]);
     const batch = this.#batchCount++;
     const results = await this.#channel.send(this.into, commands, reads).catch((error: unknown) => {
@@ -171,7 +172,7 @@ export class PieceWriter {
     return results.slice(commands.length) as Reply[];
   }
 
-  /** Whether the value got no piece, or is a hash all of whose fields have expired. */
+  /** Whether nothing is left to copy: either no piece was added, or the value is a hash whose fields have all expired. */
   async isGone(): Promise<boolean> {
     const expiredCount = this.#expiries.countExpired();
     const mayBeGone = expiredCount > 0 && expiredCount >= this.#length;
@@ -196,8 +197,9 @@ export class PieceWriter {
     onNaming();
     if (this.#marker) await call(this.#channel, ["DEL", this.#marker]);
     if (!this.#hasWorkKey) return true;
-    // The leader may have changed since the checks, so the length and expiry commands are repeated together with the rename.
-    // A filter has no length that would show a lost chunk, so its check is repeated too.
+    // A failover since the checks above may have lost pieces. So check the length and set the expiry again, in the same batch as
+    // the rename.
+    // A Bloom filter has no length, so its full checks are repeated.
     const lastChecks = type === "filter" ? checks : [];
     const renaming = [isReplacing ? "RENAME" : "RENAMENX", into, key];
     const lastReplies = await send([...lastChecks.map(({ command }) => command), ...ending, renaming]);
@@ -210,7 +212,10 @@ export class PieceWriter {
     return renamed !== 0;
   }
 
-  /** Verifies the flushed value, for a caller that sets the expiry and renames the key itself. */
+  /**
+   * Checks that the target has all pieces of the value, and throws if some were lost. Flush the pieces first.
+   * This method neither sets the expiry nor renames the work key. The caller does both.
+   */
   async verify(send: (reads: readonly Command[]) => Promise<Result[]>): Promise<void> {
     const checks = this.#listChecks();
     const reads = [...checks.map(({ command }) => command), this.#toLengthCommand()];
@@ -226,7 +231,10 @@ export class PieceWriter {
     return this.into !== this.#value.key;
   }
 
-  /** The command that reads the value's length. A document or a filter uses EXISTS, so its length is 1. */
+  /**
+   * Returns the command that reads the value's length. For a JSON document or a Bloom filter it is EXISTS, so their length counts
+   * as 1.
+   */
   #toLengthCommand(): Command {
     const { type } = this.#value;
     return [isCoreType(type) ? LENGTH_COMMANDS[type] : "EXISTS", this.into];
@@ -251,7 +259,7 @@ export class PieceWriter {
     return explainRefusal(command, refusal);
   }
 
-  /** The bytes of the value that a command carries. */
+  /** Returns how many bytes of the value's data a command carries. */
   #sizeOf(command: Command): number {
     let sizeBytes = 0;
     for (const part of command) if (typeof part === "object" && part !== this.into) sizeBytes += part.length;
@@ -265,8 +273,8 @@ export class PieceWriter {
   }
 
   /**
-   * The command that sets the expiry. Pika gets EXPIRE instead of PEXPIRE: Pika 3 rounds PEXPIRE down to seconds, which may
-   * delete the key, and replicas of Pika 4.0 always delete the key on PEXPIRE.
+   * Returns the command that sets the expiry. A Pika target gets EXPIRE, because PEXPIRE can delete the key there.
+   * Pika 3 rounds PEXPIRE down to whole seconds, possibly to 0. Replicas of Pika 4.0 delete the key on every PEXPIRE.
    */
   #toExpiryCommand(leftMs: number | undefined, atMs: number | undefined): Command {
     if (leftMs === undefined) return ["PERSIST", this.into];
@@ -276,7 +284,7 @@ export class PieceWriter {
   }
 }
 
-/** By how much a command has made the value longer. NaN if that is unknown. */
+/** Returns how much a write command added to the value's length, or NaN if that is unknown. */
 function growthBy(command: Command, reply: Reply): number {
   const [name] = command;
   if (name === "APPEND" || name === "SET") return (command[2] as Buffer).length;

@@ -38,7 +38,7 @@ export class Progress {
     this.#read = read;
   }
 
-  /** Measures the rates from now on. */
+  /** Discards the earlier samples, so that rates are measured from now on. */
   restart(): void {
     this.#samples = [];
     this.measure();

@@ -1,9 +1,10 @@
 /**
- * Rebuilds a stream by commands, from a reader of a server, an RDB file or an archive. No command sets the time at which a
- * consumer was last seen, so its idle time restarts at 0. Memory grows with the groups, not with the entries.
+ * Recreates a stream in the target with ordinary commands. The source is a server, an RDB file or an archive.
+ * Memory use grows with the number of consumer groups, not of entries.
+ * Consumers' idle times restart at 0, because no command can set them.
  *
- * XCLAIM takes only ids that the stream has. A pending id whose entry was deleted or trimmed therefore gets a placeholder
- * entry, which is removed after the claims.
+ * Pending entries are recreated with XCLAIM, which accepts only ids that exist in the stream.
+ * If a pending entry was deleted or trimmed, a placeholder entry is added for XCLAIM and removed afterwards.
  */
 
 import { OperatingError } from "../../../node/base/errors.ts";
@@ -60,18 +61,24 @@ export interface Claim {
 interface BuiltEntries {
   /** The number of entries, not counting placeholders. */
   length: number;
-  /** The id of the first real entry. `topId` is the id of the last entry or placeholder. */
+  /**
+   * `firstId` is the id of the first entry, not counting placeholders.
+   * `topId` is the id of the last entry, including placeholders.
+   */
   firstId: StreamId;
   topId: StreamId;
-  /** The number of placeholders to remove with XTRIM. `deletedCount` is the number to remove with XDEL. */
+  /** `trimmedCount` is the number of placeholder entries to remove with XTRIM. `deletedCount` is the number to remove with XDEL. */
   trimmedCount: number;
   deletedCount: number;
-  /** The ids of the placeholders to remove with XDEL. They are recorded only if the source is live. */
+  /** The ids of the placeholder entries to remove with XDEL. They are recorded only if `SourceStream.isLive` is set. */
   readonly deletedIds: StreamId[];
 }
 
 const PAST_ALL_IDS = MAX_ID + 1n;
-/** The maximum length of `deletedIds`. Beyond it, pending ids of deleted entries get no placeholder, and are reported as lost. */
+/**
+ * The maximum length of `deletedIds`. If a stream has more entries that are deleted but still pending, the rest are not
+ * recreated, and are reported as lost.
+ */
 const MAX_REMEMBERED_IDS = 100_000;
 const TEMPORARY_GROUP = "pika-import";
 
@@ -159,8 +166,9 @@ export class GroupCommands {
   }
 
   /**
-   * Returns the command that creates a consumer. Before Redis 7.0, XREADGROUP is used, which creates it as a side effect.
-   * With the id 0, XREADGROUP reads only the consumer's pending entries, and there are none yet.
+   * Returns the command that creates a consumer. For a target before Redis 7.0, this is XREADGROUP, which creates the consumer as
+   * a side effect.
+   * It consumes nothing, because the id 0 reads only the new consumer's empty pending list.
    */
   createConsumer(group: Buffer, consumer: Buffer): Command {
     if (this.#isModern) return ["XGROUP", "CREATECONSUMER", this.#key, group, consumer];
@@ -275,10 +283,10 @@ async function verifyGroups(
   const byName = new Map(rows.map((row) => [(row.get("name") as Buffer).toString("latin1"), row]));
   for (const { name, consumers, pending, released } of groups) {
     const row = byName.get(name.toString("latin1"));
-    // The counts may differ in two ways. The target may have more consumers, because XCLAIM creates any that the source did not
-    // list.
-    // It may have fewer pending entries if the source deleted entries during the copy, because XCLAIM ignores an id that has
-    // neither an entry nor a placeholder.
+    // The target's counts may differ from the source's in two ways:
+    // - More consumers: XCLAIM creates any consumer that the source did not list.
+    // - Fewer pending entries: the source may have deleted entries during the copy, and XCLAIM ignores ids that are not in the
+    //   stream.
     const lostCount = pending - Number(row?.get("pending"));
     if (!(Number(row?.get("consumers")) >= consumers) || (lostCount !== 0 && !isLive)) throw lostPieces();
     const of = `of the ${pending} pending entries of group ${quote(name)}`;

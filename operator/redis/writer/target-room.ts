@@ -14,7 +14,7 @@ import { formatKeys } from "./progress.ts";
 
 /** A target with an eviction policy counts as about to evict once it uses this fraction of its size limit. */
 const NEAR_SHARE = 0.9;
-/** The nodes of a cluster inform each other of their evictions within this time. */
+/** How long to wait before reading `evicted_keys`. The nodes of a Pika cluster exchange their eviction counts within this time. */
 const REPORT_MS = 300;
 
 export interface TargetRoom {
@@ -23,7 +23,7 @@ export interface TargetRoom {
   readonly policy: string;
 }
 
-/** What one master's INFO shows to this user. */
+/** One master's size limit and eviction figures, as far as INFO shows them to the logged-in user. */
 interface MasterView {
   readonly room: TargetRoom | undefined;
   /** `evicted_keys` from INFO; undefined if the server hides it. */
@@ -35,7 +35,7 @@ interface MasterView {
   readonly mayEvict: boolean;
 }
 
-/** The view of each master, keyed by `Master.identity`. */
+/** The eviction state of each master of the target, keyed by `Master.identity`. */
 type Views = Map<string, MasterView>;
 
 function fieldOf(info: string, name: string): string | undefined {
@@ -64,16 +64,19 @@ export function describeEvictionRisk(room: TargetRoom | undefined): string | und
 
 /**
  * Detects whether an import's target evicts keys or is full. Each master of a Redis Cluster is checked against its own limit.
- * It uses separate connections, because it is still needed after a failed import has closed its own.
+ * This class has its own connections, so that it still works after a failed import has disconnected.
  */
 export class RoomWatch {
-  /** Set once `findLosses` could have missed evictions, because the target has hidden or reset its count of them. */
+  /** True if `findLosses` may have missed evictions, because the target has hidden or reset its eviction counter. */
   isBlind = false;
   readonly #server: Server;
   readonly #clock: Clock;
   #facts: ServerFacts | undefined;
   #before: Views = new Map();
-  /** The table's log counters at `begin`. They are read only if the table hides `evicted_keys`. */
+  /**
+   * The target table's counters from PIKA LOGS, as read by `begin`. They are the fallback for counting evictions if INFO hides
+   * `evicted_keys`.
+   */
   #logs: LogReading | undefined;
 
   constructor(address: Address, clock: Clock) {
@@ -116,7 +119,7 @@ export class RoomWatch {
     ];
   }
 
-  /** If the import gave up because the target is full, returns an error that says so. Otherwise returns `error` unchanged. */
+  /** If the import gave up because the target is full, returns a "target is full" error. Otherwise returns `error` unchanged. */
   async explain(error: unknown): Promise<unknown> {
     if (codeOf(error) !== "GaveUp" || !errorReplyOf((error as Error).cause).startsWith("OOM")) return error;
     const views = await this.#read().catch((): Views => new Map());

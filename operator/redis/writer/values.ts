@@ -1,8 +1,11 @@
-/** The shapes in which the readers of servers, files and archives hand values to the writer. */
+/**
+ * The types in which values are passed to the key writer. They are the same for every source: a server, an RDB file or an
+ * archive.
+ */
 
 import type { ServerFacts } from "../survey.ts";
 
-/** The command that returns the length of each of Redis's own types, by the reply to TYPE. */
+/** Maps each core Redis type, as named by TYPE, to the command that returns a value's length. */
 export const LENGTH_COMMANDS = {
   string: "STRLEN",
   list: "LLEN",
@@ -24,7 +27,10 @@ export function isCoreType(type: string): type is CoreType {
   return Object.hasOwn(LENGTH_COMMANDS, type);
 }
 
-/** Elements in the order of the type's replies: a field before its value, a member before its score. */
+/**
+ * A flat list of a value's elements, as Redis replies with them. A hash alternates fields and values, and a sorted set alternates
+ * members and scores.
+ */
 export interface Elements extends ReadonlyArray<Buffer> {
   /** Each hash field's expiry in ms since 1970, or 0 for never. Absent if no field has one. */
   readonly expiries?: readonly number[];
@@ -52,8 +58,8 @@ export interface TargetPlan {
 }
 
 /**
- * Whether a value of this type may be sent with RESTORE. Module types are sent that way only to a table, because an old Redis
- * exits if it gets the payload of a module that it lacks.
+ * Whether a value of this type may be sent with RESTORE. For module types, such as JSON, the target must be a Pika cluster.
+ * An old Redis exits if it gets a payload for a module that it has not loaded.
  */
 export function takesPayload({ target, canRestore }: TargetPlan, type: ValueType): boolean {
   return canRestore && (isCoreType(type) || target.product === "Pika cluster");

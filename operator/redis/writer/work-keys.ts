@@ -1,8 +1,8 @@
 /**
- * Work keys: the temporary keys in which an import or a partial restore builds large values. RENAME needs the work key and the
- * final key in one slot, so a work key has a hash tag for the final key's slot.
- * A Range table ignores hash tags, so there the work key begins with the first key of the range.
- * A key has the same work key in every run, so that a resumed import finds its partial values.
+ * Names work keys, the temporary keys in which an import or a partial restore builds large values.
+ * A work key is finally renamed, so it must be in the same slot as the final key. A hash tag normally ensures that.
+ * A Range table ignores hash tags. There, the work key gets the first key of the final key's range as a prefix.
+ * The names are deterministic, so that a resumed import finds its partial values.
  */
 
 import { hash } from "node:crypto";
@@ -18,7 +18,10 @@ export interface WorkKey {
 const PREFIX = "pika-import:{";
 const WORK_KEY = /(^|\0)pika-import:\{\d+\}[\w-]{43}$/;
 
-/** Limits the search for a tag that gives the right slot, which takes about 16,384 tries on average. */
+/**
+ * The most hash tags to try when searching for a work key in the same slot as its key.
+ * A search takes about 16,384 tries on average.
+ */
 const MAX_SEARCHED_TAG = 1_000_000;
 const MAX_SEARCHED_KEY_BYTES = 1024;
 
@@ -50,15 +53,17 @@ export function workKeyOf(key: Buffer, ranges: KeyRanges | undefined, salt = "")
 }
 
 /**
- * A work key that has the key itself as its prefix. An ACL pattern such as `user:*` that allows the key therefore allows the work
- * key too. Both are in the same range, unless a split key begins with the key and a zero byte.
+ * Returns a work key whose name starts with `key`. So an ACL pattern such as `user:*` that allows `key` also allows the work key.
+ * In a Range table, both keys fall into the same range. The exception is a table with a split key that starts with `key` plus a
+ * zero byte.
  */
 export function workKeyBeside(key: Buffer, salt: string): Buffer {
   const slot = redisSlotOf(key, 0, key.length);
   const digest = digestOf(key, salt);
   let name = Buffer.concat([key, Buffer.of(0), workKeyOf(key, undefined, salt).name]);
-  // If the key has a brace that starts no valid hash tag, the appended tag is not used for hashing.
-  // Then try numbers until the name hashes to the right slot.
+  // The appended hash tag normally puts the work key into the slot of `key`.
+  // A stray brace in `key` can make Redis ignore that tag.
+  // In that case, try numbered names until one hashes to the right slot.
   const maxTag = key.length <= MAX_SEARCHED_KEY_BYTES ? MAX_SEARCHED_TAG : 0;
   for (let tag = 0; tag < maxTag && redisSlotOf(name, 0, name.length) !== slot; tag++) {
     name = Buffer.concat([key, Buffer.from(`\0${PREFIX}${tag}}${digest}`)]);
@@ -76,8 +81,9 @@ export function isWorkKey(name: string): boolean {
 }
 
 /**
- * Returns a prefix whose keys all lie in the range. It is `firstKey` followed by enough zero bytes to stay below `endKey`.
- * Returns undefined if `endKey` is `firstKey` followed only by n zero bytes. Such a range holds only n keys, so no prefix fits.
+ * Returns a prefix such that every key with that prefix lies in the range.
+ * The prefix is `firstKey` plus enough zero bytes to sort before `endKey`.
+ * Returns undefined if there is no such prefix. That happens if `endKey` is just `firstKey` plus zero bytes.
  */
 function findPrefixWithin({ firstKey, endKey }: KeyRange): Buffer | undefined {
   const isExtended = endKey?.subarray(0, firstKey.length).equals(firstKey);

@@ -15,7 +15,10 @@ import { type BackoffOptions, backoffMs } from "../../../node/base/backoff.ts";
 /** In descending priority: a user's edit, a change of a child object, and the periodic resync. */
 export type Priority = "edit" | "change" | "resync";
 
-/** For ordering, a key of each priority counts as if it had been added this much later. */
+/**
+ * Implements priorities. Due keys are taken in the order of their due time plus this penalty, so a low-priority key cannot
+ * starve.
+ */
 const HANDICAP_MS: Readonly<Record<Priority, number>> = { edit: 0, change: 1_000, resync: 30_000 };
 
 export interface TakenKey {
@@ -27,7 +30,7 @@ export interface TakenKey {
 interface Waiting {
   /** The earliest time at which the key may be taken. */
   readonly dueMs: number;
-  /** The due time plus the priority's handicap. Among due keys, the lowest rank is taken first. */
+  /** `dueMs` plus the `HANDICAP_MS` of the key's priority. Among the due keys, the one with the lowest value is taken first. */
   readonly rankMs: number;
   /** Whether the key was added at least once for a user's edit. */
   readonly isEdit: boolean;
@@ -36,11 +39,14 @@ interface Waiting {
 export class WorkQueue {
   readonly #backoff: BackoffOptions;
   readonly #waiting = new Map<string, Waiting>();
-  /** The keys in progress. A key that was added again meanwhile maps to its next queue entry. */
+  /**
+   * The keys that are being reconciled. The value is normally undefined.
+   * If the key was added again meanwhile, it is the entry to enqueue afterwards.
+   */
   readonly #taken = new Map<string, Waiting | undefined>();
   readonly #failures = new Map<string, number>();
 
-  /** @param backoff the retry delays of a failing key, which a success resets. */
+  /** @param backoff the retry delays for a key whose reconcile fails. A success resets the key's backoff. */
   constructor(backoff: BackoffOptions) {
     this.#backoff = backoff;
   }
@@ -104,8 +110,9 @@ export class WorkQueue {
     const delayMs = Math.max(backoffMs(this.#backoff, failures, options.random), options.atLeastMs ?? 0);
     this.#giveBack(key);
     const again = this.#waiting.get(key);
-    // A user's edit may fix the failure, so it skips the backoff. Other changes do not: a reconcile that changes a child and then
-    // fails would retry in a tight loop.
+    // If the user edited the object meanwhile, retry at once, because the edit may fix the failure.
+    // Other changes wait for the backoff. Otherwise a reconcile that changes a child and then fails would retrigger itself in a
+    // tight loop.
     if (again?.isEdit) return 0;
     const dueMs = nowMs + delayMs;
     this.#waiting.set(key, { dueMs, rankMs: dueMs + HANDICAP_MS.change, isEdit: false });
