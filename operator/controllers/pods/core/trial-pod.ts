@@ -85,9 +85,16 @@ function usageOf({ containers, initContainers = [], overhead }: PodSpec, resourc
       | undefined;
     return nanosOf(amounts?.[name] ?? "0") ?? 0n;
   };
-  const sum = containers.reduce((total, container) => total + amountOf(container), 0n);
-  // Init containers finish before the main containers start. So a quota charges the largest init container or the sum of the main
-  // containers, whichever is more.
-  const most = initContainers.reduce((max, container) => (amountOf(container) > max ? amountOf(container) : max), sum);
+  // A native sidecar is an init container that keeps running, beside all later init containers and the main containers.
+  let sidecars = 0n;
+  const phases: bigint[] = [];
+  for (const container of initContainers) {
+    if (container.restartPolicy === "Always") sidecars += amountOf(container);
+    else phases.push(sidecars + amountOf(container));
+  }
+  const running = containers.reduce((total, container) => total + amountOf(container), sidecars);
+  const most = phases.reduce((max, amount) => (amount > max ? amount : max), running);
+  // The overhead is added to a limit only if the pod has that limit.
+  if (kind === "limits" && most === 0n) return 0n;
   return most + (nanosOf((overhead as Readonly<Record<string, string>> | undefined)?.[name] ?? "0") ?? 0n);
 }

@@ -84,3 +84,18 @@ test("a rejection that is not from a ResourceQuota still applies once the old po
   const message = 'pods "p" is forbidden: violates PodSecurity "restricted:latest": runAsNonRoot != true';
   expect(fitsOnceGone(message, { containers: [container("1Gi")] })).toBe(false);
 });
+
+const sidecar = (memory: string) => ({ ...container(memory), restartPolicy: "Always" });
+
+test.each([
+  ["the main containers", [sidecar("1Gi"), sidecar("2Gi")], 4],
+  ["a later init container", [sidecar("1Gi"), container("4Gi")], 5],
+  ["no earlier init container", [container("4Gi"), sidecar("1Gi")], 4],
+])("a native sidecar's quota usage adds to that of %s", (_what, initContainers, usedGiB) => {
+  const fits = (gib: number) =>
+    fitsOnceGone(exceeded(`memory=${gib}Gi`, "memory=9Gi", "memory=9Gi"), {
+      containers: [container("1Gi")],
+      initContainers,
+    });
+  expect([fits(usedGiB), fits(usedGiB + 1)]).toEqual([true, false]);
+});
