@@ -7,6 +7,10 @@ metadata:
 spec:
   nodes:
     replicas: 3
+  etcd:
+    managed:
+      # GKE's Hyperdisk refuses a smaller volume.
+      storage: {size: 4Gi}
 ---
 # The application's data:  redis-cli --user app --pass trial-app
 apiVersion: pika.io/v1alpha1

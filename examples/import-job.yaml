@@ -14,7 +14,8 @@ spec:
   # It holds the state file, with which a new pod continues, and the Unix socket that finish connects to.
   accessModes: [ReadWriteOnce]
   resources:
-    requests: {storage: 1Gi}
+    # GKE's Hyperdisk refuses a smaller volume.
+    requests: {storage: 4Gi}
 ---
 apiVersion: batch/v1
 kind: Job
@@ -38,6 +39,7 @@ spec:
       enableServiceLinks: false
       securityContext:
         runAsNonRoot: true
+        # On OpenShift, remove these three IDs.
         runAsUser: 65532
         runAsGroup: 65532
         fsGroup: 65532
@@ -55,6 +57,16 @@ spec:
             - --target-password-file=/secrets/target/password
           # The import and finish both look for the state file in the working directory.
           workingDir: /state
+          # AKS Automatic refuses a container without both probes. These never restart it.
+          readinessProbe:
+            exec: {command: [/usr/local/bin/node, --version]}
+            periodSeconds: 30
+            timeoutSeconds: 30
+          livenessProbe:
+            exec: {command: [/usr/local/bin/node, --version]}
+            periodSeconds: 30
+            timeoutSeconds: 30
+            failureThreshold: 1000000
           resources:
             requests: {cpu: "1", memory: 1Gi}
             limits: {memory: 1Gi}

@@ -7,6 +7,10 @@ metadata:
 spec:
   nodes:
     replicas: 4
+  etcd:
+    managed:
+      # GKE's Hyperdisk refuses a smaller volume.
+      storage: {size: 4Gi}
 ---
 apiVersion: pika.io/v1alpha1
 kind: PikaTable

@@ -10,6 +10,10 @@ metadata:
 spec:
   nodes:
     replicas: 3
+  etcd:
+    managed:
+      # GKE's Hyperdisk refuses a smaller volume.
+      storage: {size: 4Gi}
 ---
 # Keys are hashed as in any table. KEYS and SCAN with a prefix read only what they return.
 apiVersion: pika.io/v1alpha1

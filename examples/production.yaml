@@ -47,7 +47,8 @@ spec:
     replicas: 3
     podTemplate:
       resources:
-        requests: {cpu: 100m, memory: 256Mi}
+        # GKE Autopilot refuses required anti-affinity with less CPU. Elsewhere, 100m is enough, and 200m for etcd.
+        requests: {cpu: 500m, memory: 512Mi}
         limits: {memory: 512Mi}
       affinity:
         podAntiAffinity:
@@ -67,7 +68,7 @@ spec:
       storage: {size: 8Gi, storageClassName: fast}
       podTemplate:
         resources:
-          requests: {cpu: 200m, memory: 512Mi}
+          requests: {cpu: 500m, memory: 512Mi}
           limits: {memory: 1Gi}
         affinity:
           podAntiAffinity:

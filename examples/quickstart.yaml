@@ -7,6 +7,10 @@ metadata:
 spec:
   nodes:
     replicas: 3
+  etcd:
+    managed:
+      # GKE's Hyperdisk refuses a smaller volume.
+      storage: {size: 4Gi}
 ---
 # The table of connections without AUTH. For a second cluster in the same namespace, change metadata.name.
 apiVersion: pika.io/v1alpha1

@@ -15,6 +15,10 @@ spec:
     replicas: 3
     storage:
       size: 200Gi
+  etcd:
+    managed:
+      # GKE's Hyperdisk refuses a smaller volume.
+      storage: {size: 4Gi}
   # The standby is archived here from its promotion on. A standby of it can then bring the data back to the first region.
   backup:
     url: s3://standby-backups/main

@@ -28,6 +28,8 @@ spec:
             matchLabels: {pika.io/cluster: zoned, app.kubernetes.io/component: manager}
   etcd:
     managed:
+      # GKE's Hyperdisk refuses a smaller volume.
+      storage: {size: 4Gi}
       replicas: 3
       podTemplate:
         topologySpreadConstraints:

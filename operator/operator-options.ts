@@ -32,6 +32,16 @@ export const operatorOptions = {
     choices: ["auto", "true", "false"],
     help: "get Kubernetes nodes to read their zone labels; auto: unless --watch-namespace is set",
   },
+  clusterServiceMonitors: {
+    kind: "flag",
+    default: false,
+    help: "create a ServiceMonitor for every cluster, as spec.monitoring.serviceMonitor does",
+  },
+  clusterPrometheusRules: {
+    kind: "flag",
+    default: false,
+    help: "create a PrometheusRule for every cluster, as spec.monitoring.prometheusRule does",
+  },
   runbookBaseUrl: {
     kind: "text",
     default: "",

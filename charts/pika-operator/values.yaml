@@ -132,6 +132,9 @@ monitoring:
   # Alerts. The operator's alerts need serviceMonitor, and the clusters' alerts need podMonitor or spec.monitoring.serviceMonitor.
   prometheusRule: {enabled: false, labels: {}}
   dashboard: {enabled: false, labels: {grafana_dashboard: "1"}}
+  # With podMonitor and prometheusRule, the operator also creates a ServiceMonitor and a PrometheusRule in each cluster's
+  # namespace. Use it if Prometheus confines them to their own namespace. It needs rbac.monitoring. null: true on OpenShift.
+  perCluster: null
   # Where you have published the project's files, such as https://git.example.com/pika/blob/v0.3.0. The runbook_url of each
   # alert, also of spec.monitoring, is this URL and a path below docs/. If empty, it is only the path.
   runbookBaseUrl: ""

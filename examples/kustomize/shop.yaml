@@ -5,6 +5,10 @@ metadata:
 spec:
   nodes:
     replicas: 3
+  etcd:
+    managed:
+      # GKE's Hyperdisk refuses a smaller volume.
+      storage: {size: 4Gi}
 ---
 # kustomize prefixes metadata.name but not tableName, so clients still use the names `default` and `orders`.
 apiVersion: pika.io/v1alpha1

@@ -13,6 +13,7 @@ import { BackupReconciler } from "./backup/reconciler.ts";
 import { Caches, type ReconciledKind } from "./caches.ts";
 import { ClusterObserver, clusterCaller } from "./cluster/observer.ts";
 import { ClusterReconciler } from "./cluster/reconciler.ts";
+import type { OperatorSettings } from "./core/settings.ts";
 import { ManagerPoller } from "./manager-poller.ts";
 import { type ConnectManager, ManagerConnections } from "./manager-port.ts";
 import { MachineZoneReader } from "./pods/machine-zones.ts";
@@ -30,6 +31,7 @@ export interface PikaOperatorOptions {
   readonly omitsUserIds?: boolean;
   /** If false, the operator never reads Kubernetes Nodes, so a role without that permission causes no refused requests. */
   readonly readsNodes?: boolean;
+  readonly monitoring?: OperatorSettings["monitoring"];
   /** The start of each alert's `runbook_url`. */
   readonly runbookBaseUrl?: string;
   /** Unique to this process. */
@@ -56,7 +58,7 @@ export class PikaOperator implements Service {
   readonly #connections: ManagerConnections;
 
   constructor(options: PikaOperatorOptions, deps: PikaOperatorDeps) {
-    const { image, etcdImage, clusterDomain, omitsUserIds, programVersion, runbookBaseUrl } = options;
+    const { image, etcdImage, clusterDomain, omitsUserIds, programVersion, monitoring, runbookBaseUrl } = options;
     const { clock, nodeOptions } = deps;
     this.runtime = new OperatorRuntime(
       {
@@ -83,7 +85,16 @@ export class PikaOperator implements Service {
     const observer = new ClusterObserver({ caches, reader, connections, poller, machineZones, clock, clusterDomain });
     const metrics = new ClusterMetrics(deps.metrics);
     const orphans = new OrphanVolumes(clock);
-    const settings = { programVersion, image, etcdImage, clusterDomain, omitsUserIds, nodeOptions, runbookBaseUrl };
+    const settings = {
+      programVersion,
+      image,
+      etcdImage,
+      clusterDomain,
+      omitsUserIds,
+      nodeOptions,
+      monitoring,
+      runbookBaseUrl,
+    };
     const shared = { runtime, caches, observer, poller, settings, clock };
     const control = (name: string, kind: ReconciledKind, reconciler: Reconciler): Controller =>
       runtime.control(

@@ -104,6 +104,9 @@ export function selectorOf(cluster: string, role: Component): Readonly<Record<st
   return { [CLUSTER_LABEL]: cluster, [COMPONENT_LABEL]: role };
 }
 
+/** A label that node pods have in every release. */
+export const NODE_POOL = { "pika.io/pool": "default" };
+
 /** The labels of a child object. An object that belongs to a role also gets the component label. */
 export function labelsOf(cluster: string, role?: Component): Readonly<Record<string, string>> {
   return {
@@ -112,7 +115,7 @@ export function labelsOf(cluster: string, role?: Component): Readonly<Record<str
     "app.kubernetes.io/managed-by": "pika-operator",
     [CLUSTER_LABEL]: cluster,
     ...(role === undefined ? {} : { [COMPONENT_LABEL]: role }),
-    ...(role === "node" ? { "pika.io/pool": "default" } : {}),
+    ...(role === "node" ? NODE_POOL : {}),
   };
 }
 

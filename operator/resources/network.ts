@@ -3,9 +3,19 @@
  * The headless Services publish unready pods too, because the processes must find each other before they can become ready.
  */
 
-import { type Component, labelsOf, nameOf, PORTS, RESTARTING_LABEL, type Role, selectorOf } from "./child-names.ts";
+import {
+  type Component,
+  labelsOf,
+  NODE_POOL,
+  nameOf,
+  PORTS,
+  RESTARTING_LABEL,
+  type Role,
+  selectorOf,
+} from "./child-names.ts";
 import { type ClusterBlueprint, childMetadata, etcdIsManaged, type PlannedChild } from "./cluster-blueprint.ts";
 import { DISRUPTION_BUDGETS, NETWORK_POLICIES, SERVICE_ACCOUNTS, SERVICES } from "./kinds.ts";
+import { followsPlatformRules, MESH_TUNNEL_PORT } from "./platforms.ts";
 
 type Fields = Readonly<Record<string, unknown>>;
 /** Each port declares `appProtocol`. A service mesh would otherwise guess from the name, but the managers' port `http` uses TLS. */
@@ -52,7 +62,8 @@ function clientService(blueprint: ClusterBlueprint): PlannedChild {
       metadata: { ...metadata, ...(annotations ? { annotations: { ...annotations } } : {}) },
       spec: {
         type,
-        selector: selectorOf(name, "node"),
+        // AKS Automatic refuses a selector that equals that of the headless Service. Both select the same pods.
+        selector: { ...selectorOf(name, "node"), ...(followsPlatformRules(blueprint) && NODE_POOL) },
         ports: servicePorts([CLIENT_PORT]).map((port) => ({ ...port, targetPort })),
         ...(externalTrafficPolicy && type !== "ClusterIP" ? { externalTrafficPolicy } : {}),
         // Always send PreferClose. PreferSameZone is a newer alias, which older API servers refuse.
@@ -152,13 +163,36 @@ const OPERATOR = {
   podSelector: { matchLabels: { "app.kubernetes.io/name": "pika-operator" } },
 };
 
-function ingressOf(blueprint: ClusterBlueprint, role: Role | Peer): Fields[] {
+interface IngressRule {
+  readonly ports: readonly Fields[];
+  /** Absent: everybody. */
+  readonly from?: readonly unknown[];
+}
+
+function allow(port: number, from?: readonly unknown[]): IngressRule {
+  return { ports: [{ port, protocol: "TCP" }], ...(from === undefined ? {} : { from }) };
+}
+
+/** The ports for probes and metrics, which everybody may reach. */
+const HTTP_PORTS: Readonly<Record<Role | Peer, number>> = {
+  node: PORTS.nodeHttp,
+  manager: PORTS.managerHttp,
+  etcd: PORTS.etcdHttp,
+  archiver: PORTS.archiverHttp,
+  replicator: PORTS.archiverHttp,
+};
+
+function ingressOf(blueprint: ClusterBlueprint, role: Role | Peer): IngressRule[] {
+  // The tunnel leads to every port of a pod. Opening it with the HTTP port would therefore void `networkPolicy.clients`.
+  const tunnel = followsPlatformRules(blueprint) ? allow(MESH_TUNNEL_PORT).ports : [];
+  const rules = trafficRulesOf(blueprint, role).map((rule) => ({ ...rule, ports: [...rule.ports, ...tunnel] }));
+  return [...rules, allow(HTTP_PORTS[role])];
+}
+
+/** The rules for clients, and for the connections between the cluster's processes. */
+function trafficRulesOf(blueprint: ClusterBlueprint, role: Role | Peer): IngressRule[] {
   const { name, spec } = blueprint;
   const pods = (from: Component): Fields => ({ podSelector: { matchLabels: selectorOf(name, from) } });
-  const allow = (port: number, from?: readonly unknown[]): Fields => ({
-    ports: [{ port, protocol: "TCP" }],
-    ...(from === undefined ? {} : { from }),
-  });
   const peers = peersOf(blueprint).map(pods);
   switch (role) {
     case "node": {
@@ -166,21 +200,16 @@ function ingressOf(blueprint: ClusterBlueprint, role: Role | Peer): Fields[] {
       const clients = named && blueprint.hasRestores ? [...named, pods("restore")] : named;
       const mayConnect = clients?.length === 0 ? [] : [allow(PORTS.client, clients)];
       const external = spec.service.announce && named?.length !== 0 ? [allow(PORTS.external, named)] : [];
-      return [...mayConnect, ...external, allow(PORTS.peer, [pods("node"), ...peers]), allow(PORTS.nodeHttp)];
+      // Managers probe a node's HTTP port, which a mesh tunnels too.
+      const probes = followsPlatformRules(blueprint) ? [allow(PORTS.nodeHttp, [pods("manager")])] : [];
+      return [...mayConnect, ...external, allow(PORTS.peer, [pods("node"), ...peers]), ...probes];
     }
     case "manager":
-      return [
-        allow(PORTS.manager, [pods("node"), pods("manager"), pods("etcd"), ...peers, OPERATOR]),
-        allow(PORTS.managerHttp),
-      ];
+      return [allow(PORTS.manager, [pods("node"), pods("manager"), pods("etcd"), ...peers, OPERATOR])];
     case "etcd":
-      return [
-        allow(PORTS.etcdClient, [pods("manager"), pods("etcd")]),
-        allow(PORTS.etcdPeer, [pods("etcd")]),
-        allow(PORTS.etcdHttp),
-      ];
+      return [allow(PORTS.etcdClient, [pods("manager"), pods("etcd")]), allow(PORTS.etcdPeer, [pods("etcd")])];
     case "archiver":
     case "replicator":
-      return [allow(PORTS.archiverHttp)];
+      return [];
   }
 }

@@ -22,6 +22,7 @@ import {
 import type { ClusterBlueprint } from "./cluster-blueprint.ts";
 import { inheritedOf } from "./inherited-metadata.ts";
 import { withMemory } from "./node-memory.ts";
+import { followsPlatformRules, withEvictableVolumes } from "./platforms.ts";
 import { inputHash } from "./pod-inputs.ts";
 
 export type UserTemplate = PikaCluster["spec"]["nodes"]["podTemplate"];
@@ -101,8 +102,10 @@ export function restrictedPod(
     labels: { ...template?.labels, ...labelsOf(name, role), ...parts.labels },
     annotations: { ...template?.annotations, ...parts.annotations },
   };
+  const merged = withInherited(metadata, inheritedOf(blueprint.spec));
+  const ownVolumes = [{ name: "tmp", emptyDir: {} }, ...parts.volumes];
   return {
-    metadata: withInherited(metadata, inheritedOf(blueprint.spec)),
+    metadata: followsPlatformRules(blueprint) ? withEvictableVolumes(merged, ownVolumes) : merged,
     spec: {
       ...user,
       serviceAccountName: template?.serviceAccountName ?? nameOf(name, role),
@@ -119,7 +122,7 @@ export function restrictedPod(
       affinity: affinityOf(name, { role, zone: parts.zone, affinity: template?.affinity }),
       ...(parts.first === undefined ? {} : { initContainers: [firstContainer(parts, parts.first)] }),
       containers: [mainContainer(parts), ...(template?.sidecars ?? [])],
-      volumes: [{ name: "tmp", emptyDir: {} }, ...parts.volumes, ...(template?.volumes ?? [])],
+      volumes: [...ownVolumes, ...(template?.volumes ?? [])],
     },
   };
 }

@@ -12,6 +12,7 @@ import { type ArchiveAccess, withArchive } from "./archive-access.ts";
 import { INPUT_HASH, labelsOf, nameOf, PORTS, secretNames, TABLE_LABEL } from "./child-names.ts";
 import { type ChildIntent, childMetadata, runsAtLeast } from "./cluster-blueprint.ts";
 import { handlesDisruptions, withQuickReplacement } from "./disruptions.ts";
+import { followsPlatformRules, JOB_PROBES } from "./platforms.ts";
 import { asArguments, type PodParts, type PodPlace, restrictedPod, secretVolume } from "./pods.ts";
 import { findEphemeral, SCRATCH_FOLDER, scratchVolume, tableTemplateOf, withScratchRequest } from "./table-pods.ts";
 
@@ -123,6 +124,7 @@ function partsOf(place: PodPlace, blueprint: RestoreBlueprint): PodParts {
     image: place.image,
     args: ["restore", target, "--once", ...asArguments(flags)],
     env: takesToken ? [{ name: RESTORE_TOKEN_VARIABLE, value: token }] : [],
+    ...(followsPlatformRules(place) && { probes: JOB_PROBES }),
     mounts,
     volumes,
     graceSeconds: 30,

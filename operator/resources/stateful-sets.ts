@@ -38,6 +38,7 @@ import {
   runsAtLeast,
 } from "./cluster-blueprint.ts";
 import { STATEFUL_SETS } from "./kinds.ts";
+import { followsPlatformRules } from "./platforms.ts";
 import { quotaSizeOf } from "./pod-inputs.ts";
 import {
   asArguments,
@@ -201,14 +202,24 @@ export function managerSet(blueprint: ClusterBlueprint, choice: SetChoice): Plan
       { name: "metrics", containerPort: PORTS.managerHttp },
     ],
     probes: {
-      readiness: httpsProbe("/readyz", PORTS.manager, READINESS),
-      liveness: httpsProbe("/healthz", PORTS.manager, LIVENESS),
+      readiness: managerProbe(blueprint, "/readyz", READINESS),
+      liveness: managerProbe(blueprint, "/healthz", LIVENESS),
     },
     mounts: [{ name: "secret", mountPath: SECRET_FILES, readOnly: true }, ...tls.mounts, ...credentials.mounts],
     volumes: [secretVolume("secret", secretNames.cluster(name)), ...tls.volumes, ...credentials.volumes],
     graceSeconds: 15,
   });
   return planned(statefulSet(blueprint, { role: "manager", name: service, template, choice }));
+}
+
+/**
+ * A manager is probed on the port that its NetworkPolicy leaves open.
+ * Istio's ambient mode gives probes a link-local source address, which the policy would not admit to the API port.
+ */
+function managerProbe(blueprint: ClusterBlueprint, path: string, limits: Fields): Fields {
+  return followsPlatformRules(blueprint)
+    ? httpProbe(path, PORTS.managerHttp, limits)
+    : httpsProbe(path, PORTS.manager, limits);
 }
 
 /** Managers authenticate to the managed etcd with their ordinary internal certificate. */
@@ -241,6 +252,12 @@ function etcdCredentials(external: ExternalEtcd, hasCertificate: boolean) {
     volumes: [...(tls ? [secretVolume("etcd-tls", tls)] : []), ...(auth ? [secretVolume("etcd-auth", auth)] : [])],
   };
 }
+
+/**
+ * AKS Automatic requires a liveness probe. `/health` fails without a quorum, which no restart fixes, and older images lack `/livez`.
+ * etcd opens this port after it has loaded its data, for which the threshold allows ten minutes.
+ */
+const ETCD_LIVENESS = { tcpSocket: { port: PORTS.etcdHttp }, ...LIVENESS, failureThreshold: 60 };
 
 export function etcdSet(blueprint: ClusterBlueprint, choice: SetChoice): PlannedChild {
   const { name, spec } = blueprint;
@@ -278,7 +295,10 @@ export function etcdSet(blueprint: ClusterBlueprint, choice: SetChoice): Planned
       { name: "peer", containerPort: PORTS.etcdPeer },
       { name: "http", containerPort: PORTS.etcdHttp },
     ],
-    probes: { readiness: httpProbe("/health", PORTS.etcdHttp, { ...READINESS, timeoutSeconds: 5 }) },
+    probes: {
+      readiness: httpProbe("/health", PORTS.etcdHttp, { ...READINESS, timeoutSeconds: 5 }),
+      ...(followsPlatformRules(blueprint) && { liveness: ETCD_LIVENESS }),
+    },
     mounts: [{ name: DATA_CLAIM, mountPath: DATA }, ...tls.mounts],
     volumes: [secretVolume("secret", secretNames.cluster(name)), ...tls.volumes],
     graceSeconds: 30,

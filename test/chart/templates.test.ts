@@ -40,6 +40,7 @@ const CASES: Readonly<Record<string, Readonly<Record<string, unknown>>>> = {
     networkPolicy: { metricsFrom: [{ namespaceSelector: {} }], restrictEgress: true, apiServerPorts: [6443] },
     "monitoring.serviceMonitor.enabled": true,
     "monitoring.podMonitor.enabled": true,
+    "monitoring.perCluster": true,
     "monitoring.runbookBaseUrl": "https://git.example.com/pika/blob/v0.3.0",
     "monitoring.prometheusRule": { enabled: true, labels: { release: "prometheus" } },
   },

@@ -16,6 +16,7 @@ import { readManifest } from "../../operator/api/v1alpha1/manifest.ts";
 import { nameOfTable } from "../../operator/api/v1alpha1/pika-table.ts";
 import { judgeMemory } from "../../operator/controllers/status/core/judge-memory.ts";
 import { CHART, hasHelm, readObjects as readRendered, render } from "../chart/helm.ts";
+import { renderChildren } from "../platforms/children.ts";
 import { canRun } from "../support/not-run.ts";
 import { RedisServer } from "../support/redis/redis-server.ts";
 import { waitFor } from "../support/wait-for.ts";
@@ -184,6 +185,22 @@ describe.runIf(hasOwnControlPlane("the examples on an API server"))("a real API 
           ),
         { what: `${object.kind} to be served` },
       );
+    }
+  });
+
+  test("accepts the workloads and network objects that the operator creates for production.yaml", async () => {
+    const versions: Readonly<Record<string, string>> = {
+      StatefulSet: "apps/v1",
+      Deployment: "apps/v1",
+      Job: "batch/v1",
+      Service: "v1",
+      NetworkPolicy: "networking.k8s.io/v1",
+    };
+    const cluster = readObjects("production.yaml").find(({ kind }) => kind === "PikaCluster");
+    for (const child of renderChildren(cluster?.spec, "0.6.0")) {
+      const apiVersion = versions[child.kind];
+      const metadata = { ...child.metadata, namespace: "default" };
+      if (apiVersion) await expect(dryRun({ ...child, apiVersion, metadata })).resolves.toBeDefined();
     }
   });
 

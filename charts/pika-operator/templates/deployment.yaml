@@ -15,9 +15,8 @@ spec:
       labels:
         {{- with .Values.podLabels }}{{ toYaml . | nindent 8 }}{{ end }}
         {{- include "pika-operator.selector" . | nindent 8 }}
-      {{- with .Values.podAnnotations }}
-      annotations: {{- toYaml . | nindent 8 }}
-      {{- end }}
+      {{- $evictable := dict "cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes" "tmp" }}
+      annotations: {{- include "pika-operator.overlay" (list $evictable (.Values.podAnnotations | default dict)) | nindent 8 }}
     spec:
       serviceAccountName: {{ include "pika-operator.serviceAccount" . | quote }}
       automountServiceAccountToken: true
@@ -70,6 +69,12 @@ spec:
             {{- end }}
             {{- if kindIs "bool" .Values.rbac.readNodes }}
             - --read-nodes={{ .Values.rbac.readNodes }}
+            {{- end }}
+            {{- with .Values.monitoring }}
+            {{- if ternary .perCluster ($.Capabilities.APIVersions.Has "security.openshift.io/v1") (kindIs "bool" .perCluster) }}
+            - --cluster-service-monitors={{ .podMonitor.enabled }}
+            - --cluster-prometheus-rules={{ .prometheusRule.enabled }}
+            {{- end }}
             {{- end }}
             {{- with .Values.monitoring.runbookBaseUrl }}
             - --runbook-base-url={{ . }}

@@ -13,9 +13,13 @@ spec:
   ingress:
     - ports:
         - {protocol: TCP, port: 9240}
+        # The tunnel of Istio's ambient mode.
+        - {protocol: TCP, port: 15008}
       {{- if .metricsFrom }}
       from:
         {{- toYaml .metricsFrom | nindent 8 }}
+        # The source of probes in Istio's ambient mode.
+        - ipBlock: {cidr: 169.254.7.127/32}
         # `helm test`.
         - podSelector:
             matchLabels:
@@ -41,6 +45,7 @@ spec:
         {{- end }}
     - ports:
         - {protocol: TCP, port: 9230}
+        - {protocol: TCP, port: 15008}
       to:
         - namespaceSelector: {}
           podSelector:

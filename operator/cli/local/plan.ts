@@ -10,6 +10,7 @@
  */
 
 import type { OptionTable } from "../../../node/base/options.ts";
+import { isSameData } from "../../../node/base/plain-data.ts";
 import type { StorageEngine } from "../../../node/meta/storage-engine.ts";
 import type { RestoreSource } from "../../../node/meta/tables/restore-source.ts";
 import type { ClientRouting } from "../../../node/meta/topology/topology.ts";
@@ -19,6 +20,7 @@ import { findLevelFaults, LEVEL_IS_HELD } from "../../api/v1alpha1/cluster/level
 import { findConfigFault, liveConfigOf, startFlagsOf } from "../../api/v1alpha1/cluster/node-config.ts";
 import type { Located, Manifest, ManifestProblem } from "../../api/v1alpha1/manifest.ts";
 import type { PikaCluster } from "../../api/v1alpha1/pika-cluster.ts";
+import { clusterSpec } from "../../api/v1alpha1/pika-cluster.ts";
 import { nameOfTable, type PikaTable } from "../../api/v1alpha1/pika-table.ts";
 import { CONSISTENT_LEVEL, DEFAULT_CONSISTENT_REPLICAS } from "../../api/v1alpha1/table/consistency.ts";
 import { type KeyLayout, keyLayoutOf } from "../../api/v1alpha1/table/distribution.ts";
@@ -277,6 +279,13 @@ function describeIgnored(field: string): string {
   return `${field} has no effect outside Kubernetes and is ignored`;
 }
 
+/** Whether the spec sets more for etcd than the size of its volumes. Sizes get no notice, because portable manifests need them. */
+function customizesEtcd({ etcd }: PikaCluster["spec"]): boolean {
+  if (!etcd?.managed) return false;
+  const sizeOnly = { nodes: {}, etcd: { managed: { storage: { size: etcd.managed.storage.size } } } };
+  return !isSameData(etcd, clusterSpec.parse(sizeOnly).etcd);
+}
+
 /** Lists the fields that the PikaCluster sets but a local cluster ignores, because they apply only on Kubernetes. */
 function kubernetesOnly(cluster: PikaCluster): string[] {
   const { spec } = cluster;
@@ -287,7 +296,7 @@ function kubernetesOnly(cluster: PikaCluster): string[] {
     ["spec.manager.podTemplate", spec.manager.podTemplate !== undefined],
     ["spec.nodes.storage.storageClassName", spec.nodes.storage.storageClassName !== undefined],
     ["spec.nodes.storage.maxSize", spec.nodes.storage.maxSize !== undefined],
-    ["spec.etcd.managed", spec.etcd?.managed !== undefined],
+    ["spec.etcd.managed", customizesEtcd(spec)],
     ["spec.service.type", spec.service.type !== "ClusterIP"],
     ["spec.service.trafficDistribution", spec.service.trafficDistribution !== undefined],
     ["spec.service.announce", spec.service.announce !== undefined],

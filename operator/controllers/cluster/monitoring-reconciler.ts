@@ -26,7 +26,7 @@ import type { MonitoringFacts } from "../status/core/monitoring-status.ts";
 export interface MonitoringDeps {
   readonly runtime: Pick<OperatorRuntime, "children" | "reader">;
   readonly caches: { of(namespace: string): Pick<NamespaceCaches, "children"> };
-  readonly settings: Pick<OperatorSettings, "runbookBaseUrl">;
+  readonly settings: Pick<OperatorSettings, "monitoring" | "runbookBaseUrl">;
   readonly clock: Clock;
 }
 
@@ -85,7 +85,8 @@ export class MonitoringReconciler {
     const names: MonitoringStatus = {};
     const applied: string[] = [];
     const faults: Why[] = [];
-    for (const child of monitoringChildren({ namespace, name, spec, hasStandbys }, settings.runbookBaseUrl ?? "")) {
+    const cluster = { namespace, name, spec: withOperatorMonitoring(spec, settings.monitoring), hasStandbys };
+    for (const child of monitoringChildren(cluster, settings.runbookBaseUrl ?? "")) {
       const { resource, statusField } = child;
       // A resource without a cache gets an empty store. Every read then misses, and goes to the API server.
       const store = caches.of(namespace).children.get(resource.plural) ?? new ObjectStore();
@@ -105,7 +106,9 @@ export class MonitoringReconciler {
         return describeFailure(error, child, isKnown);
       });
       if (mayExist && statusField) names[statusField] = child.name;
-      if (fault) faults.push({ ...fault, message: `spec.monitoring.${child.field}: ${fault.message}` });
+      const isOfOperator = child.build !== undefined && !spec.monitoring[child.field];
+      const origin = isOfOperator ? "chart value monitoring.perCluster" : `spec.monitoring.${child.field}`;
+      if (fault) faults.push({ ...fault, message: `${origin}: ${fault.message}` });
       else if (child.build) applied.push(`${resource.kind} ${child.name}`);
     }
     return { names, applied, faults };
@@ -127,6 +130,12 @@ export class MonitoringReconciler {
     const message = `${call.resource.kind} ${name} is being deleted`;
     return { mayExist: true, fault: { reason: "Terminating", message } };
   }
+}
+
+function withOperatorMonitoring(spec: Cluster["spec"], forAll: OperatorSettings["monitoring"]): Cluster["spec"] {
+  const serviceMonitor = forAll?.serviceMonitor || spec.monitoring.serviceMonitor;
+  const prometheusRule = forAll?.prometheusRule || spec.monitoring.prometheusRule;
+  return { ...spec, monitoring: { ...spec.monitoring, serviceMonitor, prometheusRule } };
 }
 
 function describeFailure(error: OperatingError, { resource, statusField }: MonitoringChild, isKnown: boolean): Outcome {

@@ -10,6 +10,8 @@ export interface OperatorSettings {
   readonly clusterDomain: string;
   /** Whether pod specs omit user and group ids, so that the platform assigns them. */
   readonly omitsUserIds?: boolean | undefined;
+  /** The fields of `spec.monitoring` that are on for every cluster, for a Prometheus that confines objects to their namespace. */
+  readonly monitoring?: { readonly serviceMonitor: boolean; readonly prometheusRule: boolean } | undefined;
   /** The start of each alert's `runbook_url`. */
   readonly runbookBaseUrl?: string | undefined;
   /** The node's options: those that `spec.nodes.config` may set, and those reserved for the operator. */

@@ -23,6 +23,7 @@ import { type Deployment, diagnoseDeployment } from "../backup/core/backup-statu
 import { refusalOf } from "../child-applier.ts";
 import type { Pod } from "../core/cluster-observation.ts";
 import { SUSPENDED, type Why } from "../core/conditions.ts";
+import { findUnusableLimit } from "../core/memory-limits.ts";
 import { describeForbidden } from "../forbidden.ts";
 import { podsOf } from "../pods/core/node-sets.ts";
 import type { TablePlan } from "../table/core/plan-table.ts";
@@ -95,6 +96,8 @@ class ReplicatorReconciler {
     const { caches, signal } = this.#deps;
     const forbidden = describeForbidden(DEPLOYMENTS, this.#call().store);
     if (forbidden) return { ...forbidden, message: `${FIELD}: ${forbidden.message}` };
+    const unusable = findUnusableLimit({ replicaOf }, "replicator");
+    if (unusable) return { reason: "InvalidSpec", message: unusable };
     const isRunning = this.#pods().some(
       ({ metadata, status }) => !metadata.deletionTimestamp && status?.containerStatuses?.[0]?.state?.running,
     );
@@ -130,7 +133,8 @@ class ReplicatorReconciler {
     const image = ofCluster?.image || cluster?.status?.images?.pika;
     if (!ofCluster || !image) return undefined;
     const name = spec.clusterRef.name;
-    const place = { namespace: this.#namespace, name, spec: ofCluster, image, clusterDomain, omitsUserIds };
+    const version = cluster?.status?.version;
+    const place = { namespace: this.#namespace, name, spec: ofCluster, image, version, clusterDomain, omitsUserIds };
     const wanted = replicatorDeployment(place, {
       ...access,
       // Add the proxy variables only if the cluster has no spec.backup.

@@ -22,8 +22,12 @@ spec:
   ingress:
     - ports:
         - {protocol: TCP, port: 9240}
+        # The tunnel of Istio's ambient mode.
+        - {protocol: TCP, port: 15008}
       from:
         - namespaceSelector: {}
+        # The source of probes in Istio's ambient mode.
+        - ipBlock: {cidr: 169.254.7.127/32}
         # `helm test`.
         - podSelector:
             matchLabels:
@@ -45,6 +49,7 @@ spec:
         - {protocol: TCP, port: 6443}
     - ports:
         - {protocol: TCP, port: 9230}
+        - {protocol: TCP, port: 15008}
       to:
         - namespaceSelector: {}
           podSelector:
@@ -483,6 +488,7 @@ spec:
         app.kubernetes.io/instance: "pika-operator"
         app.kubernetes.io/component: operator
       annotations:
+        cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: tmp
         note: x
     spec:
       serviceAccountName: "pika-operator"
@@ -539,6 +545,8 @@ spec:
             - --cluster-domain=cluster.local
             - --log-level=debug
             - --omit-user-ids=true
+            - --cluster-service-monitors=true
+            - --cluster-prometheus-rules=true
             - --runbook-base-url=https://git.example.com/pika/blob/v0.3.0
             - "--lease-namespace=locks"
           env:
@@ -1340,6 +1348,16 @@ spec:
             console.error("the operator at " + address + ": " + reason);
             process.exitCode = 1;
           })();
+      # AKS Automatic refuses a container without both probes. These never restart it.
+      readinessProbe:
+        exec: {command: [/usr/local/bin/node, --version]}
+        periodSeconds: 30
+        timeoutSeconds: 30
+      livenessProbe:
+        exec: {command: [/usr/local/bin/node, --version]}
+        periodSeconds: 30
+        timeoutSeconds: 30
+        failureThreshold: 1000000
       resources:
         requests: {cpu: 10m, memory: 64Mi}
         limits: {memory: 128Mi}

@@ -22,6 +22,8 @@ spec:
   ingress:
     - ports:
         - {protocol: TCP, port: 9240}
+        # The tunnel of Istio's ambient mode.
+        - {protocol: TCP, port: 15008}
 
 ---
 # Source: pika-operator/templates/pod-disruption-budget.yaml
@@ -377,6 +379,8 @@ spec:
         app.kubernetes.io/name: pika-operator
         app.kubernetes.io/instance: "pika-operator"
         app.kubernetes.io/component: operator
+      annotations:
+        cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: tmp
     spec:
       serviceAccountName: "pika-operator"
       automountServiceAccountToken: true
@@ -528,6 +532,16 @@ spec:
             console.error("the operator at " + address + ": " + reason);
             process.exitCode = 1;
           })();
+      # AKS Automatic refuses a container without both probes. These never restart it.
+      readinessProbe:
+        exec: {command: [/usr/local/bin/node, --version]}
+        periodSeconds: 30
+        timeoutSeconds: 30
+      livenessProbe:
+        exec: {command: [/usr/local/bin/node, --version]}
+        periodSeconds: 30
+        timeoutSeconds: 30
+        failureThreshold: 1000000
       resources:
         requests: {cpu: 10m, memory: 64Mi}
         limits: {memory: 128Mi}

@@ -140,7 +140,7 @@ describe.runIf(hasControlPlane())("changes to a running cluster", () => {
       [0, 1, 2, 3].map((i) => `demo-nodes-${i}`),
     );
     // Who applies a manifest that leaves the number out leaves it to the autoscaler.
-    const withoutReplicas = { nodes: { config: { idleSeconds: 60 } } };
+    const withoutReplicas = { nodes: { config: { idleSeconds: 60 } }, etcd: { managed: { storage: { size: "4Gi" } } } };
     const manifest = {
       apiVersion: "pika.io/v1alpha1",
       kind: "PikaCluster",

@@ -6,6 +6,7 @@
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import * as api from "../../../operator/api/v1alpha1/pika-cluster.ts";
 import * as resources from "../../../operator/resources/children.ts";
+import { renderChildren } from "../../platforms/children.ts";
 import { hasCommit, ProgramCopy } from "../../releases/program-copy.ts";
 
 type Builders = Pick<typeof api, "clusterSpec"> & Pick<typeof resources, "clusterChildren">;
@@ -44,6 +45,8 @@ function statefulSetsOf({ clusterSpec, clusterChildren }: Builders, written: obj
     etcdImage: "localhost/etcd:test",
     clusterDomain: "cluster.local",
     etcdCas: ["a1"],
+    // The builders of releases up to 0.5.0 read this name.
+    etcdAuthorities: ["a1"],
     hasEtcdCertificate: true,
     nodeMemoryBytes: 2 ** 30,
     nodeFlags: {},
@@ -79,3 +82,22 @@ describe.runIf(hasCommit(RELEASE, "the pod templates of release 0.2.0"))("an ope
     expect(statefulSetsOf(today, spec, "0.3.0")).not.toEqual(statefulSetsOf(released, spec, "0.3.0"));
   });
 });
+
+test.runIf(hasCommit("1636d83f", "the objects of release 0.5.0"))(
+  "an operator upgrade changes no workload, Service or NetworkPolicy of 0.5.0",
+  async ({ onTestFinished }) => {
+    const copy = new ProgramCopy("1636d83f");
+    onTestFinished(() => copy.remove());
+    const files = ["children", "archiver", "replicator", "restore-job"];
+    const released = Object.assign(
+      {},
+      ...(await Promise.all(files.map((file) => import(copy.path(`operator/resources/${file}.ts`))))),
+    );
+    for (const base of Object.values(SPECS)) {
+      const spec = { ...base, backup: { url: "s3://bucket" } };
+      expect(renderChildren(spec, "0.5.0")).toEqual(renderChildren(spec, "0.5.0", released));
+      expect(renderChildren(spec, "0.6.0")).not.toEqual(renderChildren(spec, "0.6.0", released));
+    }
+  },
+  60_000,
+);

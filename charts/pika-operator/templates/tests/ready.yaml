@@ -66,6 +66,16 @@ spec:
             console.error("the operator at " + address + ": " + reason);
             process.exitCode = 1;
           })();
+      # AKS Automatic refuses a container without both probes. These never restart it.
+      readinessProbe:
+        exec: {command: [/usr/local/bin/node, --version]}
+        periodSeconds: 30
+        timeoutSeconds: 30
+      livenessProbe:
+        exec: {command: [/usr/local/bin/node, --version]}
+        periodSeconds: 30
+        timeoutSeconds: 30
+        failureThreshold: 1000000
       resources:
         requests: {cpu: 10m, memory: 64Mi}
         limits: {memory: 128Mi}

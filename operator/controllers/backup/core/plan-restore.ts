@@ -26,6 +26,7 @@ import { sourceOfRestore } from "../../../api/v1alpha1/table/restore-source.ts";
 import type { KubeObject } from "../../../kube/core/api-object.ts";
 import { INPUT_HASH } from "../../../resources/child-names.ts";
 import { runsAtLeast } from "../../../resources/cluster-blueprint.ts";
+import { findUnusableLimit } from "../../core/memory-limits.ts";
 import { type Blocker, fail, retry } from "../../core/task.ts";
 import { isStuckEnding } from "../../pods/core/diagnose-pods.ts";
 import {
@@ -102,6 +103,8 @@ export function findRestoreFault(observation: TableObservation, known: TableRepl
   }
   const parsed = specInForce(cluster);
   if (!parsed || !isRestoreDue(observation, known)) return undefined;
+  const unusable = findUnusableLimit(spec, "restore");
+  if (unusable) return fail("InvalidSpec", unusable);
   const archive = archiveOfRestore(spec.restore, parsed.backup);
   if (!archive) return fail("InvalidSpec", `spec.restore.url ${NO_ARCHIVE_FAULT}`);
   if (archive.addressingStyle && version !== undefined && !runsAtLeast({ version }, STORE_SETTINGS_SINCE)) {

@@ -2,7 +2,7 @@
  * Validates a PikaCluster. Each fault names the fields whose edit may have caused it. Pure.
  * - A field that the cluster's version or feature level lacks is `NotSupported`.
  * - A version that the operator cannot know is `UnsupportedVersion`.
- * - An invalid option is `InvalidSpec`.
+ * - An invalid option or an unusable memory limit is `InvalidSpec`.
  * - A missing or malformed Secret makes the reconcile wait.
  */
 
@@ -18,6 +18,7 @@ import { findPasswordFault } from "../../../api/v1alpha1/secret.ts";
 import { secretNames } from "../../../resources/child-names.ts";
 import { ADMIN_KEY } from "../../../resources/configuration.ts";
 import type { ClusterObservation, ClusterSpec, UserSecret } from "../../core/cluster-observation.ts";
+import { findNewUnusableLimit } from "../../core/memory-limits.ts";
 import type { OperatorSettings } from "../../core/settings.ts";
 import { type Blocker, COMPLETE, fail, type TaskResult, waitFor } from "../../core/task.ts";
 import { findClientTlsBlocker } from "../../tls/core/client-tls.ts";
@@ -25,7 +26,7 @@ import { findPemFault } from "../../tls/core/pem-fault.ts";
 import { readAdminPasswords } from "./admin-passwords.ts";
 import { findSpecFault } from "./external-addresses.ts";
 import { findVersionFault, hasSince, releaseOf } from "./release.ts";
-import { describeRefused, type SpecFault } from "./spec-parts.ts";
+import { describeRefused, partOf, type SpecFault } from "./spec-parts.ts";
 
 type Declared = Pick<ClusterObservation, "live" | "spec">;
 
@@ -38,6 +39,7 @@ export function findFieldFault(declared: Declared, settings: OperatorSettings): 
   const blame = (reason: Parameters<typeof fail>[0], message: string | undefined, suspects: readonly string[]) =>
     message === undefined ? undefined : { blocker: fail(reason, message), suspects };
   const [held] = findLevelFaults(spec);
+  const limit = findNewUnusableLimit(declared);
   const lacksCertificate = spec.tls.mode !== "Disabled" && !hasCertificateSource(spec.tls);
   const noCertificate = `spec.tls.mode: ${spec.tls.mode} needs a certificate: set spec.tls.secretRef or spec.tls.certManager`;
   return (
@@ -55,6 +57,7 @@ export function findFieldFault(declared: Declared, settings: OperatorSettings): 
       "nodes.replicas",
       "nodes.maxReplicas",
     ]) ??
+    (limit && blame("InvalidSpec", limit.message, [partOf(limit.path)])) ??
     blame("InvalidSpec", lacksCertificate ? noCertificate : undefined, ["tls"])
   );
 }

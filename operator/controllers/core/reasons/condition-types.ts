@@ -101,7 +101,7 @@ const ROWS = {
   MonitoringApplied: {
     on: "PikaCluster",
     meaning:
-      "Whether the objects of [`spec.monitoring`](../operations/monitoring.md#for-one-cluster) exist. Present only with that field, and does not affect `Ready`.",
+      "Whether the objects of [`spec.monitoring`](../operations/monitoring.md#for-one-cluster) exist. Present only with that field or the chart's `monitoring.perCluster`, and does not affect `Ready`.",
     reasons: {
       Applied: "True. The message names the objects.",
       DefinitionMissing: "False. A CRD of the Prometheus operator is not installed.",
@@ -127,7 +127,7 @@ const ROWS = {
       Forbidden:
         "False. The operator lacks a permission for Deployments or for a Secret, or a quota or policy refused a write.",
       FieldConflict: "False. An object named `<cluster>-archiver` has another owner.",
-      InvalidSpec: "False. Kubernetes refuses `backup.podTemplate`.",
+      InvalidSpec: "False. The operator or Kubernetes refuses `backup.podTemplate`.",
       SecretNotFound:
         "False. A Secret of `spec.backup`, or a key in it, does not exist. A running archiver keeps its old values.",
       SecretInvalid: "False. A credential has a line break, or the CA is not in PEM format.",
@@ -313,8 +313,11 @@ const ROWS = {
   },
   MemoryAtRisk: {
     on: "PikaCluster",
-    meaning: "Present while a node may need more memory than its container's limit.",
-    reasons: { CacheAboveLimit: "An explicit `cacheBytes` does not fit into the explicit memory limit." },
+    meaning: "Present while a process may need more memory than its container's limit.",
+    reasons: {
+      CacheAboveLimit: "An explicit `cacheBytes` does not fit into the explicit memory limit.",
+      MemoryLimitLow: "A memory limit is below [the advised minimum](../operations/sizing.md#smallest-limits).",
+    },
   },
   CertificateAtRisk: {
     on: "PikaCluster",
@@ -417,7 +420,7 @@ const ROWS = {
       WaitingForVolumes: "False. The claim of `volumeClaimName` does not exist.",
       Forbidden: "False. The operator lacks a permission, or a quota or policy refused a write.",
       FieldConflict: "False. A Deployment named `<PikaTable>-replicator` has another owner.",
-      InvalidSpec: "False. Kubernetes refuses `replicaOf.podTemplate`.",
+      InvalidSpec: "False. The operator or Kubernetes refuses `replicaOf.podTemplate`.",
       Failed: "False. A request to Kubernetes failed, and the operator retries.",
       PodsRefused: "False. A quota, Pod Security or a missing ServiceAccount keeps the pod from being created.",
       PodUnschedulable: "False. No Kubernetes node fits the replicator, or one of its claims is not bound.",

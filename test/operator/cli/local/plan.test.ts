@@ -123,6 +123,12 @@ describe("planLocalCluster", () => {
     expect(problemsOf(text).join("\n")).toContain(message);
   });
 
+  test("gives a notice for the settings of etcd, except for the size of its volumes", () => {
+    const noticesOf = (managed: string) => plan(cluster(`{nodes: {}, etcd: {managed: ${managed}}}`), true).notices;
+    expect(noticesOf("{storage: {size: 4Gi}}")).toEqual([]);
+    expect(noticesOf("{replicas: 5}")).toEqual([expect.stringMatching(/^spec.etcd.managed has no effect/)]);
+  });
+
   test("uses a test certificate instead of cert-manager, and says so", () => {
     const { tls, notices } = plan(
       cluster("{nodes: {}, tls: {mode: Required, certManager: {issuerRef: {name: i}}}}"),

@@ -28,7 +28,7 @@ const BACKUP = { url: "s3://bucket/prefix" };
 let api: MemoryApi;
 let clock: VirtualClock;
 let reconciler: MonitoringReconciler;
-let restartOperator: () => void;
+let restartOperator: (monitoring?: { serviceMonitor: boolean; prometheusRule: boolean }) => void;
 let generation: number;
 let written: MonitoringFacts | undefined;
 
@@ -40,8 +40,8 @@ beforeEach(() => {
   const options = { fieldManager: "m", hashAnnotation: "pika.io/intent-hash" };
   const runtime = { reader, children: new ChildWriter(options, { client, reader, fence: { isFresh: true } }) };
   const children = new Map(["configmaps", "services"].map((plural) => [plural, new ObjectStore()]));
-  const settings = { runbookBaseUrl: "https://example.com/pika" };
-  restartOperator = () => {
+  restartOperator = (monitoring) => {
+    const settings = { runbookBaseUrl: "https://example.com/pika", monitoring };
     reconciler = new MonitoringReconciler({ runtime, caches: { of: () => ({ children }) }, settings, clock });
   };
   restartOperator();
@@ -186,4 +186,16 @@ test("a refused deletion of a monitoring object is reported and retried", async 
   await clock.advance(MONITORING_POLL_MS);
   expect(await reconcile({})).toBeUndefined();
   expect([...api.objects.keys()]).toEqual([]);
+});
+
+test("the operator's flags create the monitor and the rule without spec.monitoring, until they are removed", async () => {
+  restartOperator({ serviceMonitor: true, prometheusRule: true });
+  expect(await edit({})).toMatchObject({ status: "True" });
+  expect([...api.objects.keys()]).toEqual([MONITOR, RULE]);
+  restartOperator();
+  expect(await reconcile({})).toBeUndefined();
+  expect([...api.objects.keys()]).toEqual([]);
+  restartOperator({ serviceMonitor: true, prometheusRule: false });
+  failApplies(404);
+  expect((await reconcile({}))?.message).toMatch(/^chart value monitoring.perCluster: /);
 });

@@ -193,3 +193,14 @@ test.each([
     expect(JSON.stringify(reconciles.deployment)).not.toContain("lost");
   },
 );
+
+test("the replicator's pod follows the cluster's version, and does not take an unusable memory limit", async () => {
+  const reconciles = new Reconciles();
+  const scene = { known: store(FOLLOW, FOLLOWING), version: "0.6.0" };
+  await reconciles.next(FOLLOW, scene);
+  const before = reconciles.deployment;
+  expect(JSON.stringify(before)).toContain('safe-to-evict-local-volumes":"tmp,scratch"');
+  await reconciles.next({ replicaOf: { url, podTemplate: { resources: { limits: { memory: "32Mi" } } } } }, scene);
+  expect(reconciles.deployment).toBe(before);
+  expect(JSON.stringify(reconciles.status.conditions)).toContain("limits.memory is 32Mi");
+});

@@ -222,3 +222,9 @@ test("the restore status follows the progress reports, and survives a change of 
     COMPLETED,
   );
 });
+
+test("a restore with an unusable memory limit is refused, unless it has completed", () => {
+  const restore = { url: "s3://bucket", podTemplate: { resources: { limits: { memory: "32Mi" } } } };
+  expect(findRestoreFault(seen({ restore }), undefined)?.message).toMatch(/^spec.restore.podTemplate.* is 32Mi/);
+  expect(findRestoreFault(seen({ restore, status: COMPLETED }), undefined)).toBeUndefined();
+});

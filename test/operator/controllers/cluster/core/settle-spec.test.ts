@@ -1,7 +1,7 @@
 /** A mistake in one part of a PikaCluster's spec fails only that part. */
 
-import { expect, test } from "vitest";
-import { specInForce } from "../../../../../operator/api/v1alpha1/cluster/stored-spec.ts";
+import { describe, expect, test } from "vitest";
+import { specInForce, withValueAt } from "../../../../../operator/api/v1alpha1/cluster/stored-spec.ts";
 import { redactData } from "../../../../../operator/cli/report/redaction.ts";
 import { planCluster } from "../../../../../operator/controllers/cluster/core/plan-cluster.ts";
 import {
@@ -146,3 +146,48 @@ test("a bug report redacts the environment variables in the accepted spec", () =
   const spec = { nodes: { podTemplate: { env: [{ name: "TOKEN", value: "hunter2" }] } } };
   expect(JSON.stringify(redactData(cluster(spec, spec)))).not.toContain("hunter2");
 });
+
+const limited = (spec: object, field: string, memory: unknown) =>
+  withValueAt(spec, `${field}.podTemplate.resources.limits.memory`.split("."), memory) as object;
+
+describe.each([
+  ["nodes", "64Mi"],
+  ["nodes", "512m"],
+  ["manager", 512],
+  ["etcd.managed", "16Mi"],
+  ["backup", "32M"],
+])("a memory limit for %s of %s", (field, memory) => {
+  const message = expect.stringContaining(`spec.${field}.podTemplate.resources.limits.memory is ${memory},`);
+
+  test("is refused as an edit, and the cluster still scales", () => {
+    const { plan, condition } = look(settle(limited(SCALED, field, memory), GOOD));
+    expect(condition("Stalled")).toMatchObject({ reason: "InvalidSpec", message });
+    expect(plan.blueprint?.spec).toEqual(settle(SCALED, GOOD).spec);
+  });
+
+  test("is refused in a new cluster", () => {
+    const { live, spec } = observe(limited(GOOD, field, memory));
+    const { plan, condition } = look({ live, spec, refused: [] });
+    expect(condition("Stalled")).toMatchObject({ reason: "InvalidSpec", message });
+    expect(plan.blueprint).toBeUndefined();
+  });
+
+  test("only gets a warning if an earlier operator has applied it", () => {
+    for (const accepted of [limited(GOOD, field, memory), undefined]) {
+      const { plan, condition } = look(settle(limited(SCALED, field, memory), accepted));
+      expect([plan.desired?.spec.nodes, condition("Stalled")]).toEqual([5, undefined]);
+      expect(condition("MemoryAtRisk")).toMatchObject({ message });
+    }
+  });
+});
+
+test.each(["nodes", "manager", "etcd.managed", "backup"])(
+  "a low memory limit for %s is applied with a warning, and 0 is no limit",
+  (field) => {
+    const reasons = (memory: string) => {
+      const { condition } = look(settle(limited({ ...GOOD, nodes: {} }, field, memory), GOOD));
+      return condition("Stalled")?.reason ?? condition("MemoryAtRisk")?.reason;
+    };
+    expect(["120Mi", "256Mi", "0"].map(reasons)).toEqual(["MemoryLimitLow", undefined, undefined]);
+  },
+);

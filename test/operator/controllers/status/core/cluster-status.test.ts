@@ -118,7 +118,8 @@ test("a cache that exceeds the container's memory limit sets MemoryAtRisk, but i
   expect(warned({ config: { cacheBytes: "64Mi" }, ...resources("8Gi") })).toBeUndefined();
   expect(warned({ config: { cacheBytes: "1Gi" } })).toBeUndefined();
   // Nodes choose a cache that fits.
-  expect(warned(resources("100Mi"))).toBeUndefined();
+  expect(warned(resources("256Mi"))).toBeUndefined();
+  expect(warned(resources("100Mi"))).toMatch(/^True MemoryLimitLow: /);
 });
 
 test("Balanced is True only if leaders are spread evenly over the nodes", () => {

@@ -1,0 +1,85 @@
+/**
+ * Checks the memory limits in pod templates against what each component needs (docs/operations/sizing.md, "Smallest limits").
+ * A limit with which a process cannot run is refused. A limit that is only risky gets a warning. Pure.
+ */
+
+import { readAcceptedSpec, valueAt } from "../../api/v1alpha1/cluster/stored-spec.ts";
+import { nanosOf } from "../../kube/core/quantity.ts";
+import type { Component } from "../../resources/child-names.ts";
+import type { ClusterObservation, ClusterSpec } from "./cluster-observation.ts";
+
+const MIB = 2 ** 20;
+
+interface MemoryNeed {
+  /** The parent of `podTemplate`, as a path below the `spec` of a PikaCluster or PikaTable. */
+  readonly field: string;
+  readonly subject: string;
+  /** With this limit or less, the process is killed at startup or by a few seconds of load. */
+  readonly fatalMiB: number;
+  /** Below this limit, ordinary work may get the process killed. */
+  readonly advisedMiB: number;
+}
+
+const NEEDS: Readonly<Record<Component, MemoryNeed>> = {
+  node: { field: "nodes", subject: "a node", fatalMiB: 95, advisedMiB: 192 },
+  manager: { field: "manager", subject: "a manager", fatalMiB: 39, advisedMiB: 128 },
+  // The limit also applies to the pod's init container, which these figures are for.
+  etcd: { field: "etcd.managed", subject: "an etcd pod", fatalMiB: 32, advisedMiB: 128 },
+  archiver: { field: "backup", subject: "the archiver", fatalMiB: 64, advisedMiB: 256 },
+  restore: { field: "restore", subject: "a restore", fatalMiB: 64, advisedMiB: 512 },
+  replicator: { field: "replicaOf", subject: "a replicator", fatalMiB: 64, advisedMiB: 512 },
+};
+
+const OF_CLUSTER: readonly Component[] = ["node", "manager", "etcd", "archiver"];
+
+function limitFieldOf(component: Component): string {
+  return `${NEEDS[component].field}.podTemplate.resources.limits.memory`;
+}
+
+function limitOf(spec: unknown, component: Component): string {
+  return String(valueAt(spec, limitFieldOf(component).split(".")) ?? "");
+}
+
+/** Kubernetes takes 0 as no limit, and refuses a malformed or negative quantity itself. `512m` is half a byte. */
+function isBelow(limit: string, bytes: number): boolean {
+  const nanos = nanosOf(limit) ?? 0n;
+  return nanos > 0n && nanos < BigInt(bytes) * 1_000_000_000n;
+}
+
+/** Why the component cannot run with the memory limit in `spec`. Undefined if it can, or has no limit. */
+export function findUnusableLimit(spec: unknown, component: Component): string | undefined {
+  const { subject, fatalMiB, advisedMiB } = NEEDS[component];
+  const limit = limitOf(spec, component);
+  if (!isBelow(limit, fatalMiB * MIB + 1)) return undefined;
+  return `spec.${limitFieldOf(component)} is ${limit}, and ${subject} runs out of memory with ${fatalMiB}Mi or less: set ${advisedMiB}Mi or more`;
+}
+
+/**
+ * The first unusable limit that a new cluster or an edit introduces, with its path below `spec`.
+ * A limit that an earlier operator may have applied is never refused, because that would stop the management of the cluster.
+ */
+export function findNewUnusableLimit({
+  live,
+  spec,
+}: Pick<ClusterObservation, "live" | "spec">):
+  | { readonly message: string; readonly path: readonly string[] }
+  | undefined {
+  const accepted = readAcceptedSpec(live);
+  if (accepted === undefined && live.status?.epoch !== undefined) return undefined;
+  for (const component of OF_CLUSTER) {
+    const message = findUnusableLimit(spec, component);
+    if (message === undefined || limitOf(spec, component) === limitOf(accepted, component)) continue;
+    return { message, path: limitFieldOf(component).split(".") };
+  }
+  return undefined;
+}
+
+/** A warning for each of the cluster's components whose memory limit is below the advised one. */
+export function listLowLimits(spec: ClusterSpec): string[] {
+  return OF_CLUSTER.flatMap((component) => {
+    const { subject, advisedMiB } = NEEDS[component];
+    const limit = limitOf(spec, component);
+    if (!isBelow(limit, advisedMiB * MIB)) return [];
+    return `spec.${limitFieldOf(component)} is ${limit}, so Kubernetes may kill ${subject} under load: set ${advisedMiB}Mi or more`;
+  });
+}

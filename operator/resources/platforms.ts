@@ -1,0 +1,38 @@
+/** What managed platforms, service meshes and the cluster autoscaler require of a cluster's objects (docs/operations/platforms.md). Pure. */
+
+import { runsAtLeast } from "./cluster-blueprint.ts";
+
+type Fields = Readonly<Record<string, unknown>>;
+
+const PLATFORM_RULES_SINCE = "0.6.0";
+
+/** Whether the cluster's version gets these settings. Older versions keep their objects, so an operator upgrade changes none. */
+export function followsPlatformRules({ version }: { readonly version?: string | undefined }): boolean {
+  return version !== undefined && runsAtLeast({ version }, PLATFORM_RULES_SINCE);
+}
+
+const EVICTABLE_VOLUMES = "cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes";
+
+/**
+ * Adds the annotation that lets the cluster autoscaler evict a pod despite the `emptyDir` volumes among `volumes`.
+ * A value that the user has set is kept.
+ */
+export function withEvictableVolumes<T extends { readonly annotations: Fields }>(
+  metadata: T,
+  volumes: readonly Fields[],
+): T {
+  const names = volumes.filter(({ emptyDir }) => emptyDir !== undefined).map(({ name }) => name);
+  // The autoscaler splits the list at commas, and does not trim spaces.
+  return { ...metadata, annotations: { [EVICTABLE_VOLUMES]: names.join(","), ...metadata.annotations } };
+}
+
+const NODE_RUNS = { exec: { command: ["/usr/local/bin/node", "--version"] }, periodSeconds: 30, timeoutSeconds: 30 };
+
+/**
+ * The probes of a Job's container, which has no port. AKS Automatic refuses a container without both probes.
+ * They say nothing about the Job's progress, so the threshold keeps the liveness probe from ever restarting it.
+ */
+export const JOB_PROBES = { readiness: NODE_RUNS, liveness: { ...NODE_RUNS, failureThreshold: 1_000_000 } };
+
+/** Istio's ambient mode tunnels every connection between pods to this port, so a NetworkPolicy sees no other. */
+export const MESH_TUNNEL_PORT = 15_008;
