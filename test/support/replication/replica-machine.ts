@@ -157,5 +157,5 @@ function withSlowWrites(store: Store, awaitDisk: () => Promise<void>): Store {
     await awaitDisk();
     await store.write(batch, options);
   };
-  return new Proxy(store, { get: (_, name: keyof Store) => (name === "write" ? write : store[name].bind(store)) });
+  return new Proxy(store, { get: (_, name: keyof Store) => (name === "write" ? write : store[name]?.bind(store)) });
 }
