@@ -21,7 +21,7 @@ const TELL_LOADING = `data:text/javascript,import { registerHooks } from "node:m
 registerHooks({ resolve(name, context, next) { if (name.endsWith("pika.ts")) writeSync(1, "loading"); return next(name, context); } });`;
 
 // The kernel drops a signal that process 1 of a container does not listen to.
-describe.runIf(canRun("the program as process 1", lacks))("the program as PID 1", () => {
+describe.runIf(canRun("the program as process 1", lacks))("pika as PID 1", () => {
   test("exits on a SIGTERM that arrives right after its start", async () => {
     const program = [process.execPath, "--import", TELL_LOADING, join(ROOT, "bin/pika-start.ts")];
     const verb = ["node", "--managers", "http://127.0.0.1:1"];

@@ -23,12 +23,12 @@ const ofKind = (objects: readonly Rendered[], wanted: string) => objects.filter(
 const specOf = (kind: string, values: Values) => ofKind(render(values), kind)[0]?.spec;
 
 describe.runIf(hasHelm())("the chart for a cluster", () => {
-  test("passes helm lint, and has the program's version", () => {
+  test("passes helm lint, and has the same version as Pika itself", () => {
     helm(["lint", "--strict", CLUSTER_CHART]);
     expect(parse(readChartFile("Chart.yaml"))).toMatchObject({ version: readVersion(), appVersion: readVersion() });
   });
 
-  test("by default sets no version, creates no Secret, keeps volumes, and exceeds Hyperdisk's minimum of 4Gi", () => {
+  test("has safe defaults: no pinned version, no Secret, and retained volumes of at least 8Gi", () => {
     const objects = render({});
     const names = objects.map(({ kind, metadata }) => `${kind} ${metadata.name}`);
     expect(names).toEqual(["PikaCluster demo", "PikaTable demo-default", "Pod demo-pika-test"]);
@@ -54,7 +54,7 @@ describe.runIf(hasHelm())("the chart for a cluster", () => {
   });
 
   test.each([{ external: { endpoints: ["https://etcd.example:2379"] } }, { managed: { storage: { size: "1Gi" } } }])(
-    "adds no default to the etcd %j",
+    "passes `cluster.spec.etcd` through without adding defaults: %j",
     (etcd) => expect(specOf("PikaCluster", { "cluster.spec.etcd": etcd })).toHaveProperty("etcd", etcd),
   );
 
@@ -67,7 +67,7 @@ describe.runIf(hasHelm())("the chart for a cluster", () => {
     [{ "tables.orders.name": "demo-default" }, "demo", /default and orders would both be/],
     [{}, "a".repeat(40), /set tables.default.name/],
     [{}, "my.shop", /set cluster.name/],
-  ])("refuses %j for the release %s", (values, release, message) => {
+  ])("refuses invalid values or names: values %j, release %s", (values, release, message) => {
     expect(() => render(values, release)).toThrow(message);
   });
 
@@ -87,13 +87,13 @@ describe.runIf(hasHelm())("the chart for a cluster", () => {
       `'{{index .data "a.b" | base64decode}}')" redis-cli -p 16379 --tls --cacert ca.crt dbsize`,
     ],
     [{ "tables.default": null }, "demo.shop.svc:6379", "has no tables"],
-  ])("has notes that say how to connect with %j", (values, address, advice) => {
+  ])("prints install notes that explain how to connect: values %j", (values, address, advice) => {
     const printed = helm(["install", "demo", CLUSTER_CHART, "-n", "shop", "--dry-run=client", ...valueFlags(values)]);
     expect(printed).toContain(address);
     expect(printed).toContain(advice);
   });
 
-  test("admits its test pod only where the operator's NetworkPolicy would block it", () => {
+  test("adds a NetworkPolicy for its test pod only if the cluster's NetworkPolicy would block that pod", () => {
     const policyFor = (policy: object) => specOf("NetworkPolicy", { "cluster.spec.networkPolicy": policy });
     expect(policyFor({ enabled: false, clients: [] })).toBeUndefined();
     expect(policyFor({ clients: [] })).toMatchObject({
@@ -102,7 +102,7 @@ describe.runIf(hasHelm())("the chart for a cluster", () => {
     });
   });
 
-  test("gives its test pod the passwords and the nodes' certificate, but not their key", () => {
+  test("gives its test pod the table passwords and the nodes' TLS certificate, but not the private key", () => {
     const [, example = ""] = /```yaml\n(.*?)```/s.exec(readChartFile("README.md")) ?? [];
     expect(specOf("Pod", parse(example))).toHaveProperty("volumes.0.projected.sources", [
       { secret: { name: "orders-password", items: [{ key: "password", path: "orders.password" }] } },
@@ -110,7 +110,7 @@ describe.runIf(hasHelm())("the chart for a cluster", () => {
     ]);
   });
 
-  test("has a test that passes only with the right password and certificates", async () => {
+  test("has a `helm test` hook that passes only with the right password and certificates", async () => {
     const directory = mkdtempSync(join(tmpdir(), "pika-chart-"));
     const write = (files: Readonly<Record<string, string>>): void => {
       for (const [name, text] of Object.entries(files)) writeFileSync(join(directory, name), text);

@@ -161,13 +161,16 @@ describe.runIf(hasHelm())("the chart", () => {
     [{ "rbac.create": false }, false],
     [{ watchNamespaces: ["one"] }, false],
     [{ watchNamespaces: ["one"], "rbac.readNodes": true }, true],
-  ])("the values %j decide whether the operator may get Nodes (granted: %s)", (values, isGranted) => {
-    const objects = readObjects(render(values));
-    const rules = find(objects, "ClusterRole").flatMap((role) => role.rules ?? []);
-    expect(rules.filter((rule) => JSON.stringify(rule).includes('"nodes"'))).toEqual(
-      isGranted ? [{ apiGroups: [""], resources: ["nodes"], verbs: ["get"] }] : [],
-    );
-  });
+  ])(
+    "grants read access to Nodes according to `rbac` and `watchNamespaces`: values %j, granted: %s",
+    (values, isGranted) => {
+      const objects = readObjects(render(values));
+      const rules = find(objects, "ClusterRole").flatMap((role) => role.rules ?? []);
+      expect(rules.filter((rule) => JSON.stringify(rule).includes('"nodes"'))).toEqual(
+        isGranted ? [{ apiGroups: [""], resources: ["nodes"], verbs: ["get"] }] : [],
+      );
+    },
+  );
 
   test.each([
     [{}, false],
@@ -175,7 +178,7 @@ describe.runIf(hasHelm())("the chart", () => {
     [{ watchNamespaces: ["one"], "rbac.readNodes": true }, false],
     [{ watchNamespaces: ["one"], "rbac.readNodes": true, "rbac.replaceVolumes": true }, true],
   ])(
-    "the values %j decide whether the operator may get and patch PersistentVolumes (granted: %s)",
+    "grants access to PersistentVolumes only with `rbac.replaceVolumes`: values %j, granted: %s",
     (values, isGranted) => {
       const rules = find(readObjects(render(values)), "ClusterRole").flatMap((role) => role.rules ?? []);
       expect(rules.filter((rule) => JSON.stringify(rule).includes('"persistentvolumes"'))).toEqual(
@@ -185,7 +188,7 @@ describe.runIf(hasHelm())("the chart", () => {
   );
 
   test.each([{ "rbac.readNodes": false }, { watchNamespaces: ["one"] }])(
-    "with %j, rbac.replaceVolumes is refused",
+    "refuses `rbac.replaceVolumes` if the operator may not read Nodes: %j",
     (values) => {
       expect(() => render({ ...values, "rbac.replaceVolumes": true })).toThrow("set rbac.readNodes=true");
     },
@@ -195,7 +198,7 @@ describe.runIf(hasHelm())("the chart", () => {
     [{}, []],
     [{ "rbac.readNodes": false }, ["--read-nodes=false"]],
     [{ "rbac.readNodes": true, "rbac.create": false }, ["--read-nodes=true"]],
-  ])("with %j, the operator gets the flags %j", (values, flags) => {
+  ])("passes `rbac.readNodes` to the operator as a flag: values %j, flags %j", (values, flags) => {
     expect(operatorPod(values).containers[0]?.args?.filter((arg) => arg.startsWith("--read-nodes"))).toEqual(flags);
   });
 
@@ -265,7 +268,7 @@ describe.runIf(hasHelm())("the chart", () => {
     }
   });
 
-  test("has the version of the program", () => {
+  test("has the same version as package.json", () => {
     const version = (parse(readFileSync(join(CHART, "../../package.json"), "utf8")) as { version: string }).version;
     const chart = parse(readFileSync(join(CHART, "Chart.yaml"), "utf8")) as { version: string; appVersion: string };
     expect([chart.version, chart.appVersion]).toEqual([version, version]);
@@ -327,7 +330,7 @@ describe.runIf(hasHelm())("the chart", () => {
     ["cert-manager.io", "rbac.certManager"],
     ["monitoring.coreos.com", "rbac.monitoring"],
   ])(
-    "grants access to the API group %s by default, unless the operator is limited to some namespaces or to named Secrets",
+    "by default grants access to an optional API group only if the operator's scope is unrestricted: %s",
     (group, value) => {
       const mayManage = (values: Record<string, unknown>) =>
         render({ "crds.install": false, ...values }).includes(`apiGroups: [${group}]`);

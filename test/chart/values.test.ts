@@ -49,7 +49,7 @@ const REFUSED: readonly (readonly [path: string, value: unknown, words: string])
 ];
 
 describe.runIf(hasHelm())("the chart's values", () => {
-  test.each(REFUSED)("%s: %j is refused", (path, value, words) => {
+  test.each(REFUSED)("the schema refuses an invalid value: %s = %j", (path, value, words) => {
     expect(() => render({ [path]: value })).toThrow(/values don't meet the specifications of the schema/);
     expect(() => render({ [path]: value })).toThrow(words);
   });

@@ -103,7 +103,7 @@ describe.runIf(hasCluster("backup on a whole Kubernetes") && hasS3Server())(
       );
     });
 
-    test("is cloned from a named backup, once a misspelled backup name that stalled the restore is corrected", async () => {
+    test("is cloned from a named backup after a typo in the backup's name is corrected", async () => {
       const restore = { ...archive, table: "ledger", backup: "openning", scratch: { size: "1Gi" } };
       await rescue.apply(table("clone", { slots: 1, restore }));
       const { message } = await rescue.until(

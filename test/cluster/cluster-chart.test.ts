@@ -86,7 +86,7 @@ describe.runIf(hasCluster("the chart for a cluster"))("the chart for a cluster o
     await stage?.stop();
   });
 
-  test("helm install --wait returns a ready cluster, which helm test and the notes' commands reach", async () => {
+  test("after `helm install --wait` the cluster is ready, and `helm test` and the commands in the install notes work", async () => {
     expect.soft(await install()).toContain("WARNING: the table default has no password");
     expect.soft(await listReadiness()).toBe("True True");
     await place.reachable("demo");
@@ -104,7 +104,7 @@ describe.runIf(hasCluster("the chart for a cluster"))("the chart for a cluster o
     expect.soft(await listNodes()).toEqual(before);
   });
 
-  test("a new release with passwords, TLS and a NetworkPolicy has the data of the uninstalled one", async () => {
+  test("reinstalling with passwords, TLS and a NetworkPolicy keeps the data of the uninstalled release", async () => {
     await helm("uninstall", "demo", "--wait");
     await place.podsGone("pika.io/cluster=demo");
     await createSecrets();
@@ -113,7 +113,7 @@ describe.runIf(hasCluster("the chart for a cluster"))("the chart for a cluster o
     expect.soft(await followNotes()).toEqual(["1\n", "1\n"]);
   });
 
-  test("helm test logs in to every table of that release, and removes its NetworkPolicy", async () => {
+  test("`helm test` logs in to every table of the release, and then removes the test's NetworkPolicy", async () => {
     expect.soft(await helm("test", "demo", "--logs")).toContain("table default: ok\ntable open: ok\ntable orders: ok");
     expect.soft(await listPolicies()).not.toContain("pika-test");
   });

@@ -118,7 +118,7 @@ describe.runIf(hasCluster("standbys on a whole Kubernetes") && hasS3Server())(
       await s3?.stop();
     });
 
-    test("the standby has every acknowledged write after a planned switchover, although its replicator and leaders crashed earlier", async () => {
+    test("a planned switchover loses no acknowledged write, even after crashes of the replicator and of leaders", async () => {
       await east.ready("main", ["ledger"]);
       await east.wait("the accounts", () => client.transfers("open", loginOf(east)));
       const load = client.endure("east", loginOf(east));

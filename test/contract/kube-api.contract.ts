@@ -40,7 +40,7 @@ export function testKubeApi(what: string, place: () => Promise<KubeApiPlace>): v
   };
 
   describe(what, () => {
-    test("what was made is there, with UID and version; twice is a conflict", async () => {
+    test("create stores an object with a UID and a resourceVersion, and a second create gets 409 Conflict", async () => {
       const { client, scope, intent } = await open();
       expect(await client.get(CONFIG_MAPS, scope)).toBeUndefined();
       const made = await client.create<Data>(CONFIG_MAPS, intent({ a: "1" }));
@@ -49,7 +49,7 @@ export function testKubeApi(what: string, place: () => Promise<KubeApiPlace>): v
       await expect(client.create(CONFIG_MAPS, intent({}))).rejects.toMatchObject({ status: 409 });
     });
 
-    test("an update goes to the version that was read; each write gives a newer one", async () => {
+    test("an update advances the resourceVersion, and an update with a stale resourceVersion gets 409 Conflict", async () => {
       const { client, intent } = await open();
       const first = await client.create<Data>(CONFIG_MAPS, intent({ a: "1" }));
       const second = await client.update<Data>(CONFIG_MAPS, { ...first, data: { a: "2" } } as Data);
@@ -58,7 +58,7 @@ export function testKubeApi(what: string, place: () => Promise<KubeApiPlace>): v
       await expect(client.update(CONFIG_MAPS, first)).rejects.toMatchObject({ status: 409 });
     });
 
-    test("apply makes what is not there, and changes what is; others' fields stay", async () => {
+    test("an apply creates or updates an object, and keeps the fields that other writers have set", async () => {
       const { client, scope, intent } = await open();
       const made = await client.apply<Data>(CONFIG_MAPS, intent({ a: "1" }), MANAGER);
       await client.merge(CONFIG_MAPS, { scope, body: { data: { other: "x" } } });
@@ -67,13 +67,13 @@ export function testKubeApi(what: string, place: () => Promise<KubeApiPlace>): v
       expect(changed.data).toEqual({ a: "2", other: "x" });
     });
 
-    test("what was applied before and is not any more goes away", async () => {
+    test("an apply removes the previously applied fields that it omits", async () => {
       const { client, intent } = await open();
       await client.apply<Data>(CONFIG_MAPS, intent({ a: "1", b: "2" }), MANAGER);
       expect((await client.apply<Data>(CONFIG_MAPS, intent({ a: "1" }), MANAGER)).data).toEqual({ a: "1" });
     });
 
-    test("another manager's apply takes nothing away", async () => {
+    test("an apply by one field manager does not remove another field manager's fields", async () => {
       const { client, intent } = await open();
       const { data: _, ...empty } = intent({});
       await client.apply<Data>(CONFIG_MAPS, empty, { ...MANAGER, fieldManager: "contract-reserve" });
@@ -82,7 +82,7 @@ export function testKubeApi(what: string, place: () => Promise<KubeApiPlace>): v
       expect(again.data).toEqual({ a: "1" });
     });
 
-    test("apply with a UID makes nothing, and touches no other object", async () => {
+    test("an apply with an unknown UID neither creates an object nor changes an object of the same name", async () => {
       const { client, scope, intent } = await open();
       const refused = async () =>
         client.apply(CONFIG_MAPS, intent({ a: "2" }, OTHER_UID), MANAGER).catch((error) => error);
@@ -93,7 +93,7 @@ export function testKubeApi(what: string, place: () => Promise<KubeApiPlace>): v
       expect(await client.get<Data>(CONFIG_MAPS, scope)).toMatchObject({ data: { a: "1" } });
     });
 
-    test("apply with a version goes to that version", async () => {
+    test("an apply with a stale resourceVersion gets 409 Conflict", async () => {
       const { client, scope, intent } = await open();
       const { resourceVersion } = (await client.apply<Data>(CONFIG_MAPS, intent({ a: "1" }), MANAGER)).metadata;
       const guarded = (a: string): KubeObject => {
@@ -105,7 +105,7 @@ export function testKubeApi(what: string, place: () => Promise<KubeApiPlace>): v
       expect(await client.get<Data>(CONFIG_MAPS, scope)).toMatchObject({ data: { a: "2" } });
     });
 
-    test("a deletion goes to one UID and one version; what is gone is false", async () => {
+    test("delete checks its UID and resourceVersion preconditions, and returns false for a missing object", async () => {
       const { client, scope, intent } = await open();
       const made = await client.create<Data>(CONFIG_MAPS, intent({ a: "1" }));
       const { uid = "", resourceVersion = "" } = made.metadata;
@@ -116,7 +116,7 @@ export function testKubeApi(what: string, place: () => Promise<KubeApiPlace>): v
       expect(await client.delete(CONFIG_MAPS, scope, { uid })).toBe(false);
     });
 
-    test("a status is apart from the rest", async () => {
+    test("applying the status subresource keeps the spec, and fails if the object does not exist", async () => {
       const { client, scope } = await open();
       const spec = { maxUnavailable: 1, selector: { matchLabels: { app: "none" } } };
       const made = await client.create<KubeObject>(BUDGETS, { metadata: scope, spec } as KubeObject);

@@ -32,7 +32,7 @@ export function testObjectSource(what: string, place: () => Promise<ObjectSource
   }
 
   describe(what, () => {
-    test("pages of one list have one version and all objects once, whatever happens between them", async () => {
+    test("the pages of a list form one snapshot, even if an object is deleted between pages", async () => {
       const { source, put, remove } = await place();
       for (const name of ["a", "b", "c", "d", "e"]) await put(name);
       const names: (string | undefined)[] = [];
@@ -51,7 +51,7 @@ export function testObjectSource(what: string, place: () => Promise<ObjectSource
       expect(isOlderVersion(resourceVersion, after.resourceVersion)).toBe(true);
     });
 
-    test("a watch gives what happened after its version, in order, each newer than the one before", async () => {
+    test("a watch delivers the events after its resourceVersion, in order and with increasing versions", async () => {
       const { source, put, remove } = await place();
       await put("a");
       const { resourceVersion } = await source.list({ limit: undefined, continueToken: "", signal });
@@ -72,7 +72,7 @@ export function testObjectSource(what: string, place: () => Promise<ObjectSource
       expect(second?.type).toBe("DELETED");
     });
 
-    test("a streamed list gives what is there, the mark of its end with a version, and what happens then", async ({
+    test("a streamed list sends the existing objects, then a bookmark that ends the list, then later changes", async ({
       skip,
     }) => {
       const { source, put, remove, canStream } = await place();
@@ -108,7 +108,7 @@ export function testObjectSource(what: string, place: () => Promise<ObjectSource
       for (const { object } of later) expect(isOlderVersion(version, object.metadata.resourceVersion)).toBe(true);
     });
 
-    test("an object that is made again has another UID", async () => {
+    test("a recreated object has a new UID", async () => {
       const { source, put, remove } = await place();
       await put("a");
       const { items, resourceVersion } = await source.list({ limit: undefined, continueToken: "", signal });

@@ -180,7 +180,7 @@ describe.runIf(hasControlPlane())("the CustomResourceDefinitions", () => {
     expect((await change(zoned("c"))).spec).toMatchObject(zoned("c"));
   });
 
-  test("spec.restore cannot change its source once status.restore.time is set, and cannot be removed before the restore completes", async () => {
+  test("forbid removing spec.restore or changing its source while the restore runs", async () => {
     const { name = "" } = (await create(TABLES, restore({ table: "orders", time: TIME }))).metadata;
     const report = (status: Spec) =>
       api.client.merge(TABLES, {
@@ -207,7 +207,7 @@ describe.runIf(hasControlPlane())("the CustomResourceDefinitions", () => {
     expect((await change(null)).spec).not.toHaveProperty("restore");
   });
 
-  test("replicaOf cannot change its source once the standby follows it, and replicaOf.promote cannot change after the promotion", async () => {
+  test("make a standby's source immutable once it is found, and `replicaOf.promote` immutable after the promotion", async () => {
     const { name = "" } = (await create(TABLES, standby())).metadata;
     const report = (status: Spec) =>
       api.client.merge(TABLES, {

@@ -97,7 +97,7 @@ test("the examples folder has exactly the files that the docs refer to", () => {
   ]);
 });
 
-describe.each(files.filter((name) => !name.startsWith("gitops/") && name !== IMPORT_JOB))("%s", (name) => {
+describe.each(files.filter((name) => !name.startsWith("gitops/") && name !== IMPORT_JOB))("the example %s", (name) => {
   test("parses as a manifest without problems", () => {
     expect(readManifest([{ name, text: readText(name) }]).problems).toEqual([]);
   });
@@ -239,7 +239,7 @@ test("the Flux example declares its target namespace, which Flux does not create
 
 describe.runIf(hasHelm())("the chart", () => {
   test.each(CHART_USES)(
-    "is at the path that the example %s refers to, and renders with that example's values",
+    "renders with the chart path and the values that an example uses: %s",
     (file, chartPath, valuesPath) => {
       const user = readObjects(file).find((object) => readField(object, valuesPath) !== undefined);
       expect(join(EXAMPLES, "..", `${readField(user, chartPath)}`)).toBe(CHART);
@@ -294,7 +294,7 @@ describe.runIf(canRun("Argo CD's health scripts", noLua))("Argo CD's health scri
   });
 
   test.each(scripts)(
-    "the script %s derives the health status and message from the resource's conditions",
+    "derive the health status and message from the resource's conditions: %s",
     async (_name, script) => {
       const metadata = { name: "c", generation: 2 };
       expect(await assess(script, { metadata })).toMatchObject({ status: "Progressing" });

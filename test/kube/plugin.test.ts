@@ -209,7 +209,7 @@ describe.runIf(hasControlPlane())("kubectl pika", () => {
     expect(findLeaks(files, PLANTED)).toEqual([]);
   }, 120_000);
 
-  test("restart --role replaces only that role's pods, and restart fails while spec.update.paused is set", async () => {
+  test("`restart --role` replaces only that role's pods, and `restart` fails while updates are paused", async () => {
     const uidsOf = async () =>
       new Map((await place.list("v1", "pods")).map(({ metadata }) => [metadata.name, metadata.uid]));
     const before = await uidsOf();

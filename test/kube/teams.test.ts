@@ -90,7 +90,7 @@ describe.runIf(hasControlPlane() && canRun("the page for teams", noKubectl))("a 
     ["get pikatable/payments", "no"],
     ["patch pikacluster/main", "no"],
     ["create pods/exec", "no"],
-  ])("kubectl auth can-i %s answers %s", async (what, answer) => {
+  ])("has access only to its own table and password: `kubectl auth can-i %s` answers %s", async (what, answer) => {
     const { output } = await run("team", `kubectl auth can-i ${what} -n databases || true`);
     expect(output.trim()).toBe(answer);
   });

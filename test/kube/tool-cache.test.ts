@@ -13,7 +13,7 @@ const values = readFileSync(join(import.meta.dirname, "../../charts/pika-operato
 it.each([
   ["the operator's default", operatorOptions.etcdImage.default],
   ["the chart's default", (parse(values) as { readonly etcdImage: string }).etcdImage],
-])("%s has the etcd version that the tests run", (_name, image) => {
+])("the etcd image has the version that the tests run: %s", (_name, image) => {
   expect(image).toMatch(new RegExp(`:v${ETCD.version.replaceAll(".", "\\.")}$`));
 });
 

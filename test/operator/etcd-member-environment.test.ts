@@ -27,7 +27,7 @@ describe("converting ETCD_ variables to etcd's configuration file", () => {
     ["PEER_CERT_ALLOWED_CN", "a,b", { "peer-transport-security": { "allowed-cn": ["a", "b"] } }],
     ["SOCKET_REUSE_PORT", "true", { "socket-options": { "reuse-port": true } }],
     ["LOG_FORMAT", "", {}],
-  ])("ETCD_%s=%s becomes the matching setting", (name, value, settings) => {
+  ])("a variable becomes the matching setting: ETCD_%s=%s", (name, value, settings) => {
     expect(readEnvironment({ [`ETCD_${name}`]: value, PATH: "/bin" }, new Set())).toEqual({ settings, ignored: [] });
   });
 

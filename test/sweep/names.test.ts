@@ -156,7 +156,7 @@ describe.runIf(hasControlPlane())("name collisions and deletions", () => {
   }, 180_000);
 
   test.each([0, 4, 12, 20])(
-    "a namespace can be deleted after %i writes of a cluster's creation",
+    "a namespace can be deleted while its cluster is being created: after %i operator writes",
     async (count) => {
       const place = await ground.place();
       const home = await ground.place();

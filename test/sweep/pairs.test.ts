@@ -273,7 +273,7 @@ describe.runIf(hasControlPlane())("concurrent and stale operators", () => {
       return { deceived, operator, told, done, thaw };
     };
 
-    test("keeps the cluster id although its lists predate that id", async () => {
+    test("does not replace a cluster id that was assigned after those lists were read", async () => {
       const place = await ground.place();
       await place.apply([cluster(1)]);
       const old = await lists(place);
@@ -290,7 +290,7 @@ describe.runIf(hasControlPlane())("concurrent and stale operators", () => {
       expect(late.done()).toEqual([]);
     }, 300_000);
 
-    test("does not undo a scale-out or an update that its lists predate", async () => {
+    test("does not undo a more recent scale-out or update", async () => {
       const place = await ground.place();
       const first = await place.operator();
       await place.apply([cluster(2), table]);

@@ -25,10 +25,10 @@ describe.runIf(hasControlPlane())("over several idle minutes, the operator", () 
 
   // Both at once: they wait.
   test.concurrent.each([
-    ["lists everything again and again, and", true, undefined],
-    ["looks at all after its own intervals, and", false, new HastyClock(HASTE)],
+    ["keeps relisting all objects", true, undefined],
+    ["runs its periodic resyncs", false, new HastyClock(HASTE)],
   ])(
-    "%s writes nothing",
+    "writes nothing while it %s",
     async (what, isListed, ownClock) => {
       const { place, operator, deception, looks, listAgain } = await restingPlace(ground, ownClock);
       // What waits in vain is called stalled after its deadline, once.
@@ -43,7 +43,7 @@ describe.runIf(hasControlPlane())("over several idle minutes, the operator", () 
       }
       const now = await looks();
       process.stdout.write(
-        `at rest, ${what} ${operator.writes().length - written} writes; ${WATCHED_MS / 1000} s, ` +
+        `at rest, ${what}: ${operator.writes().length - written} writes; ${WATCHED_MS / 1000} s, ` +
           `${now.pikacluster - looked.pikacluster} looks at clusters, ${now.pikatable - looked.pikatable} at tables, ` +
           `${deception.listCount - lists} lists\n`,
       );

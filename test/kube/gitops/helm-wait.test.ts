@@ -12,7 +12,7 @@ import { programPath } from "../tool-cache.ts";
 import { createRepository, installAndRename, toYaml } from "./sync-scenario.ts";
 
 test.runIf(hasHelm() && hasControlPlane())(
-  "Helm waits for an operator and a Secret, and renamed PikaTables keep their tables",
+  "`helm upgrade --wait` succeeds only once the resources are ready, and renaming a PikaTable keeps its table",
   async () => {
     const plane = await shareControlPlane();
     const ground = await OperatorGround.open(plane);

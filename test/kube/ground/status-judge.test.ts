@@ -52,7 +52,7 @@ test("findStatusFaults rejects an object's first status if it has Ready=True, or
   expect(findStatusFaults(statusWith(failed, reconciling), true)).toEqual(["the first status has Ready=False (X)"]);
 });
 
-test("StatusJudge counts an unanswered write as an object's first status, but not a write that the API server rejected", async () => {
+test("StatusJudge treats an unanswered status write as applied, and a rejected one as not applied", async () => {
   const judge = new StatusJudge();
   const answers: (() => { status: number; body: string })[] = [];
   const answer = { status: 200, body: "{}" };

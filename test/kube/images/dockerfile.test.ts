@@ -39,7 +39,7 @@ test("the Dockerfile has the same entrypoint, environment and user as the test c
   expect(lastStage.map(({ name }) => name).filter((name) => ["RUN", "CMD", "VOLUME"].includes(name))).toEqual([]);
 });
 
-test("the Dockerfile puts Node and the program at the same paths as the test cluster's image", () => {
+test("the Dockerfile installs Node.js and Pika at the same paths as the test cluster's image", () => {
   expect(only("COPY")).toBe("--from=build /image/ /");
   const script = buildStage.map(({ text }) => text).join("\n");
   expect(script).toContain(`cp node_modules/node-bin-linux-$cpu/bin/node /image${PROGRAM_LAYOUT.node}`);

@@ -122,7 +122,7 @@ describe.runIf(hasControlPlane())("bad input", () => {
   );
 
   test.each(OPTIONS)(
-    "%s: running pods are untouched, and the cluster recovers after the fix",
+    "an invalid node option stalls the cluster until it is fixed, and restarts no pod: %s",
     async (_what, config, words) => {
       const before = await pods();
       await edit({ nodes: { config } });

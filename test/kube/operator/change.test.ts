@@ -65,7 +65,7 @@ describe.runIf(hasControlPlane())("changes to a running cluster", () => {
     await waitFor(() => Date.now() > made + 1100);
   };
 
-  test("a new image reaches all manager and node pods, and the StatefulSet's partition ends at its replica count", async () => {
+  test("a new image is rolled out to all manager and node pods, but not to etcd", async () => {
     const before = await podsOf("node");
     await edit({ image: "localhost/pika:next" });
     const cluster = await place.ready("pikaclusters", "demo");
@@ -199,7 +199,7 @@ describe.runIf(hasControlPlane())("changes to a running cluster", () => {
     expect((await uids()).filter((uid) => before.includes(uid))).toEqual([]);
   }, 300_000);
 
-  test("a cluster that is recreated with fewer etcd members refuses the retained volumes, but adopts them with the original count", async () => {
+  test("a recreated cluster adopts its retained volumes only if it has the original number of etcd members", async () => {
     const { status } = await place.custom("pikaclusters", "demo");
     // Claims stay Pending here, and one that never had a volume would be replaced.
     await place.api.patch(place.path("v1", "persistentvolumeclaims", "data-demo-etcd-0"), {

@@ -110,7 +110,7 @@ describe.runIf(hasControlPlane() && hasHelm())("external addresses", { timeout: 
     await untilTold(["203.0.113.10:6379", "203.0.113.21:6379"]);
   });
 
-  test("with NodePort Services, each node announces its pod's host IP, and a new host IP causes no write to a Service", async () => {
+  test("with NodePort Services, each node announces its pod's current host IP", async () => {
     const moveTo = (ordinal: number, ip: string) => setStatus("pods", ordinal, { hostIP: ip, hostIPs: [{ ip }] });
     await edit({ service: { announce: { type: "NodePort", externalTrafficPolicy: "Local" } } });
     await until("AddressPending");

@@ -187,7 +187,7 @@ describe.runIf(hasControlPlane())("manual changes to the operator's objects", ()
     (await nodes()).map(({ id, name, state }) => [name, id, state]).toSorted();
 
   test.each<Child>([SERVICE, HEADLESS, ETCD_SERVICE, MANAGER_SERVICE, ACCOUNT, CONFIG, ADMIN, POLICY, BUDGET])(
-    "%s %s %s is recreated after it is deleted",
+    "a deleted object is recreated without restarting a pod: %s %s %s",
     async (...child) => {
       const before = await read(child);
       const pods = await uids("pods");
@@ -218,7 +218,7 @@ describe.runIf(hasControlPlane())("manual changes to the operator's objects", ()
   }, 120_000);
 
   test.each<Child>([NODES, MANAGERS, ETCD])(
-    "after %s %s %s is deleted with its pods, the pods return with the same volumes and node ids",
+    "after a StatefulSet is deleted with its pods, they return with the same volumes and node ids: %s %s %s",
     async (...set) => {
       const [before, volumes, pods] = [await identities(), await uids("persistentvolumeclaims"), await uids("pods")];
       await place.api.delete(place.path(...set), { propagationPolicy: "Foreground" });

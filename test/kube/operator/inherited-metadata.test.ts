@@ -111,7 +111,7 @@ describe.runIf(hasControlPlane())("inheritedMetadata", () => {
     [{ labels: { "two words": "x" } }, /inheritedMetadata.labels.*each key must be a name/],
     [{ annotations: { "a/b/c": "x" } }, /inheritedMetadata.annotations.*each key must be a name/],
     [{ labels: { team: "two words" } }, /inheritedMetadata.labels.team/],
-  ])("%j is refused", async (inherited, words) => {
+  ])("the API server refuses an invalid label or annotation: %j", async (inherited, words) => {
     const place = await ground.place();
     await expect(place.apply([cluster(inherited)])).rejects.toThrow(words);
   });

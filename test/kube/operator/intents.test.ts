@@ -183,26 +183,29 @@ describe.runIf(hasControlPlane())("desired objects and the API server", () => {
   afterEach(() => ground.end(), 60_000);
   afterAll(() => ground?.close());
 
-  test.each(KINDS)("lists in %s %s.%s are compared as the API server merges them", async (path, prefix, kind) => {
-    const { components } = await ground.api.get<{ components: { schemas: Record<string, Schema> } }>(
-      `/openapi/v3/${path}`,
-    );
-    const root = components.schemas[`${prefix}.${kind}`];
-    const lists = listsOf(components.schemas, root ?? {});
-    expect(lists.length).toBeGreaterThan(1);
-    const wrong: string[] = [];
-    for (const { path: list, keys } of lists) {
-      const fields = keys ?? ANY_KEYS;
-      const element = (value: string) => Object.fromEntries(fields.map((key) => [key, value]));
-      const intent = objectWith(list, [element("ours")]);
-      const live = objectWith(list, [element("theirs"), element("ours")]);
-      const isByKey = findDifference(intent, live) === undefined;
-      if (isByKey !== (keys !== undefined)) wrong.push(`${list}: ${keys?.join() ?? "not by key"}`);
-    }
-    expect(wrong).toEqual([]);
-  });
+  test.each(KINDS)(
+    "the operator compares a list by key exactly when the API server merges it by key: %s %s.%s",
+    async (path, prefix, kind) => {
+      const { components } = await ground.api.get<{ components: { schemas: Record<string, Schema> } }>(
+        `/openapi/v3/${path}`,
+      );
+      const root = components.schemas[`${prefix}.${kind}`];
+      const lists = listsOf(components.schemas, root ?? {});
+      expect(lists.length).toBeGreaterThan(1);
+      const wrong: string[] = [];
+      for (const { path: list, keys } of lists) {
+        const fields = keys ?? ANY_KEYS;
+        const element = (value: string) => Object.fromEntries(fields.map((key) => [key, value]));
+        const intent = objectWith(list, [element("ours")]);
+        const live = objectWith(list, [element("theirs"), element("ours")]);
+        const isByKey = findDifference(intent, live) === undefined;
+        if (isByKey !== (keys !== undefined)) wrong.push(`${list}: ${keys?.join() ?? "not by key"}`);
+      }
+      expect(wrong).toEqual([]);
+    },
+  );
 
-  test.each(KINDS)("an extra key in a selector of %s %s.%s counts as a difference", async (path, prefix, kind) => {
+  test.each(KINDS)("an extra key in a live object's selector counts as drift: %s %s.%s", async (path, prefix, kind) => {
     const { components } = await ground.api.get<{ components: { schemas: Record<string, Schema> } }>(
       `/openapi/v3/${path}`,
     );

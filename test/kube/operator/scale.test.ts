@@ -156,7 +156,7 @@ describe.runIf(hasControlPlane())("adding and removing nodes", () => {
     expect(await members()).toEqual(before);
   }, 600_000);
 
-  test("at feature level 1, a scale-in reports DrainBlocked with the tables on the leaving node, until the cluster is scaled back up", async () => {
+  test("at feature level 1, where replicas cannot move, a scale-in reports DrainBlocked until it is reverted", async () => {
     await open(cluster(3, { featureLevel: "1" }), table("orders", { replicas: 2 }));
     await place.ready("pikatables", "orders");
     await scale(2);

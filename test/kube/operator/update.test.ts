@@ -131,7 +131,7 @@ describe.runIf(hasControlPlane())("rolling restarts", () => {
     for (const [name, uid] of Object.entries(after)) expect(uid, name).not.toBe(before[name]);
   }, 200_000);
 
-  test("an upgrade that keeps etcd's image completes etcd's rollout without a restart, once Kubernetes admits its template", async () => {
+  test("an upgrade that keeps etcd's image relabels etcd's pod with the new revision instead of restarting it", async () => {
     await begin({ replicas: 1 }, { replicas: 1 });
     const before = await uidsOf();
     await operator.stop();
@@ -166,7 +166,7 @@ describe.runIf(hasControlPlane())("rolling restarts", () => {
     });
   }, 200_000);
 
-  test("update.paused blocks all restarts, and allowInterruption: false blocks a restart that would make slots refuse writes", async () => {
+  test("wait while `update.paused` is set, and do not interrupt writes if `allowInterruption` is false", async () => {
     await begin({ replicas: 1 }, { replicas: 1 });
     const before = await uidsOf();
     await edit({ update: { paused: true, allowInterruption: false }, nodes: { config: { cacheBytes: "65Mi" } } });

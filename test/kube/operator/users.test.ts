@@ -79,7 +79,7 @@ describe.runIf(hasControlPlane())("users and certificates", () => {
   afterEach(() => ground.end(), 60_000);
   afterAll(() => ground?.close());
 
-  test("users in spec.users are sent to the nodes and get connection Secrets, and can be removed while another field is invalid", async () => {
+  test("the users in spec.users reach the nodes, get connection Secrets, and can be removed", async () => {
     const place = await ground.place();
     const { credentials } = await OperatorAccount.create(place);
     const operator = await place.operator({ release: RELEASE, credentials });
@@ -188,7 +188,7 @@ describe.runIf(hasControlPlane())("users and certificates", () => {
     );
   }, 240_000);
 
-  test("while some fields of the cluster's spec are invalid, its valid changes and the removal of a table's user still apply", async () => {
+  test("invalid fields in a cluster's spec block neither its valid changes nor the removal of a table's user", async () => {
     const place = await ground.place();
     await place.operator({ release: RELEASE });
     const table = () => [...(place.kubelet.topologies().get("demo-nodes-0")?.tables.values() ?? [])][0];

@@ -124,7 +124,7 @@ describe.runIf(hasControlPlane())("the operator's volumes", () => {
     expect(await size()).toBe("400Mi");
   }, 180_000);
 
-  test("cause a scale-out when they fill up and cannot be expanded, but grow instead once their StorageClass allows expansion", async () => {
+  test("cause a scale-out when they fill up only if their StorageClass forbids expansion", async () => {
     const allow = (allowVolumeExpansion: boolean) =>
       ground.api.patch(`${CLASSES}/${storageClassName}`, { allowVolumeExpansion });
     await allow(false);

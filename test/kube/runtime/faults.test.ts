@@ -78,7 +78,7 @@ describe.runIf(hasControlPlane())("the runtime behind a fault-injecting proxy", 
     cluster?.release();
   });
 
-  describe.each(WAYS)("watch events after a list $way", ({ canStream }) => {
+  describe.each(WAYS)("watch events (initial list read $way)", ({ canStream }) => {
     beforeEach(() => {
       subject.proxy.canStreamLists = canStream;
     });
@@ -145,7 +145,7 @@ describe.runIf(hasControlPlane())("the runtime behind a fault-injecting proxy", 
     });
   });
 
-  describe.each(WAYS)("connections after a list $way", ({ canStream }) => {
+  describe.each(WAYS)("connections (initial list read $way)", ({ canStream }) => {
     beforeEach(() => {
       subject.proxy.canStreamLists = canStream;
     });

@@ -62,7 +62,7 @@ describe("toStructuralSchema", () => {
     ["a string", z.string()],
     ["a list", z.array(z.boolean())],
     ["a map", z.record(z.string(), z.boolean())],
-  ])("refuses %s without a maximum and says where", (what, field) => {
+  ])("refuses a field without a maximum size, and names its path: %s", (what, field) => {
     expect(() => fieldOf(field)).toThrow(`${what} has a maximum: $.field`);
   });
 

@@ -26,7 +26,7 @@ describe("Output", () => {
     expect(text()).toBe("a\nb\n");
   });
 
-  test("no control character reaches the terminal, and JSON keeps its value", () => {
+  test("control characters are escaped, and printed JSON still parses to the same value", () => {
     const { output, text } = setUp(false);
     const hostile = "\x1b[2J\r\x07\x7f\x9b\u202e";
     output.line(JSON.stringify({ hostile }, null, 2));

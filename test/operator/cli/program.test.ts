@@ -144,7 +144,7 @@ describe("the exit code of status", () => {
     [1, { slots: unserved }],
     [3, { slots: served, isSettling: true }],
     [3, undefined],
-  ])("is %i with --check for %j, and is not set without --check", async (code, status) => {
+  ])("reflects the cluster's health only with --check: code %i for %j", async (code, status) => {
     expect(await exitCodeOf(status, "--check")).toBe(code);
     expect(await exitCodeOf(status, "--check", "-o", "json")).toBe(code);
     expect(await exitCodeOf(status)).toBeUndefined();

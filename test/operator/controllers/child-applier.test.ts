@@ -13,7 +13,7 @@ test.each([
   ["ConfigMap", ["Secret", "Service"]],
   ["Service", ["Secret", "ConfigMap", "StatefulSet"]],
 ])(
-  "after the API server refuses a %s, the objects that do not depend on it are still applied: %j",
+  "an object that the API server refuses blocks only the objects that depend on it: %s refused, %j applied",
   async (refused, kinds) => {
     const apply = async (_: unknown, { resource }: { readonly resource: Resource }) => {
       if (resource.kind === refused) throw new ApiError("exceeded quota", { status: 403, reason: "Forbidden" });

@@ -101,7 +101,7 @@ describe("over random clusters", () => {
       }
     }));
 
-  test("a node that is down, busy or starting gets one finding for its state, and none for settings that it has not applied", () =>
+  test("a node that is down, busy or starting gets one finding for that state, and no Applying finding", () =>
     check(({ nodes }, findings) => {
       const REASON_OF = { down: "NodeDown", busy: "NodeBusy", starting: "NodeStarting" } as Record<string, string>;
       for (const node of nodes) {
@@ -130,14 +130,14 @@ describe("over random clusters", () => {
     ));
 });
 
-describe("ranking", () => {
+describe("the ranking of findings", () => {
   test("a node that is down outranks a table at its quota, even after the failover", () => {
     const nodes = [nodeReply(0), nodeReply(1, { isAlive: false, leads: 0 })];
     const findings = readFindings(snapshotOf({ nodes, tables: [tableReply(1, { quota: FULL })] }));
     expect(judgeHealth(findings, "").sentence).toBe("demo-nodes-1 is down, and there is 1 more problem.");
   });
 
-  test("a table without leaders reports the node that is down, not the password that this node lacks", () => {
+  test("a leaderless table reports that its node is down, not that the node has yet to apply a password", () => {
     const table = tableReply(1, { slots: { ...WHOLE, withLeader: 0 }, behind: ["demo-nodes-0"] });
     const replies = snapshotOf({ nodes: [nodeReply(0, { isAlive: false })] });
     expect(readTableFindings(replies, table).map(describeFinding)).toEqual([
@@ -146,7 +146,7 @@ describe("ranking", () => {
     ]);
   });
 
-  test("a node with a blocked thread gets NodeBusy instead of NodeDown, and the duration is kept out of the finding's text", () => {
+  test("a node with a blocked thread gets NodeBusy instead of NodeDown", () => {
     const busy = { durationMs: 4000, command: "LTRIM", table: "orders" };
     expect(readFindings(snapshotOf({ nodes: [nodeReply(0, { isAlive: false, busy })] }))).toMatchObject([
       {
@@ -168,7 +168,7 @@ describe("ranking", () => {
   });
 });
 
-describe("rules", () => {
+describe("diagnosis rules", () => {
   test("TooManyNodes is reported if more than 100 nodes are desired or registered", () => {
     const find = (desired: number, registered: number) =>
       readFindings(snapshotOf({}, { nodes: { desired, registered, alive: registered, ready: registered } })).filter(
@@ -210,7 +210,7 @@ describe("rules", () => {
     ]);
   });
 
-  test("a table's slots whose time is in the future share one finding, even if different nodes lead them", () => {
+  test("one finding covers all slots of a table whose clocks are ahead, even if different nodes lead them", () => {
     const nodes = [
       loaded(0, { slotsAhead: [{ table: "t", count: 1, slots: [10], aheadMs: 8000 }] }),
       loaded(1, { ...WRONG_CLOCK, slotsAhead: [{ table: "t", count: 1, slots: [2], aheadMs: 30_000 }] }),
@@ -235,7 +235,7 @@ describe("rules", () => {
     ]);
   });
 
-  test("RocksDB is recommended only if a node could convert to it, and a blocked conversion is reported as EngineBlocked", () => {
+  test("a LevelDB node gets a recommendation for RocksDB, or EngineBlocked if its conversion is blocked", () => {
     const findingsOf = (storage: NodeLoad["storage"], featureLevel = 3) =>
       readFindings(snapshotOf({ nodes: [loaded(0, { storage })] }, { featureLevel }));
     expect(findingsOf({ engine: "LevelDB" })).toMatchObject([{ text: expect.stringContaining("1 of 1 nodes") }]);
@@ -283,7 +283,7 @@ describe("a manager before 0.4.0", () => {
     expect(notesOf(readTableFindings(replies, table))).toEqual(["is odd"]);
   });
 
-  test("reports notes for a table, which become findings even if the cluster's truncated list of notes omits them", () => {
+  test("has its table notes turned into findings, even beyond the limit of 100 cluster notes", () => {
     const notes = Array.from({ length: 100 }, (_, i) => `note ${i}`);
     const replies = snapshotOf({ tables: [tableReply(1, { notes: ["is odd"] })] }, { notes });
     expect(notesOf(readFindings(replies))).toEqual([...notes, "table t1: is odd"]);

@@ -166,18 +166,21 @@ describe("retries", () => {
     expect(server.received).toHaveLength(2);
   });
 
-  test.each([429, 500])("with isRefusalFinal, a %i is thrown at once and uses no retry budget", async (status) => {
-    server.script = [answer(status, "{}")];
-    for (let i = 1; i <= 30; i++) {
-      await expect(transport.send({ ...post, isRepeatable: true, isRefusalFinal: true })).rejects.toMatchObject({
-        status,
-      });
-      expect(server.received).toHaveLength(i);
-    }
-    server.script = [answer(429, "{}", { "retry-after": "1" }), answer(201)];
-    await settleWith(transport.send(post));
-    expect(server.received).toHaveLength(32);
-  });
+  test.each([429, 500])(
+    "with `isRefusalFinal`, an HTTP error is thrown at once and uses no retry budget: %i",
+    async (status) => {
+      server.script = [answer(status, "{}")];
+      for (let i = 1; i <= 30; i++) {
+        await expect(transport.send({ ...post, isRepeatable: true, isRefusalFinal: true })).rejects.toMatchObject({
+          status,
+        });
+        expect(server.received).toHaveLength(i);
+      }
+      server.script = [answer(429, "{}", { "retry-after": "1" }), answer(201)];
+      await settleWith(transport.send(post));
+      expect(server.received).toHaveLength(32);
+    },
+  );
 
   test("a 409 Conflict is thrown without a retry", async () => {
     server.script = [answer(409, '{"reason":"Conflict","message":"changed"}')];

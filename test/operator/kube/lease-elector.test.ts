@@ -107,13 +107,16 @@ describe("the standby elector", () => {
     expect(a.elector.isFresh).toBe(true);
   });
 
-  test.each([0, 750])("takes over within half a second of a release that is delayed by %i ms", async (laterMs) => {
-    await pass(laterMs);
-    await a.elector.stop();
-    expect(holder()).toBe("");
-    await pass(500);
-    expect(b.elector.isFresh).toBe(true);
-  });
+  test.each([0, 750])(
+    "takes over within half a second after the leader releases the Lease: release after %i ms",
+    async (laterMs) => {
+      await pass(laterMs);
+      await a.elector.stop();
+      expect(holder()).toBe("");
+      await pass(500);
+      expect(b.elector.isFresh).toBe(true);
+    },
+  );
 
   test("takes over promptly if the leader stops while a Lease renewal is still in flight", async () => {
     const gate = Promise.withResolvers<void>();
@@ -156,7 +159,7 @@ describe("the standby elector", () => {
     expect(a.changes).toEqual([true]);
   });
 
-  test("competes with the old leader for a Lease that a third party took and let expire, and exactly one of them wins", async () => {
+  test("competes with the former leader once a third holder's Lease expires, and exactly one of them wins", async () => {
     const lease = api.objects.get(PATH) as Lease;
     api.put(PATH, { ...lease, spec: { ...lease.spec, holderIdentity: "stranger" } });
     await pass(2_500);

@@ -46,7 +46,7 @@ describe("a cached object", () => {
     expect(store.get("ns", "a")).toBeUndefined();
   });
 
-  test("can be added again with a newer version after its removal, and then ignores a repeat of the old delete event", () => {
+  test("is not removed by a stale delete event after it has been added again", () => {
     const store = storeOf(object("a", 10));
     expect(store.remove(object("a", 12))).toBe(true);
     expect(store.put(object("a", 13))).toBe(true);
@@ -54,7 +54,7 @@ describe("a cached object", () => {
     expect(versionIn(store, "a")).toBe("13");
   });
 
-  test("never returns under the same UID after a deletion without a resourceVersion", () => {
+  test("cannot be added again with the same UID once it is deleted, even if the deletion had no resourceVersion", () => {
     const store = storeOf(object("a", 10));
     const { resourceVersion: _, ...metadata } = object("a", 10).metadata;
     expect(store.remove({ metadata })).toBe(true);

@@ -76,7 +76,7 @@ describe("HeartbeatBook", () => {
     expect(book.positionOf(R2)).toEqual({ term: 2, index: 1, state: 2 });
   });
 
-  test("records when a replica that started out behind first gets in sync, and ignores later catch-ups until the node restarts", () => {
+  test("`lastSyncMs` records only a replica's initial catch-up after its node starts", () => {
     const book = new HeartbeatBook();
     const lastAfter = (nowMs: number, ...[start, isFull, state]: [string, boolean, ReplicaPosition[3]]) => {
       book.heartbeat(beat(start, isFull, [[R1, 1, 5, state]]), nowMs);

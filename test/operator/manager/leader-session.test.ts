@@ -139,7 +139,7 @@ test("a new manager waits a limited time for a dead node, counted from when it l
   session.close();
 });
 
-test("until the nodes have reported to a new manager, it calls a restart safe only for a node without replicas", async () => {
+test("a new manager does not approve the restart of a node with replicas until the nodes have reported", async () => {
   const { elect, ask, beat, whole } = setUp();
   await whole();
   const session = await elect();
@@ -182,7 +182,7 @@ test("a new manager's slot and node metrics are all zero until the nodes have se
   session.close();
 });
 
-test("the manager of a new cluster is never settling, even while nodes register", async () => {
+test("the manager of a new cluster does not report `isSettling`, even while nodes register", async () => {
   const { elect, statusOf } = setUp();
   const session = await elect();
   expect(statusOf(session).isSettling).toBeUndefined();
@@ -243,7 +243,7 @@ test("a node that restarts with missing data is reported if no other node has th
   expect(await restart("8", older)).toEqual([]);
 });
 
-test("a request with the current expectedEpoch succeeds although a new manager's first change makes the epoch jump", async () => {
+test("a new manager accepts a request with the current `expectedEpoch`, although its first write skips epochs", async () => {
   const { clock, elect, ask, beat, whole } = setUp();
   // Numbers go by the time from then on: the first change of a session lifts them.
   clock.jumpWall(NUMBERS_BEGIN_MS - clock.wallMs() + 1e6);
@@ -257,7 +257,7 @@ test("a request with the current expectedEpoch succeeds although a new manager's
   expect((await answerDrain(ask(session), nodeIdOf(1), drain)).body).toMatchObject({ error: { code: "EpochChanged" } });
 });
 
-test("after a power cut, a damaged node is not retired if its only other copies are damaged too", async () => {
+test("a damaged node is not retired if the other replicas of its slots are damaged too", async () => {
   const { clock, elect, ask, beat, whole } = setUp();
   await whole();
   const session = await elect();

@@ -237,7 +237,7 @@ describe("one manager on the embedded store", () => {
     expect(await Promise.all([client.nodes(), client.tables()])).toEqual([[], []]);
   });
 
-  test("has its NotFound reply turned into ManagerTooOld by the client only if its version predates the route", async () => {
+  test("the client reports a NotFound reply as ManagerTooOld only if the manager predates the route", async () => {
     const { manager } = await play.manager(await play.embedded());
     await waitForLeader([manager]);
     const client = play.client([manager]);
@@ -317,7 +317,7 @@ async function readiness(url: string): Promise<{ status: number; text: string }>
 
 describe("a manager that is configured with a cluster id", () => {
   test.each(["clusterId", "newClusterId"] as const)(
-    "starts while its store is down, and reports that (%s)",
+    "starts while its store is down, and reports the outage in its readiness probe: option %s",
     async (option) => {
       const directory = await play.path("metadata");
       const first = await play.manager(await play.embedded(directory), { newClusterId: OURS });

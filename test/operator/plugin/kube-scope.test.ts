@@ -57,7 +57,7 @@ test.each([
   [["backup", "create", "now", ...AS], `\`kubectl get pikabackup now ${PRINTED} -n shop\``],
   [[...AS, "status"], "no manager of demo can be reached"],
   [[COMPLETE, "cli", ...AS, ""], ":4"],
-])("the command %j passes the impersonation flags to every kubectl call", async (words, expected) => {
+])("the plugin passes the impersonation flags to every kubectl call: %j", async (words, expected) => {
   const { printed, calls } = await run(...words);
   expect(calls.length).toBeGreaterThan(2);
   expect(calls.filter((call) => !call.includes(PASSED))).toEqual([]);
@@ -82,14 +82,17 @@ test.each([
   ["changes --table t --arguments -n shop", "changes --table=t --arguments"],
   ["-n shop changes --table t --since 2026-12-27T09:30Z", "changes --table=t --since=2026-12-27T09:30:00.000Z"],
   ["backup list -n shop", "backup list --output=text"],
-])("%s runs in the archiver's pod", async (line, words) => {
+])("the plugin runs an archive command in the archiver's pod: %s", async (line, words) => {
   const { printed, calls } = await run(...line.split(" "));
   expect(calls.at(-1)).toContain(`pod/demo-archiver-0 --container=archiver -- pika ${words} --url s3://b/p`);
   expect(printed).toBe('{"type":"gap"}\nexit 3');
 });
 
-test.each(["--follow", "--cursor-file=c"])("`changes %s` asks for --url, and runs nothing in a pod", async (flag) => {
-  writeFileSync(join(directory, "calls"), "");
-  const { printed, calls } = await run("changes", "--table", "t", flag, "-n", "shop");
-  expect([printed, calls]).toEqual([expect.stringContaining("pass --url"), [""]]);
-});
+test.each(["--follow", "--cursor-file=c"])(
+  "`kubectl pika changes` requires --url for a flag that it cannot run in the archiver's pod: %s",
+  async (flag) => {
+    writeFileSync(join(directory, "calls"), "");
+    const { printed, calls } = await run("changes", "--table", "t", flag, "-n", "shop");
+    expect([printed, calls]).toEqual([expect.stringContaining("pass --url"), [""]]);
+  },
+);

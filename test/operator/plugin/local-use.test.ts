@@ -35,7 +35,7 @@ test.each([
   ["restart", "no"],
   ["status --help", "no"],
   ["--help", "no"],
-])("findLocalUse decides whether `kubectl pika %s` is meant to run without Kubernetes: %s", (line, use) => {
+])("findLocalUse detects a plugin command that is meant to run without Kubernetes: `%s` gives %s", (line, use) => {
   expect(findLocalUse(line.split(" "), trees)).toBe(use);
 });
 
@@ -49,7 +49,7 @@ test.each([
   ["status up -n shop", /^$/],
   ["restore --table t", /^$/],
 ])(
-  "`kubectl pika %s` gets an explanation only if it mixes Kubernetes flags with a local-only command or flag",
+  "the plugin explains a mix of Kubernetes flags and local-only options, and accepts other command lines: %s",
   (line, text) => {
     expect(explainMixedUse(line.split(" "), trees) ?? "").toMatch(text);
   },
@@ -75,7 +75,7 @@ test.each([
   ["import ", ":0"],
   ["import fi", "finish :4"],
   ["cli orders -- ", ":4"],
-])("kubectl pika %s completes to %s", async (line, words) => {
+])("shell completion of kubectl pika offers the matching words: '%s' gives %s", async (line, words) => {
   const answer = await completeLine(trees.plugin, line.split(" "), async (kind) => [`a-${kind}`]);
   expect(answer.replaceAll(/\t.*/g, "").replaceAll("\n", " ")).toBe(words);
 });

@@ -23,7 +23,7 @@ test.each([
   ["consistent", { isConsistent: true }],
   ["Range", { firstKeys: ["", "h5", "k5"] }],
 ])(
-  "expiries and evictions in a %s table do not count as writes, but a write to any database does",
+  "compareLogs counts a client's write to any database, but not expiries or evictions: %s table",
   async (_, options) => {
     const nodes = await openNodes(options);
     const { call, read } = await connect(nodes.node(2));
@@ -62,7 +62,7 @@ test("PIKA LOGS returns the same rows inside MULTI with keyspace notifications e
   expect((await Promise.all(["MULTI", "PIKA LOGS", "EXEC"].map(call)))[2]).toEqual([rows]);
 });
 
-test("a no-op log entry that fails with ENOSPC leaves the slot's count of housekeeping entries unchanged", async () => {
+test("a no-op log entry is not counted as housekeeping if writing it fails with ENOSPC", async () => {
   const node = await openNode({ slots: 1 });
   const { executors } = node.plane;
   const [shard] = executors.all();

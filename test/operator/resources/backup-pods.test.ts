@@ -74,7 +74,7 @@ test("a restore Job gets PIKA_RESTORE_TOKEN only from version 0.5.0", () => {
   expect(["0.4.0", "0.5.0"].map(hasToken)).toEqual([false, true]);
 });
 
-test("a restore gets --time in a format that every version reads, and --expiries only if it is not Keep", () => {
+test("a restore Job gets --time in ISO 8601 format, and no --expiries flag for the default value Keep", () => {
   const argsWith = (restore: RestoreSpec) => argsOf(jobOf({ backup: S3 }, restore));
   expect(argsWith({ time: "2026-12-27 10:30 +0100", expiries: "Shift" })).toContain(
     "--time 2026-12-27T09:30:00.000Z --expiries shift",

@@ -143,7 +143,7 @@ describe("the objects of a cluster", () => {
     expect(node).not.toBe(hashes[2]);
   });
 
-  test("managers restart only for values in an external etcd's Secrets that they read at startup", () => {
+  test("managers restart if the external etcd's user name changes, or its client certificate is added or removed", () => {
     const hashOf = (external: object, over: Partial<ClusterBlueprint> = {}) =>
       hashesOf(blueprintOf({ etcd: { external: { endpoints: ["https://etcd.example:2379"], ...external } } }, over))[0];
     const tls = { tlsSecretRef: { name: "etcd-tls" } };
@@ -160,7 +160,7 @@ test.each([
   ["PreferClose", ["PreferClose"]],
   ["PreferSameZone", ["PreferClose"]],
 ])(
-  "trafficDistribution %s affects only the client Service, and is written in a form that Kubernetes 1.31 accepts",
+  "`trafficDistribution` is set only on the client Service, in a form that Kubernetes 1.31 accepts: %s",
   (trafficDistribution, shown) => {
     const specs = services(blueprintOf({ service: { trafficDistribution } })).map(({ object }) =>
       JSON.stringify(object),

@@ -39,7 +39,7 @@ test("a restore pod leaves a dead machine quickly, unless the user's tolerations
   expect(tolerant).toMatchObject({ template: { spec: { tolerations: [own, UNREACHABLE] } } });
 });
 
-test("a restore requests ephemeral storage, and gets its limit as --scratch-size", () => {
+test("a restore Job requests ephemeral storage, and passes its ephemeral-storage limit as --scratch-size", () => {
   const requests = { memory: "512Mi", "ephemeral-storage": "1Gi" };
   expect(jobOf({})).toMatchObject({ template: { spec: { containers: [{ resources: { requests } }] } } });
   const resources = { limits: { "ephemeral-storage": "500Mi" } };

@@ -18,6 +18,6 @@ test.each([
     ["ServiceMonitor demo", "Service demo-archiver"],
   ],
   [{ monitoring: { prometheusRule: true, dashboard: true } }, ["PrometheusRule demo", "ConfigMap demo-dashboard"]],
-])("the spec %j needs the monitoring objects %j", (spec, wanted) => {
+])("only the monitoring objects that the spec enables are created: %j gives %j", (spec, wanted) => {
   expect(wantedOf(spec)).toEqual(wanted);
 });

@@ -75,7 +75,7 @@ test.each([
   [{ addressingStyle: "Path" }, "addressingStyle"],
   [{ serverSideEncryption: { algorithm: "AES256" } }, "serverSideEncryption"],
 ] as const)(
-  "findNewStoreSetting(%j) returns the backup setting that version 0.3.0 does not support: %s",
+  "findNewStoreSetting names a backup setting that version 0.3.0 does not support: %j gives %s",
   (backup, setting) => {
     expect(findNewStoreSetting(backup)).toBe(setting);
   },

@@ -35,7 +35,7 @@ describe.each(customResourceDefinitions().map((definition) => [definition] as co
     expect(silent.filter((path) => !/\[\]\.name$|issuerRef$/.test(path))).toEqual([]);
   });
 
-  test("has only scalar defaults in the spec, and a default status that no operator has observed", () => {
+  test("has only scalar defaults in the spec, and defaults the status to `observedGeneration: 0`", () => {
     const objects = [...nodesOf(spec)].filter(([, node]) => typeof node.default === "object");
     expect(objects.map(([path]) => path)).toEqual([]);
     expect([...nodesOf(status)].flatMap(([, node]) => node.default ?? [])).toEqual([{ observedGeneration: 0 }]);

@@ -27,7 +27,7 @@ function findGap(ends: LogEndsReply["ends"][], archived: ArchivedEnd[]): Promise
   return findArchiveGap(sources, 3000, { clock, output, signal: new AbortController().signal });
 }
 
-test("the wait for the archive to catch up targets the log positions that the slots first reported, and ignores later writes", async () => {
+test("waiting for the archive to catch up ignores writes that arrive after a slot first reports its log position", async () => {
   const ends = [
     [at(5), null],
     [at(90), at(7)],
@@ -50,7 +50,7 @@ test.each<[string, LogEndsReply["ends"], ArchivedEnd[], string]>([
   expect(await findGap([ends], archived)).toContain(text);
 });
 
-test("if the cluster reports no log positions, the archive counts as caught up once it covers the time at which the wait began", async () => {
+test("without log positions, the wait for the archive ends once the archive covers the wait's start time", async () => {
   expect(await findGap([], [until(NOW_MS - 9), until(NOW_MS + 1)])).toBeUndefined();
   expect(await findGap([], [until(NOW_MS - 9), until(NOW_MS - 1)])).toContain("too old");
   expect(await findGap([], [until(2 * NOW_MS)])).toContain("too old");

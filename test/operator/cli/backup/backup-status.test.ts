@@ -79,6 +79,6 @@ test.each([
   [{ secondsLeft: 600 }, `30% to ${at(1)}, 1/4 slots, 9 keys, 1.9 MiB/s, 10 min left`],
   [{ doneBytes: 100 }, `99% to ${at(1)}, 1/4 slots, 9 keys, 1.9 MiB/s`],
   [{ totalBytes: 0, problem: { reason: "X", message: "no such table" } }, "stopped at 0%: no such table"],
-])("describeRestore formats the progress %j as one line", (over, text) => {
+])("describeRestore formats a restore's progress as one line: %j", (over, text) => {
   expect(describeRestore({ state: "restoring", progress: { ...PROGRESS, ...over } })).toBe(text);
 });

@@ -106,7 +106,7 @@ test.each([
   [`restore --table t --cluster-id demo ${TARGET}`, "expected 32 lower-case hex digits"],
   [`restore --table t --patience ${TARGET}`, "expected a whole number"],
   ["backup create Before/Upgrade", "pika backup create --help"],
-])("`pika %s` is a usage error, and does not print the password", async (line, message) => {
+])("an invalid command line gets a usage error that does not print the password: pika %s", async (line, message) => {
   const { said, request } = await run(line);
   expect(said).toContain(message);
   expect(said).not.toContain("sesame");

@@ -78,20 +78,23 @@ test("if the supervisor was killed, apply lists the surviving processes and how 
 test.each([
   [true, "applied"],
   [false, "NotReady"],
-])("apply outlasts twelve minutes of replica copying only with --wait (wait: %s, result: %s)", async (waits, end) => {
-  const script = "process.on('SIGHUP', () => {}); console.log(); setInterval(() => {}, 1e9)";
-  const child = spawn(process.execPath, ["-e", script, "bin/pika.ts"], { stdio: ["ignore", "pipe", "ignore"] });
-  children.push(child);
-  await once(child.stdout, "data");
-  const { apply, tell, clock } = prepare({ supervisor: markOf(child.pid as number), children: [] });
-  const outcome = apply(waits).then(() => "applied", codeOf);
-  const passMinute = () => {
-    clock.advance(60_000);
-    return settle();
-  };
-  tell(2, "starting");
-  for (let minute = 0; minute < 12; minute++) await passMinute();
-  tell(2, "ready");
-  await passMinute();
-  expect(await outcome).toBe(end);
-});
+])(
+  "`pika apply` times out during a twelve-minute change unless --wait is given (wait: %s, result: %s)",
+  async (waits, end) => {
+    const script = "process.on('SIGHUP', () => {}); console.log(); setInterval(() => {}, 1e9)";
+    const child = spawn(process.execPath, ["-e", script, "bin/pika.ts"], { stdio: ["ignore", "pipe", "ignore"] });
+    children.push(child);
+    await once(child.stdout, "data");
+    const { apply, tell, clock } = prepare({ supervisor: markOf(child.pid as number), children: [] });
+    const outcome = apply(waits).then(() => "applied", codeOf);
+    const passMinute = () => {
+      clock.advance(60_000);
+      return settle();
+    };
+    tell(2, "starting");
+    for (let minute = 0; minute < 12; minute++) await passMinute();
+    tell(2, "ready");
+    await passMinute();
+    expect(await outcome).toBe(end);
+  },
+);

@@ -31,7 +31,7 @@ function plan(stringData: Readonly<Record<string, string>>) {
   return planClientCertificates(cluster, manifest);
 }
 
-test("a restore's client certificate is written to owner-only files, and an invalid Secret is refused with the spec field's path", async () => {
+test("a restore's client certificate is validated and written to files, with the key readable only by its owner", async () => {
   const { ca, cert, key } = await (await TestAuthority.create("ca")).identity("restore");
   const { files, problems } = plan({ "ca.crt": ca, "tls.crt": cert, "tls.key": key });
   expect(problems).toEqual([]);

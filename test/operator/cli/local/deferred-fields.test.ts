@@ -38,22 +38,28 @@ test.each([
   [6, ["colour 7", "shape 8"], { password: "new", colour: "grey" }],
   [7, ["shape 8"], { password: "new", colour: "red" }],
   [8, [], WANTED],
-])("at feature level %i, the fields %j are deferred and keep their stored values", async (level, waiting, spec) => {
-  const { accepted, put } = managerAt(level);
-  const deferred = await putOrDefer(WANTED, STORED, put);
-  expect(deferred.map((one) => `${one.field} ${one.level}`)).toEqual(waiting);
-  expect(accepted).toStrictEqual([spec]);
-});
+])(
+  "fields that need a higher feature level are deferred and keep their stored values: level %i, deferred %j",
+  async (level, waiting, spec) => {
+    const { accepted, put } = managerAt(level);
+    const deferred = await putOrDefer(WANTED, STORED, put);
+    expect(deferred.map((one) => `${one.field} ${one.level}`)).toEqual(waiting);
+    expect(accepted).toStrictEqual([spec]);
+  },
+);
 
 test.each([
   ["a new table", WANTED, undefined, "notCreated"],
   ["a table whose stored value is refused too", WANTED, WANTED, "unchanged"],
   ["a table whose reduced spec is refused", { password: "", colour: "red" }, STORED, "unchanged"],
-])("putOrDefer stores nothing for %s", async (_what, wanted, stored, rest) => {
-  const { accepted, put } = managerAt(6);
-  expect(await putOrDefer<Spec>(wanted, stored, put)).toEqual([{ field: "colour", level: 7, rest }]);
-  expect(accepted).toEqual([]);
-});
+])(
+  "putOrDefer stores nothing if it cannot apply the spec without the deferred field: %s",
+  async (_what, wanted, stored, rest) => {
+    const { accepted, put } = managerAt(6);
+    expect(await putOrDefer<Spec>(wanted, stored, put)).toEqual([{ field: "colour", level: 7, rest }]);
+    expect(accepted).toEqual([]);
+  },
+);
 
 test("a refusal that is not about the feature level is thrown", async () => {
   await expect(putOrDefer({ password: "" }, STORED, managerAt(8).put)).rejects.toThrow("it needs a password");

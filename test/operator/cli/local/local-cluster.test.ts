@@ -114,7 +114,7 @@ describe("LocalCluster", () => {
     [4, 21],
     [16_000, 6],
     [1_000_000, 3],
-  ])("with %i slots, polls the status %i times in two seconds", async (total, count) => {
+  ])("polls the status less often in a larger cluster: %i slots, %i polls in two seconds", async (total, count) => {
     const clock = new VirtualClock();
     let asked = 0;
     const status = async () => {
@@ -237,7 +237,7 @@ describe("LocalCluster", () => {
     [40, [undefined, 20], []],
     [41, [undefined, undefined], ["orders"]],
   ])(
-    "defers the decision on a new evicting quota until the starting cluster reports the table's size (%i bytes)",
+    "holds back a new quota with an eviction policy until the cluster reports the table's size: %i bytes",
     async (bytes, limits, waiting) => {
       const features = { quota: { maxBytes: 20, evictionPolicy: "allkeys-lru" } } as const;
       const spec = { consistency: "Asynchronous", clientRouting: "Forward", slots: 4, replicas: 1 } as const;
@@ -260,7 +260,7 @@ describe("LocalCluster", () => {
     ["lacks the table", 20, undefined],
     ["has a lower limit", 2000, { maxBytes: 20, evictionPolicy: "volatile-lru" } as const],
   ])(
-    "waits for the nodes before it checks a quota, if the manager's restored metadata %s",
+    "after a metadata restore, waits for the nodes' reports before it checks a quota: the metadata %s",
     async (_, maxBytes, restored) => {
       const inForce = { maxBytes: 2000, evictionPolicy: "allkeys-lru" } as const;
       const spec = { consistency: "Asynchronous", clientRouting: "Forward", slots: 4, replicas: 1 } as const;
@@ -318,21 +318,24 @@ describe("LocalCluster", () => {
   test.each([
     [3, 1],
     [100, 16],
-  ])("with %d new tables, sends %d concurrently", async (count, atOnce) => {
-    const tables = Array.from({ length: count }, (_, i) => ({ ...(plan.tables[0] as LocalTable), name: `t${i}` }));
-    const put: string[] = [];
-    let [waiting, most] = [0, 0];
-    const putTable = async (name: string) => {
-      put.push(name);
-      most = Math.max(most, ++waiting);
-      await settle();
-      waiting--;
-    };
-    const status = async () => ({ ...statusOf(true), tables: { total: count, ready: count } });
-    const { applied, clock } = setUp({ putTable, status }, new VirtualClock(), tables);
-    await run(clock, applied);
-    expect([put, most]).toEqual([tables.map(({ name }) => name), atOnce]);
-  });
+  ])(
+    "sends new tables to the manager concurrently only if there are many: %d tables, %d at a time",
+    async (count, atOnce) => {
+      const tables = Array.from({ length: count }, (_, i) => ({ ...(plan.tables[0] as LocalTable), name: `t${i}` }));
+      const put: string[] = [];
+      let [waiting, most] = [0, 0];
+      const putTable = async (name: string) => {
+        put.push(name);
+        most = Math.max(most, ++waiting);
+        await settle();
+        waiting--;
+      };
+      const status = async () => ({ ...statusOf(true), tables: { total: count, ready: count } });
+      const { applied, clock } = setUp({ putTable, status }, new VirtualClock(), tables);
+      await run(clock, applied);
+      expect([put, most]).toEqual([tables.map(({ name }) => name), atOnce]);
+    },
+  );
 
   test("does not time out while more slots keep getting leaders, and reports their count", async () => {
     const clock = new VirtualClock();

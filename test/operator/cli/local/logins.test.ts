@@ -41,9 +41,12 @@ test.each([
     "  featureLevel: '3'\n  nodes:",
     /^\S+ spec\.priority: not supported: .*level 4.*\n\S+ spec\.quota\.maxConnections: not supported: .*level 4.*$/,
   ],
-])("a manifest with %s replaced by %j is refused, and the error names the field", (right, wrong, message) => {
-  expect(() => plan(EXAMPLE.replace(right, wrong))).toThrow(message);
-});
+])(
+  "an invalid user, quota or password is refused with the name of the field: %s replaced by %j",
+  (right, wrong, message) => {
+    expect(() => plan(EXAMPLE.replace(right, wrong))).toThrow(message);
+  },
+);
 
 test("a declared user gets a connection Secret and a printed login command, unless the feature level is too low for users", () => {
   const dataDir = mkdtempSync(join(tmpdir(), "local-logins-"));

@@ -33,7 +33,7 @@ function keep(index: number, epoch: number, names: readonly string[]): void {
   writeFileSync(join(path, `node-${index}`, "topology.json"), JSON.stringify(encodeTopology(topology)));
 }
 
-test("countLocalMembers counts up to the highest ordinal in the newest topology, ignoring retired nodes", () => {
+test("countLocalMembers returns the highest node ordinal in the newest topology plus one, ignoring retired nodes", () => {
   expect(countLocalMembers(join(path, "none"))).toBe(0);
   expect(countLocalMembers(path)).toBe(0);
   keep(0, 5, ["demo-nodes-0", "demo-nodes-1"]);

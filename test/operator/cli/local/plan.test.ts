@@ -129,7 +129,7 @@ describe("planLocalCluster", () => {
     expect(noticesOf("{replicas: 5}")).toEqual([expect.stringMatching(/^spec.etcd.managed has no effect/)]);
   });
 
-  test("uses a test certificate instead of cert-manager, and says so", () => {
+  test("uses a test certificate, with a notice that spec.tls.certManager has no effect outside Kubernetes", () => {
     const { tls, notices } = plan(
       cluster("{nodes: {}, tls: {mode: Required, certManager: {issuerRef: {name: i}}}}"),
       true,
@@ -164,7 +164,7 @@ describe("planLocalCluster", () => {
   });
 });
 
-test("the local plan includes failover and minInSyncReplicas, but refuses the latter with one replica or at feature level 1", () => {
+test("a local cluster supports `minInSyncReplicas`, except with a single replica or at feature level 1", () => {
   const careful = table("{clusterRef: {name: demo}, minInSyncReplicas: 1}");
   expect(plan(cluster("{nodes: {}, failover: {mode: Manual}}") + careful)).toMatchObject({
     failover: { failover: { mode: "Manual", detectionSeconds: 2 } },
@@ -176,7 +176,7 @@ test("the local plan includes failover and minInSyncReplicas, but refuses the la
   expect(problemsOf(cluster("{nodes: {}, featureLevel: '1'}") + careful).join()).toContain("needs feature level 2");
 });
 
-test("placement and leaders are planned, and refused at feature level 1", () => {
+test("a local cluster supports `spec.placement` and `spec.leaders`, except at feature level 1", () => {
   const placed = table("{clusterRef: {name: demo}, leaders: Together, placement: {zones: [a]}}");
   const zoned = "nodes: {zones: [{name: a}, {name: b}]}";
   expect(plan(cluster(`{${zoned}, placement: {rebalance: Manual}}`) + placed)).toMatchObject({
@@ -191,8 +191,11 @@ test("placement and leaders are planned, and refused at feature level 1", () => 
 test.each([
   ["", 2, 2],
   ["1", 4, 0],
-])("a scale-in from four nodes to two with featureLevel %j keeps %i nodes and removes %i", (level, stay, leave) => {
-  const manifest = readManifest([{ name: "f", text: cluster(`{nodes: {replicas: 2}, featureLevel: '${level}'}`) }]);
-  const result = planLocalCluster(manifest, { ...options, countMembers: () => 4 });
-  expect(result.ok && [result.plan.nodes.length, result.plan.leaving.length]).toEqual([stay, leave]);
-});
+])(
+  "a local scale-in from four nodes to two is ignored at feature level 1 (featureLevel %j: %i stay, %i leave)",
+  (level, stay, leave) => {
+    const manifest = readManifest([{ name: "f", text: cluster(`{nodes: {replicas: 2}, featureLevel: '${level}'}`) }]);
+    const result = planLocalCluster(manifest, { ...options, countMembers: () => 4 });
+    expect(result.ok && [result.plan.nodes.length, result.plan.leaving.length]).toEqual([stay, leave]);
+  },
+);

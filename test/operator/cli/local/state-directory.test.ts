@@ -57,12 +57,15 @@ describe("StateDirectory", () => {
     expect(listClusters(dataDir)).toEqual([]);
   });
 
-  test.each(["", "{", '{"schema":"other"}'])("a damaged record %j is an error that names the file", (text) => {
-    const state = new StateDirectory(dataDir, "demo");
-    state.prepare();
-    writeFileSync(join(state.path, "cluster.json"), text);
-    expect(() => state.readRecord()).toThrow(join(state.path, "cluster.json"));
-  });
+  test.each(["", "{", '{"schema":"other"}'])(
+    "reading a damaged cluster.json throws an error that names the file: %j",
+    (text) => {
+      const state = new StateDirectory(dataDir, "demo");
+      state.prepare();
+      writeFileSync(join(state.path, "cluster.json"), text);
+      expect(() => state.readRecord()).toThrow(join(state.path, "cluster.json"));
+    },
+  );
 });
 
 test("listClusters of a directory that does not exist is empty", () => {

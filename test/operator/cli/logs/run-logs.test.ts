@@ -63,7 +63,7 @@ test.each<[Partial<LogOptions>, string[]]>([
   [{ level: "error" }, ["no space", "Segmentation fault\x07"]],
   [{ roles: ["etcd"] }, ["no space"]],
   [{ names: ["node-0"], since: { timeMs: Date.parse(at(2)) } }, ["odd", "Segmentation fault\x07"]],
-])("the options %j filter the log lines", async (options, messages) => {
+])("`pika logs` filters lines by level, role, name and time: %j", async (options, messages) => {
   const { out = "" } = await print(SOURCES, { ...options, isJson: true });
   expect(
     out

@@ -36,7 +36,7 @@ test.each([
   '{"error":{"message":"PLANTED","stack":"Error: PLANTED\\n    at kept (a.ts:1:2)"},"isOfCommand":true,"msg":"any"}',
   `pika: kept: "PLANTED": ERR no such key 'PLANTED'`,
   '{"msg":"cut","text":"PLANTED',
-])("the log line %s is redacted", (line) => {
+])("sensitive values are redacted from a log line: %s", (line) => {
   expect(redactLogLine(line)).not.toContain("PLANTED");
   if (line.includes("kept")) expect(redactLogLine(line)).toContain("kept");
 });

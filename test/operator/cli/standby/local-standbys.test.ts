@@ -130,6 +130,9 @@ test.each([
   ['featureLevel: "3"', "{url: s3://b}", /spec.replicaOf: not supported/],
   ["backup: {url: s3://b}", "{url: s3://b}", /spec.replicaOf: .*the standby itself/],
   ["", "{url: s3://b, credentialsSecretRef: {name: s}}", /spec.replicaOf.credentialsSecretRef: there is no Secret s/],
-])("a local cluster with the spec {%s} refuses a table whose replicaOf is %s", (cluster, replicaOf, problem) => {
-  expect(() => planOf(clusterText(cluster), tableText("copy", `replicaOf: ${replicaOf}`))).toThrow(problem);
-});
+])(
+  "a local cluster refuses an unusable `replicaOf`: cluster spec {%s}, replicaOf %s",
+  (cluster, replicaOf, problem) => {
+    expect(() => planOf(clusterText(cluster), tableText("copy", `replicaOf: ${replicaOf}`))).toThrow(problem);
+  },
+);

@@ -118,7 +118,7 @@ test.each([
   },
 );
 
-test("promote waits for the named backup before it sends its request, but proceeds if no replicator is there to check the backup", async () => {
+test("promote waits until the named backup exists, but proceeds with a warning if no replicator answers the check", async () => {
   for (const problem of [{ reason: "BackupNotFound", message: "no such backup yet" }, undefined]) {
     const { table, answers, clock, run, said } = setUp();
     answers.check = { isAnswered: problem !== undefined, problem };

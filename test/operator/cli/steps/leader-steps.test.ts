@@ -43,7 +43,7 @@ test("failover retries with the newest epoch", async () => {
   expect(said).toEqual({ text: "slot t/3 got a new leader\n", error: "" });
 });
 
-test("failover --accept-data-loss succeeds once no slot lacks a majority, and warns of slots that got no new leader", async () => {
+test("`failover --accept-data-loss` succeeds if it replaces every lost majority, and only warns about other slots", async () => {
   const reply = { moved: 9, left: 2, reason: "why", majorities: { replaced: 8, left: 0 } };
   expect(await run("failover a --accept-data-loss", reply)).toMatchObject({
     text:
@@ -71,6 +71,6 @@ test.each<[string, object | string, string]>([
   ["handover a", { pending: 1, kept: 0 }, "a still leads 1 slot: 1 will go once"],
   ["handover a", { pending: 0, kept: 3 }, "no other node can take 3"],
   ["handover dead", { pending: 0, kept: 3 }, "use `pika failover dead`"],
-])("`pika %s` fails if the manager replies %j", async (line, reply, words) => {
+])("an unsuccessful failover or hand-over fails with the cause: `pika %s`, reply %j", async (line, reply, words) => {
   expect((await run(line, reply)).error).toContain(words);
 });

@@ -104,7 +104,7 @@ test.each<[string, World, World, number, string]>([
   ["move t/1 --to b --wait", {}, {}, 0, "table t has the slots 0 to 0"],
   ["move u/0 --to b --wait", {}, {}, 0, "there is no table u"],
 ])(
-  "case %#: the state of the moves decides when `pika %s` exits, and with which error",
+  "a command that moves replicas exits at the right time and with the right error: case %#, `pika %s`",
   async (...[line, first, then, seconds, error]) => {
     expect(await pika(line, after3(first, then))).toMatchObject({ seconds, error });
   },
@@ -129,7 +129,7 @@ test("rebalance --dry-run shows the plan and requests no move", async () => {
 test.each([
   ["", "a"],
   [" --from c", "c"],
-])("`pika move%s` uses node %s as the source of the move", async (flag, from) => {
+])("--from overrides the default source node of a move: `pika move%s` moves from %s", async (flag, from) => {
   const { asked } = await pika(`move t/0 --to b${flag}`, () => ({}));
   expect(asked).toEqual([["t", 0, { expectedEpoch: 7, from, to: "b" }]]);
 });

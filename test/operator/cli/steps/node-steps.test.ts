@@ -63,7 +63,7 @@ test.each([
   [["drain", "n", "--cancel"], [["drain", "n", { expectedEpoch: 7, isDraining: false, owner: "cli" }]]],
   [["retire", "n"], [["retire", node.id, { expectedEpoch: 7, isForced: false }]]],
   [["retire", "n", "--force"], [["retire", node.id, { expectedEpoch: 7, isForced: true }]]],
-])("the command line %j sends its drain or retire request with the current epoch", async (args, expected) => {
+])("drain and retire send the current epoch with their request: %j", async (args, expected) => {
   const { source: answers, asked } = source();
   const { output } = screen();
   const targets: unknown[] = [];

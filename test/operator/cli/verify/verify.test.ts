@@ -139,7 +139,7 @@ test("verify finds the replicas equal under continuous writes, and the followers
   await expectCaughtUp();
 });
 
-test.each([0, 2])("verify reports the tampered replica %i as the minority", async (at) => {
+test.each([0, 2])("verify reports a tampered replica as the minority: replica %i", async (at) => {
   const machine = machines[at] as Machine;
   tamper(machine);
   const { isVerified, text } = await verify();

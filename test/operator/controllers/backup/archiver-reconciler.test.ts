@@ -40,7 +40,7 @@ test.each<[string, (store: ObjectStore) => void, object]>([
   },
 );
 
-test("an archiver of 0.3.0 is not given a flag that it lacks", async () => {
+test("`spec.backup.addressingStyle` is refused on version 0.3.0, whose archiver lacks the flag", async () => {
   const call = {
     runtime: { isLeading: true },
     blueprint: { version: "0.3.0" },

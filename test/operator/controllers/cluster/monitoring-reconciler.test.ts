@@ -159,7 +159,7 @@ test.each([
   [404, "DefinitionMissing"],
   [422, "InvalidSpec"],
 ])(
-  "HTTP %i on applying a Prometheus object is reported as %s, and requests stop once the spec disables the object",
+  "a failed apply of a Prometheus object is reported until the spec disables the object: HTTP %i gives %s",
   async (status, reason) => {
     failApplies(status);
     expect(await edit({ monitoring: ALL })).toMatchObject({ status: "False", reason });

@@ -15,7 +15,7 @@ test.each([
     0,
   ],
 ])(
-  "the observer reads the generated admin Secret only without auth.adminSecretRef (a password %s)",
+  "the generated admin Secret is read only if `auth.adminSecretRef` is unset: a password %s",
   async (_what, spec, count) => {
     const asked: string[] = [];
     const empty = { byIndex: () => [] };

@@ -6,7 +6,7 @@ test.each<[string, object, RegExp]>([
   ["a field", { later: 1 }, /^spec: .*"later"; the CRD comes from a newer operator: upgrade/],
   ["a field within another", { clusterRef: { name: "demo", zone: "a" } }, /^spec\.clusterRef: .*"zone"; /],
   ["a value", { clientRouting: "Auto" }, /^spec\.clientRouting: .*"Forward"\|"Redirect"\|"Standalone"; /],
-])("%s that the operator does not know is reported with its path and the remedy", (_, over, message) => {
+])("an unknown part of a spec is reported with its path and the remedy: %s", (_, over, message) => {
   const parsed = tableSpec.safeParse({ clusterRef: { name: "demo" }, slots: 4, ...over });
   if (parsed.success) throw new Error("it is understood");
   expect(failOnSchema(parsed.error)).toMatchObject({ kind: "Fail", reason: "InvalidSpec" });

@@ -65,7 +65,7 @@ test.each([
   [403, []],
   [500, undefined],
 ])(
-  "a Node's external addresses are its ExternalIPs, empty after a 403, and unknown after a 500 (response: %s)",
+  "reading a Node yields its ExternalIPs; a 403 yields no addresses, and a 500 leaves them unknown: %s",
   async (answer, addresses) => {
     const { reader, read } = setUp({ new: answer });
     await read();

@@ -82,7 +82,7 @@ test("a refused drain is retried at once if only the epoch has changed", async (
 });
 
 test.each([{ generation: 2 }, { node: { drainedBy: "cli" } }, { node: { isAlive: false } }])(
-  "a refused drain ends the reconcile's requests if the state has changed to %j",
+  "a refused drain is left to the next reconcile if the spec or the node has changed meanwhile: %j",
   async (now) => {
     const { asked, told, call } = scene({ refusal, now });
     expect(await stepNodes(steps, call)).toMatchObject({

@@ -96,7 +96,7 @@ test("only the leading operator evicts a pod, and it reports a PodDisruptionBudg
   expect(await renew({ isSafe: true, allowInterruption: true, refusal })).toMatchObject({ reason: "EvictionBlocked" });
 });
 
-test("a refused eviction is reported as Updating if the cluster's own disruption budget refused it, and otherwise as EvictionBlocked", async () => {
+test("a refused eviction is reported as EvictionBlocked, unless the cluster's own PodDisruptionBudget refused it", async () => {
   const judge = async (words: string, hasBudget: boolean): Promise<string | undefined> => {
     const refusal = new ApiError(words, { status: 429, reason: "TooManyRequests" });
     const { call } = open({ isSafe: true, allowInterruption: true, refusal });
@@ -112,12 +112,15 @@ test.each([
   ["two budgets for one pod", 500, "This pod has more than one PodDisruptionBudget", "EvictionBlocked"],
   ["a webhook that denies it", 403, 'admission webhook "w" denied the request', "EvictionBlocked"],
   ["no right to", 403, 'User "u" cannot create resource "pods/eviction"', "Forbidden"],
-])("a restart is blocked by %s, with the API server's message", async (_, status, words, reason) => {
-  const scene = { isSafe: true, allowInterruption: true, refusal: new ApiError(words, { status, reason: "" }) };
-  expect(await renew(scene)).toMatchObject({ evicted: 0, reason });
-  const held = await findRestartBlocker({ pod, role: "node", isBroken: false }, open(scene).call);
-  expect(held).toMatchObject({ reason, message: expect.stringContaining(words) });
-});
+])(
+  "a refused eviction blocks the restart, and the blocker quotes the API server: %s",
+  async (_, status, words, reason) => {
+    const scene = { isSafe: true, allowInterruption: true, refusal: new ApiError(words, { status, reason: "" }) };
+    expect(await renew(scene)).toMatchObject({ evicted: 0, reason });
+    const held = await findRestartBlocker({ pod, role: "node", isBroken: false }, open(scene).call);
+    expect(held).toMatchObject({ reason, message: expect.stringContaining(words) });
+  },
+);
 
 test("a pod is not evicted if a ResourceQuota would reject its replacement", async () => {
   const { call, evicted } = open({ isSafe: true, allowInterruption: true });
@@ -152,7 +155,7 @@ test.each([
   ["gone", undefined],
   ["gone, and another one has its name", { metadata: { ...pod.metadata, uid: "q" } }],
   ["ending", { metadata: { ...pod.metadata, deletionTimestamp: "2026-01-01T00:00:00Z" } }],
-])("a pod that is %s is not evicted, because the budget would count its replacement as disrupted", async (_, found) => {
+])("no eviction is sent for a pod that is already deleted or terminating: %s", async (_, found) => {
   expect(await renew({ isSafe: true, allowInterruption: true, found })).toEqual({
     evicted: 0,
     reason: undefined,

@@ -112,12 +112,12 @@ describe("the plan", () => {
     expect(plan(spec, scene)).toMatchObject({ desired: undefined, blocker: { reason } });
   });
 
-  test("passes a promotion on while the password's Secret is missing", () => {
+  test("sends a promotion request to the managers even if the table's password Secret is missing", () => {
     const spec = { ...PROMOTE, passwordSecretRef: { name: "lost", key: "password" } };
     expect(plan(spec, { known: store(FOLLOW, FOLLOWING) }).desired?.spec.replicaOf?.promote).toEqual({});
   });
 
-  test("does not refill a promoted table if the managers have lost the table or its promotion", () => {
+  test("does not turn a promoted table back into a standby after the managers lose their metadata", () => {
     const created = plan(PROMOTE, { status: WAS_PROMOTED }).desired?.spec;
     const found = plan(PROMOTE, { status: WAS_PROMOTED, known: { ...store({}), owner: "" } }).desired?.spec;
     expect([created?.slots, created?.replicaOf, found?.slots, found?.replicaOf]).toEqual([64, undefined, 8, undefined]);
@@ -176,7 +176,7 @@ test.each([
   ["SecretNotFound", { url, credentialsSecretRef: { name: "lost" } }],
   ["WaitingForVolumes", { url: "file:///pika", volumeClaimName: "lost" }],
 ])(
-  "while a standby reports %s, a missing replicator is started only to promote a table whose initial copy is complete",
+  "without access to the source's archive, a replicator starts only to promote a standby that already has data: %s",
   async (reason, source) => {
     const reconciles = new Reconciles();
     const starts = async (replicaOf: object, standby: StandbyStatus): Promise<boolean> => {

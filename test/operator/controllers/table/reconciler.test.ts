@@ -156,7 +156,7 @@ describe("a table that a manager refuses", () => {
     expect(told).toEqual([]);
   });
 
-  test("throws an internal operator error instead of reporting it as a refusal", async () => {
+  test("the reconciler rethrows its own TypeError instead of reporting it as the manager's refusal", async () => {
     const { world, step } = scene();
     world.refusal = new TypeError("undefined is not a function");
     await expect(step()).rejects.toThrow(TypeError);
@@ -236,7 +236,7 @@ describe("a table that is being deleted with its data", () => {
     expect(it.now()?.metadata.finalizers).toEqual([]);
   });
 
-  test("leaves its data to a renamed PikaTable that the cache does not have yet", async () => {
+  test("does not delete the data if another PikaTable names the same table, even one that is not cached yet", async () => {
     const it = scene(ending);
     it.known.push({ ...mine(it), spec: { slots: 4 } } as TableReply);
     const spec = { clusterRef: { name: "demo" }, tableName: "orders", slots: 4 };

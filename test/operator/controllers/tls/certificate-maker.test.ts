@@ -169,7 +169,7 @@ describe("after two thirds of their lifetime", () => {
     }
   });
 
-  test("the CA is rotated: the new CA is trusted a day before it signs, and the old CA is trusted until its certificates expire", async () => {
+  test("the CA is rotated, with an overlap in which both the old and the new CA are trusted", async () => {
     await settle();
     const old = textsOf(stored("demo-ca"))["ca.crt"];
     const caBundle = () => splitPem(texts("node")["ca.crt"] ?? "").length;
@@ -203,7 +203,7 @@ describe("manual changes to the certificate Secrets", () => {
     ["a key that does not belong", { "tls.key": "rubbish" }],
     ["no key", { "tls.key": undefined }],
     ["no authorities", { "ca.crt": "" }],
-  ])("a Secret with %s is repaired", async (_, data) => {
+  ])("a damaged Secret is repaired: %s", async (_, data) => {
     edit("demo-tls-manager", data);
     expect(await settle()).toMatchObject({ result: { kind: "Complete" }, isInPlace: true });
     expect(leafOf("manager").checkHost("demo-manager-0.demo-manager.team.svc")).toBeDefined();
@@ -231,7 +231,7 @@ describe("manual changes to the certificate Secrets", () => {
     ["no key", { "ca.key": undefined }, /ca.key is missing/],
     ["a key of another", { "ca.key": "rubbish" }, /ca.crt: /],
   ])(
-    "a CA Secret with %s is refused, is never replaced, and works again once it is restored",
+    "a damaged CA Secret is reported, not replaced, and works again once it is restored: %s",
     async (_, data, message) => {
       const before = textsOf(stored("demo-ca"));
       edit("demo-ca", data);

@@ -35,9 +35,12 @@ test.each([
   ["changed meanwhile", refuse(409)],
   ["is gone", refuse(404)],
   ["is another one by now", refuse(422, ["metadata.uid"])],
-])("a claim that %s is left for the next reconcile without an error", async (_, refusal) => {
-  expect(await change(refusal)).toEqual({ changed: ["b"], reason: undefined });
-});
+])(
+  "a claim patch that loses a race is left for the next reconcile without an error: the claim %s",
+  async (_, refusal) => {
+    expect(await change(refusal)).toEqual({ changed: ["b"], reason: undefined });
+  },
+);
 
 test("a 4xx response to one claim patch is reported without stopping the other patches, but a 500 is thrown", async () => {
   // An admission webhook that sets no status code refuses with 400.

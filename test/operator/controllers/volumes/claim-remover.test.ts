@@ -68,7 +68,7 @@ test.each([
   ["was changed since", { metadata: { ...cluster.metadata, generation: 3 } }],
   ["is being deleted", { metadata: { ...cluster.metadata, deletionTimestamp: "2026-01-01T00:00:00Z" } }],
   ["is gone", undefined],
-])("no claim is deleted if the PikaCluster %s, because its policy may have changed", async (_, found) => {
+])("no claim is deleted on the basis of a stale PikaCluster: the live object %s", async (_, found) => {
   expect(await remove({ cluster: found })).toEqual({ asked: [], deleted: [], told: [] });
 });
 

@@ -118,7 +118,10 @@ test.each([
   [4, false, 60],
   [3, false, undefined],
   [4, true, undefined],
-])("at feature level %i with suspend=%s, the managers get replaceAfterSeconds %s", (featureLevel, suspend, seconds) => {
-  const observation = observe({ ...FAILOVER, suspend }, { manager: leads(3, { featureLevel }) });
-  expect(withholdReplacement(observation).failover.replaceAfterSeconds).toBe(seconds);
-});
+])(
+  "`replaceAfterSeconds` is withheld below feature level 4 and during a suspension: level %i, suspend %s, sent %s",
+  (featureLevel, suspend, seconds) => {
+    const observation = observe({ ...FAILOVER, suspend }, { manager: leads(3, { featureLevel }) });
+    expect(withholdReplacement(observation).failover.replaceAfterSeconds).toBe(seconds);
+  },
+);

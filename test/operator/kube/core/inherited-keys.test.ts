@@ -16,7 +16,7 @@ function sync(live: ObjectMeta, inherited: Metadata): ObjectMeta {
   return { labels: merge("labels"), annotations: merge("annotations") } as ObjectMeta;
 }
 
-test("after any edits of inheritedMetadata, an object has only the currently inherited keys, plus the keys that it had to begin with", () => {
+test("random edits of `inheritedMetadata` leave no stale labels or annotations, and keep an object's own", () => {
   fc.assert(
     fc.property(metadata, fc.array(metadata, { minLength: 1, maxLength: 4 }), (first, changes) => {
       const start = { labels: { ...OWN.labels, foreign: "x" }, annotations: { ...OWN.annotations, foreign: "y" } };
@@ -40,7 +40,7 @@ test("an object that inherits nothing is left as it is", () => {
 });
 
 test.each(["{", "null", '{"labels":"a"}'])(
-  "if the annotation that lists the inherited keys is corrupt (%s), it is rewritten and no label is removed",
+  "a corrupt inherited-keys annotation is rewritten without removing any label: %s",
   (damaged) => {
     const live = { labels: { a: "1" }, annotations: { [LIST]: damaged } };
     expect(planInheritedPatch(live, {}, { labels: { b: "2" } })).toEqual({

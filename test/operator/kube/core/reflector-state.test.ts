@@ -44,11 +44,14 @@ test.each([400, 422, 500])(
   },
 );
 
-test.each([401, 403, 404, 429, 503, 0])("status %d does not disable streamed lists", (status) => {
-  const state = new ReflectorState();
-  state.failed(failure(status), state.next(0, 0));
-  expect(state.next(0, 0).kind).toBe("streamList");
-});
+test.each([401, 403, 404, 429, 503, 0])(
+  "an error that is unrelated to streaming does not disable streamed lists: status %d",
+  (status) => {
+    const state = new ReflectorState();
+    state.failed(failure(status), state.next(0, 0));
+    expect(state.next(0, 0).kind).toBe("streamList");
+  },
+);
 
 test("a failure after a streamed list has completed does not disable streamed lists", () => {
   const state = new ReflectorState();
@@ -130,7 +133,7 @@ test("the server's Retry-After delay is honoured once", () => {
 });
 
 describe("the resourceVersion of a list", () => {
-  test("is refused if it is older than the cache, until MAX_STALE_LISTS refusals suggest that the server was rolled back", () => {
+  test("is refused if it is older than the cache, but accepted as a server rollback after MAX_STALE_LISTS refusals", () => {
     const state = watching();
     for (let i = 0; i < MAX_STALE_LISTS; i++) expect(state.judgeList("99")).toBe("refuse");
     expect(state.judgeList("99")).toBe("rollback");

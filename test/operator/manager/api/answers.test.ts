@@ -15,7 +15,7 @@ const ask = ({ session, state, clock }: ScriptedNodes) => ({
 });
 const statusOf = (play: ScriptedNodes) => statusReplySchema.parse(answerStatus(ask(play)).body);
 
-test("the cluster stays ready right after a hand-over, and counts the slot as under-replicated only if the old leader keeps lagging", async () => {
+test("a hand-over keeps the cluster ready, because the old leader gets a few seconds to catch up", async () => {
   const play = await ScriptedNodes.start(3, { slots: 1 });
   await play.post("/v1/nodes/demo-nodes-0/hand-over");
   play.node(0).followerState = REPLICA_CATCHING_UP;

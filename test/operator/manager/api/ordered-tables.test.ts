@@ -84,7 +84,7 @@ describe("a Range table", () => {
     }
   });
 
-  test("with the largest split keys fits one store transaction, but is refused once all tables' split keys exceed 2 MiB", async () => {
+  test("is refused if the split keys of all tables together would exceed 2 MiB", async () => {
     const cluster = await ScriptedBackup.start();
     await put(cluster, "r0", { splitKeys: LARGEST });
     const usersBytes = 2 * MAX_DECLARED_BYTES + 128 * 1024;
@@ -225,7 +225,7 @@ test.each([
   ["orderedKeys", { orderedKeys: true }],
   ["distribution", { splitKeys }],
 ])(
-  "spec.%s is refused below feature level 3 in an existing cluster, but raises a new cluster to level 3",
+  "a field that needs feature level 3 raises a new cluster to that level, but is refused in an existing one: spec.%s",
   async (field, spec) => {
     const old = new ScriptedBackup(await ScriptedNodes.start(1, { slots: 2 }));
     expect(await put(old, "new", spec)).toMatchObject(refusal("NotSupported", `spec.${field}`, "level 3"));

@@ -74,7 +74,7 @@ describe.each(["leader", "standby"] as const)("at the %s manager, the read-only 
     }
   });
 
-  test("can read the remaining routes, which return no password hash or secret", async () => {
+  test("can call every read-only route, and no reply contains a password hash or the cluster secret", async () => {
     for (const reply of await Promise.all(READABLE.map((route) => call(managers[role], route)))) {
       expect(reply).toMatchObject({ status: 200 });
       for (const planted of [...Object.values(HASHES), SECRET]) expect(reply.text, reply.route).not.toContain(planted);
@@ -91,7 +91,7 @@ describe.each(["leader", "standby"] as const)("at the %s manager, the read-only 
   });
 });
 
-test("the read-only token allows only GET routes, and not the topology or key names", () => {
+test("the read-only token is limited to GET routes, and cannot read the topology or key names", () => {
   expect(READABLE.filter(({ method }) => method !== "GET")).toEqual([]);
   expect(REFUSED.map(nameOf)).toEqual(
     expect.arrayContaining(["GET /v1/topology", "GET /v1/tables/{name}/keys", "GET /v1/tables/{name}/split-keys"]),
@@ -153,7 +153,7 @@ test("with a read-only token, the console can preview an action but cannot confi
   await expect(client.confirm({ ...preview, confirmation: "any" })).rejects.toThrow(/^403.*with the cluster secret/);
 }, 30_000);
 
-test("when a change is refused for the read-only token, the error says why the client lacks the cluster secret", async () => {
+test("the error for a write with the read-only token explains why the client has only that token", async () => {
   const options = { managers: [managers.leader.url], secret: TOKEN, caller: "test", readOnlyCause: "missing right: x" };
   const client = new ManagerClient(options, new SystemClock());
   play.defer(async () => client.close());

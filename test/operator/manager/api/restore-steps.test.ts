@@ -20,7 +20,7 @@ function silenceOnceOpen(cluster: ScriptedBackup): void {
   Object.defineProperty(cluster.play.node(1), "reachesManager", { get: () => cluster.sent().isRestoring === true });
 }
 
-test("spec.restore closes a new table to clients until the restore ends, and resending the spec does not close it again", async () => {
+test("spec.restore closes a new table to clients only until the restore ends, even if the spec is sent again", async () => {
   const cluster = await ScriptedBackup.start({}, { restore: true });
   expect(cluster.sent().isRestoring).toBe(true);
   expect(cluster.sent()).not.toHaveProperty("isArchived");
@@ -122,7 +122,7 @@ test("the restore step `begin` is refused unless the table is empty, and `abort`
   expect(cluster.table().restore).toBeUndefined();
 });
 
-test("while a node sends no heartbeats, the restore step `begin` is refused and `end` is reported as not yet applied", async () => {
+test("a node without heartbeats blocks the start of a restore, and leaves the end of a restore unconfirmed", async () => {
   const cluster = await ScriptedBackup.start();
   cluster.play.node(1).reachesManager = false;
   expect(await step(cluster, "begin")).toMatchObject(refusal("ManagerSettling", "whether they have keys"));
@@ -132,7 +132,7 @@ test("while a node sends no heartbeats, the restore step `begin` is refused and 
   expect(await step(cluster, "end", PROGRESS)).toEqual({ state: "restored", isApplied: false });
 });
 
-test("a restored table opens with the key count that it has at the restore's END", async () => {
+test("a restored table reports its final key count as soon as the restore ends", async () => {
   const cluster = await ScriptedBackup.start(undefined, { restore: true });
   cluster.play.keysPerSlot = 1;
   await cluster.play.pass(1000);

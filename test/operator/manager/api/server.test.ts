@@ -91,7 +91,7 @@ function replaceAt(value: unknown, path: readonly (string | number)[], replaceme
 }
 
 describe("bodies that break the schema", () => {
-  test.each(VALID)("%s %s: an invalid value gets a 400 with the field's path", async (method, path, valid) => {
+  test.each(VALID)("an invalid value gets a 400 with the field's path: %s %s", async (method, path, valid) => {
     for (const at of pathsOf(valid)) {
       const wrong = typeof valueAt(valid, at) === "object" ? 7 : { wrong: true };
       const { status, body } = await call(method, path, replaceAt(valid, at, wrong));
@@ -146,7 +146,7 @@ describe("bodies that break the schema", () => {
     ["POST", "/v1/nodes/x/retire", { expectedEpoch: 0 }, 404],
     ["POST", "/v1/tables/t/slots/1/move", {}, 400],
     ["POST", "/v1/tables/t/slots/1/failover", {}, 400],
-  ])("an invalid request %s %s gets an HTTP error status and an error message", async (method, path, body, status) => {
+  ])("an invalid request gets an HTTP error status and a message: %s %s", async (method, path, body, status) => {
     const answer = await call(method, path, body);
     expect([answer.status, typeof answer.body.error?.message]).toEqual([status, "string"]);
   });

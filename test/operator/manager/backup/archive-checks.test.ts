@@ -46,7 +46,7 @@ test("a new archiver is told up to which time its predecessor archived each tabl
   expect(await cluster.report({ ...first, url: "s3://other" })).not.toHaveProperty("reported");
 });
 
-test("the status drops an earlier archiver's restorable windows once a new archiver reports the archive as damaged and empty", async () => {
+test("the status drops its restorable windows once a new archiver reports that the archive is damaged and has none", async () => {
   const cluster = await ScriptedBackup.start({});
   await cluster.report();
   await cluster.skip(1000);

@@ -52,7 +52,7 @@ test("below feature level 3 no table is archived, and the status reports Feature
   expect(await cluster.report()).not.toHaveProperty("wanted");
 });
 
-test("restoring metadata from before spec.backup was set neither stops archiving nor lets the archiver prune backups", async () => {
+test("after restoring metadata that predates spec.backup, archiving continues and no backup is pruned", async () => {
   const cluster = await ScriptedBackup.start();
   const restoreMetadata = await cluster.play.copyMetadata();
   await cluster.configure({});
@@ -62,7 +62,7 @@ test("restoring metadata from before spec.backup was set neither stops archiving
   expect(await cluster.report()).not.toHaveProperty("wanted");
 });
 
-test("backup health goes from starting to healthy to failing as the archiver reports and then stops, while the cluster stays ready", async () => {
+test("a backup becomes healthy once the archiver reports a base copy, and fails when the archiver goes silent", async () => {
   const cluster = await ScriptedBackup.start({});
   await cluster.skip(SILENT_MS);
   expect(healthOf(cluster)).toBe("starting WaitingForArchiver");
@@ -126,7 +126,7 @@ test("backup health does not turn to failing right after a manager election or a
   expect(healthOf(cluster)).toBe("failing ArchiverSilent");
 });
 
-test("a resumed cluster, and a table that is archived again, catch up without an alarm", async () => {
+test("after a pause in archiving, a lagging archive counts as CatchingUp for a grace period instead of failing", async () => {
   const cluster = await ScriptedBackup.start({});
   const old = cluster.archived("t", { windows: [{ fromMs: 0, untilMs: cluster.nowMs - BEHIND_MS }] });
   await cluster.play.elect();
@@ -220,7 +220,7 @@ test("a 0.5.0 archiver caps the feature level at 5 until a newer archiver report
 test.each([
   [5, "upgrade it, because feature level 6 needs that"],
   [6, "too old for feature level 6, and gets no base copies: upgrade it"],
-])("at feature level %i, the status says why an archiver of 0.5.0 must be upgraded", async (featureLevel, text) => {
+])("the backup status explains why a 0.5.0 archiver must be upgraded: feature level %i", async (featureLevel, text) => {
   const cluster = await ScriptedBackup.start({});
   await cluster.report({ maxFeatureLevel: undefined });
   const { session, state } = cluster.play;

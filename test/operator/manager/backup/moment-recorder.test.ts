@@ -86,7 +86,7 @@ test("a named backup waits for the first base copy, and omits tables that are be
   expect(cluster.backups.backups).toMatchObject([{ timeMs: 8999, omittedTables: ["r"] }]);
 });
 
-test("a held backup takes its original time from the list of held backups, even if the manager has recorded a new time", async () => {
+test("a time given in the list of held backups overrides the time that the manager recorded for that backup", async () => {
   const { cluster, play, silent, wanted } = await start({ expectsHeld: true });
   silent.add(1);
   await answerHoldBackups(cluster.question, [X]);
@@ -111,7 +111,7 @@ test("deleting a backup request frees its name, but a held backup cannot be dele
   expect(await remove("kept")).toMatchObject({ error: { message: expect.stringContaining("held by a PikaBackup") } });
 });
 
-test("a backup's log positions take 32 KiB for 4,096 slots, and a backup is refused if the metadata has no room for them", async () => {
+test("a backup is refused if the metadata has no room for its log positions", async () => {
   const { cluster, play } = await start();
   const table = { ...cluster.sent(), slots: 4096 };
   const answerOf = (term: number) => ({

@@ -51,7 +51,7 @@ test.each<[string, Partial<TableSpec>, number?]>([
   ["has ordered keys", { orderedKeys: true }],
   ["has ordered keys", { splitKeys: ["m"] }],
   ["has minInSyncReplicas", { minInSyncReplicas: 1 }],
-])("a table that %s does not take its source's hash seed", async (text, table, level) => {
+])("a restore target cannot adopt its source's hash seed if the target %s", async (text, table, level) => {
   const cluster = await start(table, level);
   const before = cluster.sent("clone");
   expect(await offer(cluster)).toMatchObject({

@@ -184,7 +184,7 @@ describe("a consistent table", () => {
   });
 });
 
-describe.each(LAYOUTS)("the voters of a table with leaders: %s", (leaders) => {
+describe.each(LAYOUTS)("the voters of a table (spec.leaders = %s)", (leaders) => {
   const spec = { ...CONSISTENT, leaders };
 
   test("are added or removed one at a time when the replica count changes", async () => {
@@ -280,7 +280,7 @@ describe.each(LAYOUTS)("the voters of a table with leaders: %s", (leaders) => {
   });
 
   test.each([[[0, 1]], [[0, 1, 2]]])(
-    "are recovered by accept-loss after the nodes %j lose their disks",
+    "are recovered by accept-loss after a majority loses its disks: nodes %j",
     async (numbers) => {
       const play = await start(3, spec);
       await wipe(play, numbers);
@@ -304,7 +304,7 @@ describe("a failover that accepts a loss", () => {
     ["consistent", CONSISTENT],
     ["asynchronous", {}],
     ["unreplicated", { replicas: 1 }],
-  ])("does not touch a running node's healthy %s slots when it replaces a lost majority", async (_, healthy) => {
+  ])("replaces a lost majority without changing the slots of a healthy table: %s", async (_, healthy) => {
     const play = await start(3);
     for (const number of [0, 1]) restore(play, number);
     await add(play, "u", healthy);
@@ -316,7 +316,7 @@ describe("a failover that accepts a loss", () => {
     expect(reply).toMatchObject({ moved: 16, left: 0, majorities: { replaced: 16, left: 0 } });
   });
 
-  test("counts replaced majorities separately from a dead node's other slots", async () => {
+  test("reports the slots whose lost majority it replaced separately from the node's other slots", async () => {
     const play = await start(3);
     await add(play, "u", { replicas: 1 });
     setPulse(play, "gone", [0, 1]);
@@ -335,7 +335,7 @@ describe("a failover that accepts a loss", () => {
   });
 });
 
-describe.each(LAYOUTS)("an election with leaders: %s", (leaders) => {
+describe.each(LAYOUTS)("an election (spec.leaders = %s)", (leaders) => {
   const kindsOf = (play: ScriptedNodes) => [...new Set(play.session.incidents.recent.map(({ kind }) => kind))];
   const restart = async (play: ScriptedNodes, number: number) => {
     await play.restart(number);
@@ -359,7 +359,7 @@ describe.each(LAYOUTS)("an election with leaders: %s", (leaders) => {
     ["no failover if no node has failed", [], "Election"],
     ["no failover if all nodes are back from a restart", [0, 1, 2], "Election"],
     ["a failover if only the leader is back from a restart", [0], "Failover"],
-  ])("is %s", async (_, restarted, kind) => {
+  ])("is reported according to its cause: %s", async (_, restarted, kind) => {
     const play = await start(3, { ...CONSISTENT, leaders });
     for (const number of restarted) await restart(play, number);
     play.elections.depose(nodeIdOf(0));
@@ -398,7 +398,7 @@ test("the executor refuses to commit an unsafe change of voters", async () => {
   }
 });
 
-describe.each(LAYOUTS)("a change of the consistency mode with leaders: %s", (leaders) => {
+describe.each(LAYOUTS)("a change of the consistency mode (spec.leaders = %s)", (leaders) => {
   /** Records each new mark with the counts of voters that the table has then. */
   function trace(play: ScriptedNodes): string[] {
     const { follow } = ConsensusReconciler.prototype;
@@ -447,7 +447,7 @@ describe.each(LAYOUTS)("a change of the consistency mode with leaders: %s", (lea
     expect([voterCounts(play), play.isBarred(0)]).toEqual([[3], false]);
   });
 
-  test("waits for a plain `pika failover` if a leader dies during the change and the failover mode is Manual", async () => {
+  test("in failover mode Manual, waits for `pika failover` if a leader dies during the change", async () => {
     const play = await start(3, { leaders, replicas: 3 });
     const failover = { mode: "Manual", detectionSeconds: 2 } as const;
     await play.session.putCluster({ owner: "o", generation: 2, spec: { nodes: 3, adminPasswordHashes: [], failover } });
@@ -486,7 +486,7 @@ describe.each(LAYOUTS)("a change of the consistency mode with leaders: %s", (lea
     ["a voter goes down", (play) => setPulse(play, "gone", [2]), 1000],
     ["a voter cannot write the mark", () => {}, LEAVING_LIMIT_MS + 1000],
     ["the spec is changed back", (play) => declare(play, { ...CONSISTENT, leaders }), 100],
-  ])("stays consistent when %s", async (_, disturb, durationMs) => {
+  ])("is abandoned, and the table stays consistent, if %s", async (_, disturb, durationMs) => {
     const play = await start(3, { ...CONSISTENT, leaders });
     play.node(2).writesTopology = false;
     const steps = trace(play);

@@ -56,7 +56,7 @@ test.each<[string, Partial<TableSpec>]>([
   ["priority", { priority: "Low", consistency: "Consistent" }],
   ["modules", { modules: ["json"] }],
   ["quota.maxConnections", { quota: { maxBytes: 9, maxConnections: 1 } }],
-])("%s is not stored below level 4, whether or not a table is placed", (field, fields) => {
+])("a table field that needs feature level 4 is refused at lower levels: %s", (field, fields) => {
   for (const state of [clusterAt(3), clusterAt(2), planState(clusterAt(2), planContext())]) {
     const fault = { code: "NotSupported", path: `spec.${field}`, neededLevel: 4 };
     expect(put(state, tableSpec(fields))).toMatchObject({ fault });

@@ -182,7 +182,7 @@ test.each([
   [["a1", "a1", "a2"], 2, "WaitingForFeatureLevel", "from feature level 3 on"],
   [["a1", "a2", "b1"], 3, "SharedZone", "in one zone"],
 ])(
-  "with nodes on the machines %j at feature level %i, colocated replicas are reported as %s",
+  "replicas that share a machine or a zone are reported with the cause: machines %j, feature level %i, %s",
   (machines, level, reason, text) => {
     const state = withLevel(onMachines(placed(["a1", "b1"], [{ slots: 4, replicas: 2 }]), machines), level);
     expect(describeSpread(state)?.colocations).toEqual([
@@ -200,15 +200,18 @@ test.each([
   [["a1", "a1", "a2"], "a1"],
   [["a1", "a1", "a2", "a2"], undefined],
   [["a1", "a1", "a2", "a2", "a3"], undefined],
-])("with nodes on %j, the machine with a majority of the nodes is %s", (machines, majority) => {
-  expect(describeSpread(placed(machines, [{}]))?.majorityMachine).toBe(majority);
-});
+])(
+  "describeSpread finds the machine that has a majority of the nodes: machines %j, result %s",
+  (machines, majority) => {
+    expect(describeSpread(placed(machines, [{}]))?.majorityMachine).toBe(majority);
+  },
+);
 
 test.each([
   [["a1", "a2", "b1"], "a"],
   [["a1", "a2", "b1", "b2"], undefined],
   [["a1", "a2", "unlabelled"], undefined],
-])("with nodes on %j, the zone with a majority of the nodes is %s", (machines, majority) => {
+])("describeSpread finds the zone that has a majority of the nodes: machines %j, zone %s", (machines, majority) => {
   expect(describeSpread(placed(machines, [{}]))?.majorityZone).toBe(majority);
 });
 
@@ -222,7 +225,7 @@ test.each([
   [["a1", "a1"], 3, undefined, undefined],
   [["a1", "a1", "a1", "b1"], 5, "a1", "a"],
 ])(
-  "a majority of nodes in one place is judged against the desired node count (machines %j, %i desired: machine %s, zone %s)",
+  "a machine or zone has a majority only with over half of the desired nodes: machines %j, %i desired, result %s and %s",
   (machines, nodes, machine, zone) => {
     const start = placed(machines, [{}]);
     const put = putCluster(start, {

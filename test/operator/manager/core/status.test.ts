@@ -128,7 +128,7 @@ describe("restart safety", () => {
     for (const node of followers) expect(judgeRestart(state, node, { ...context, positionOf }).isSafe).toBe(false);
   });
 
-  test("each slot whose only replica is on a node blocks that node's restart, and the reply lists at most 100 such slots", () => {
+  test("a slot with a single replica blocks the restart of its node, and at most 100 blockers are listed", () => {
     const single = planState(withTable(clusterWith([""]), "t", { slots: 256, replicas: 1 }), planContext());
     const answer = judgeRestart(single, nodeIdOf(0), planContext());
     expect(answer.blockerCount).toBe(256);

@@ -45,7 +45,7 @@ describe("a failover", () => {
     },
   );
 
-  test("waits for a killed node's lease to expire, and the manager renews that lease only once the node knows the new epoch", async () => {
+  test("revokes a killed node's lease, and replaces its leaders only after the lease has expired", async () => {
     const play = await ScriptedNodes.start(3);
     const { epoch } = play.state;
     play.node(0).pulse = "gone";
@@ -90,7 +90,7 @@ describe("a failover", () => {
     expect(play.state.epoch).toBe(epoch);
   });
 
-  test("waits until the other nodes have persisted the lease revocation, and a newly elected manager waits one more lease period", async () => {
+  test("waits until the other nodes have persisted the lease revocation, even across a manager election", async () => {
     const play = await ScriptedNodes.start(3);
     play.node(2).writesTopology = false;
     play.node(0).pulse = "gone";
@@ -104,7 +104,7 @@ describe("a failover", () => {
     expect(play.leads[0]).toBe(0);
   });
 
-  test("waits for the former set of lease voters if the dead leader never learned that a node had joined", async () => {
+  test("still waits for the old lease voters if the leader died before it learned of a new node", async () => {
     const play = await ScriptedNodes.start(3);
     for (const number of [0, 2]) play.node(number).writesTopology = false;
     await play.join();
@@ -216,7 +216,7 @@ describe("a manual failover", () => {
 });
 
 describe("hand-overs", () => {
-  test("keep a node from leading until it has restarted, after which it gets its share of the slots back", async () => {
+  test("take all slots from a node, which gets its share back only after it has restarted", async () => {
     const play = await ScriptedNodes.start(3);
     expect(await play.post(HAND_OVER)).toMatchObject({ pending: 6, kept: 0 });
     await play.pass(2 * STEADY_MS);
@@ -252,7 +252,7 @@ describe("hand-overs", () => {
     expect(play.slots[0]).toMatchObject({ term: 2, leader: 0 });
   });
 
-  test("that are requested manually wait briefly for a lagging follower, and repeating the request moves nothing", async () => {
+  test("wait briefly for a lagging follower if they are requested manually, and are idempotent", async () => {
     const play = await ScriptedNodes.start(2);
     const failOver = () => play.post("/v1/tables/t/slots/0/failover", { to: play.node(1).nodeId });
     play.node(1).followerState = REPLICA_CATCHING_UP;

@@ -20,7 +20,7 @@ describe.each<[string, FitnessReports]>([
     ["an asynchronous", {}],
     ["a consistent", CONSISTENT],
     ["a Together", { leaders: "Together" } as const],
-  ])("hands over its slots of %s table, and leads no slot until it is healthy again", async (_, table) => {
+  ])("hands over its slots, and leads none until it is healthy again: %s table", async (_, table) => {
     const play = await ScriptedNodes.onMachines(MACHINES, table);
     const before = play.leads;
     play.node(0).health = health;

@@ -27,13 +27,16 @@ test("a node whose thread is blocked is shown as busy, not as down, until its he
   expect(await readEvents(play)).toEqual(["demo-nodes-1 is busy: it is blocked by the replay of LTRIM on table t"]);
 });
 
-test.each(["silent", "gone"] as const)("a busy node that becomes %s is down", async (pulse) => {
-  const play = await ScriptedNodes.onMachines(["a", "b", "c"]);
-  play.node(1).pulse = "busy";
-  await play.pass(4000);
-  expect((await readBusy(play))[1]).toBe("blocked for 1 s");
-  play.node(1).pulse = pulse;
-  await play.pass(2500);
-  expect((await readBusy(play))[1]).toBeUndefined();
-  expect((await readEvents(play))[0]).toMatch(/^demo-nodes-1 is down/);
-});
+test.each(["silent", "gone"] as const)(
+  "a busy node is reported as down once it stops answering the liveness probe: %s",
+  async (pulse) => {
+    const play = await ScriptedNodes.onMachines(["a", "b", "c"]);
+    play.node(1).pulse = "busy";
+    await play.pass(4000);
+    expect((await readBusy(play))[1]).toBe("blocked for 1 s");
+    play.node(1).pulse = pulse;
+    await play.pass(2500);
+    expect((await readBusy(play))[1]).toBeUndefined();
+    expect((await readEvents(play))[0]).toMatch(/^demo-nodes-1 is down/);
+  },
+);

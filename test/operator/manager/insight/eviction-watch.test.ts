@@ -38,7 +38,7 @@ test("continuous evictions emit one event, and another only after a quiet hour o
   expect([await countStarts(12), await countStarts(12)]).toEqual([3, 3]);
 });
 
-test("EvictionNotConfirmed clears after a minute, or as soon as the table is sent without the unconfirmed quota", async () => {
+test("the finding EvictionNotConfirmed clears after a minute, or as soon as the unconfirmed quota is withdrawn", async () => {
   const play = await ScriptedNodes.onMachines(["a", "b"], { quota: CACHE });
   const isShown = async () =>
     statusReplySchema

@@ -37,7 +37,7 @@ test.each([
   ["an asynchronous", {}],
   ["a consistent", { consistency: "Consistent" } as const],
 ])(
-  "two busy slots of %s table on one node get different leaders, and keep them after a manager election",
+  "two busy slots on one node get different leaders, and keep them under a new manager: %s table",
   async (_, table) => {
     const { play, hot, leaders, areApart } = await start(table);
     play.check = () => expect(play.session.mover.summary?.isBalanced).not.toBe(false);
@@ -102,7 +102,7 @@ describe("no leader is moved because of load", () => {
     }
   });
 
-  test("for a whole window after a node has restarted, as in a rolling update", async () => {
+  test("for one load measurement window after a node has restarted", async () => {
     const { play, areApart } = await start();
     await play.pass(WINDOW_MS - 60_000);
     await play.restart(2);

@@ -48,7 +48,7 @@ const DISTURBANCES: Record<string, (play: ScriptedNodes, taker: string) => Promi
 };
 
 test.each(Object.entries(DISTURBANCES))(
-  "load balancing gives busy slots different leaders and then changes nothing more, despite %s",
+  "load balancing settles with the busy slots on different leaders, despite a disturbance: %s",
   async (_, disturb) => {
     const play = await ScriptedNodes.onMachines([..."abcabc"], { slots: 4, replicas: 3 }, 4);
     play.stepMs = HEARTBEAT_MS;

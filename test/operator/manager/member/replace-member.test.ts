@@ -49,7 +49,7 @@ describe.runIf(hasEtcd())("members of a real etcd", () => {
     );
   }
 
-  test("a member that lost its volume is replaced and resynced, once for each volume", async () => {
+  test("a member that lost its volume is replaced and resynced, and a repeated request does not replace it again", async () => {
     await store.commit({ compares: [], writes: [{ kind: "put", key: "/kept", value: Buffer.from("x") }] });
     const before = await members.list();
     await ground.lose("m-1");

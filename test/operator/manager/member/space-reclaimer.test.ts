@@ -45,7 +45,7 @@ test("space is reclaimed without a reported error if etcd is full of history", a
   expect(reclaimer.fault).toBeUndefined();
 });
 
-test("if live data fills etcd's quota, reclaiming is retried every minute, and the error clears a minute after space is free", async () => {
+test("while live data fills etcd's quota, the reclaimer reports an error and retries every minute", async () => {
   [isFull, isHistory] = [true, false];
   await clock.advanceAsync(5 * MINUTE_MS);
   expect(reclaimer.fault).toMatch(/used up by live data \(3 MiB\): raise spec.etcd.managed.storage.size/);

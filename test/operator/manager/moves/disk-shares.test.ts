@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { DiskShares } from "../../../../operator/manager/moves/disk-shares.ts";
 import { nodeIdOf } from "../../../support/topology-arbitrary.ts";
 
-test("during a bulk load, the ratio of disk bytes to data bytes is never underestimated, although disk usage lags by up to 30 s", () => {
+test("the ratio of disk usage to data size is never underestimated during a bulk load, even with stale usage reports", () => {
   const [shares, node] = [new DiskShares(), nodeIdOf(0)];
   const bytesAt = (second: number) => 1e6 + 1e8 * Math.max(0, Math.min(second, 200) - 100);
   for (let second = 0; second < 300; second++) {

@@ -57,7 +57,7 @@ describe("moves towards the desired state", () => {
     expect(play.state).toBe(state);
   });
 
-  test("a surplus replica is still removed if its leader's reported log index falls from 1 to 0 during the removal", async () => {
+  test("the removal of a surplus replica completes even if the leader's reported log index goes backwards", async () => {
     const play = await ScriptedNodes.start(2, { slots: 1, replicas: 2 });
     const leader = play.node(play.leads.indexOf(1));
     leader.index = 1;
@@ -69,7 +69,7 @@ describe("moves towards the desired state", () => {
     expect(play.slots[0]?.replicas.map(({ node }) => node)).toEqual([leader.nodeId]);
   });
 
-  test("a blocker suggests `pika handover --undo` if a surplus replica cannot be removed because no other node may lead", async () => {
+  test("`pika handover --undo` is suggested if an earlier hand-over blocks the removal of a surplus replica", async () => {
     const play = await ScriptedNodes.start(2, { slots: 1, replicas: 2 });
     const leader = `demo-nodes-${play.leads.indexOf(1)}`;
     const relieve = (isRelieved: boolean) => play.post(`/v1/nodes/${leader}/hand-over`, { isRelieved });
@@ -128,7 +128,7 @@ describe("moves towards the desired state", () => {
     expect(play.holds).toEqual([17, 0]);
   });
 
-  test("a drain whose only target has had its leaders evicted suggests `pika handover --undo`", async () => {
+  test("a drain suggests `pika handover --undo` if an earlier hand-over excludes the only possible target node", async () => {
     const play = await ScriptedNodes.start(3);
     const relieve = (isRelieved: boolean) => play.post("/v1/nodes/demo-nodes-1/hand-over", { isRelieved });
     await relieve(true);
@@ -286,7 +286,7 @@ describe("faults", () => {
     expect(play.leads[0]).toBe(6);
   });
 
-  test("a move keeps its source replica while another follower of the slot still lags behind that source", async () => {
+  test("a move does not drop the old replica while another follower lags behind it", async () => {
     const play = await ScriptedNodes.start(3, { slots: 1 }, MANUAL);
     const [leader = 0, follower = 0] = play.slots[0]?.replicas.map(({ node }) => Number.parseInt(node, 16)) ?? [];
     Object.assign(play.node(follower), { index: 1, followerState: REPLICA_CATCHING_UP });
@@ -322,7 +322,7 @@ describe("faults", () => {
     ]);
   });
 
-  test("a removal that waits for a follower which does not catch up says so", async () => {
+  test("a replica removal that waits for a lagging follower reports a blocker that names the follower", async () => {
     const play = await ScriptedNodes.start(3, { slots: 1 }, MANUAL);
     const [leader = 0, follower = 0] = play.slots[0]?.replicas.map(({ node }) => Number.parseInt(node, 16)) ?? [];
     Object.assign(play.node(follower), { index: 1, followerState: REPLICA_CATCHING_UP });
@@ -408,7 +408,7 @@ describe("added replicas", () => {
     expect(play.holds[1]).toBe(16);
   });
 
-  test("are assigned to a replaced node even if its disk is too small, and the excess moves once another node has space", async () => {
+  test("that do not fit on a replacement node's disk are reported as NoRoom, and move once another node has space", async () => {
     const play = await ScriptedNodes.start(3, { replicas: 3, minInSyncReplicas: 1 }, MANUAL);
     await withRoom(play, {});
     play.node(2).pulse = "gone";
@@ -437,7 +437,7 @@ describe("added replicas", () => {
 });
 
 test.each([2, 3])(
-  "with %d replicas, a node that returns with an empty disk is refilled without a manual command",
+  "a node that returns with an empty disk gets replicas again automatically: %d replicas per slot",
   async (replicas) => {
     const play = await ScriptedNodes.start(3, { replicas });
     play.keysPerSlot = 10;
@@ -465,7 +465,7 @@ test.each([
   ["gets a new disk", ["a", "b", "c", "d"], 2, "demo-nodes-2"],
   ["gets a new disk, with three replicas", ["a", "b", "c", "d"], 3, "demo-nodes-2"],
   ["shares its machine", ["a", "b", "c", "c", "d"], 2, undefined],
-])("no move is blocked in the replacement of a node that %s", async (_, machines, replicas, successor) => {
+])("replacing a dead node never reports a blocked move: the node %s", async (_, machines, replicas, successor) => {
   const play = await ScriptedNodes.onMachines(machines, { replicas }, 4);
   const failover = { mode: "Automatic", detectionSeconds: 2, replaceAfterSeconds: 10 } as const;
   const spec = { nodes: machines.length, adminPasswordHashes: [], failover };
@@ -522,7 +522,7 @@ describe("leaders: Together", () => {
     expect(play.leads).toEqual([0, 16, 0]);
   });
 
-  test("promotes the existing follower after the leader loses its disk, even if a move's unfinished target has a higher log index", async () => {
+  test("after the leader loses its disk, an established follower takes over rather than the target of an unfinished move", async () => {
     const play = await ScriptedNodes.start(
       3,
       { leaders: "Together" },

@@ -68,7 +68,7 @@ test.each([
   ["stays down", () => false, QUIET_WITH_NODE_DOWN_MS],
   ["keeps crashing", (nowMs: number) => nowMs % 20_000 === 0, LONGEST_PAUSE_MS],
 ])(
-  "a node that %s postpones the moves that separate colocated replicas, but only for a limited time",
+  "an unhealthy node delays the separation of colocated replicas only for a limited time: the node %s",
   (_what, isUp, expectedMs) => {
     const { book, state } = reportedAt(3);
     const pause = new RelocationPause();

@@ -121,13 +121,13 @@ describe("a thread counts as busy", () => {
   });
 
   test.each([".", "-", "!"])(
-    "only after another 15 minutes once its busy period was interrupted (kind of interruption: %s)",
+    "only after 15 busy minutes in a row, so any interruption restarts the count: %s",
     (gap) => {
       expect([watch(busy(30) + gap + busy(15)), watch(busy(30) + gap + busy(16))]).toEqual([0, 3]);
     },
   );
 
-  test("only while no replicas move, since no pressure is reported during moves", () => {
+  test("only while no replicas are moving", () => {
     expect(watch(`${busy(30)}!`)).toBeUndefined();
   });
 });

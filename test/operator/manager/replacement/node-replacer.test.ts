@@ -213,12 +213,15 @@ describe("a node that stays down", () => {
 });
 
 describe("manual drains and automatic replacement", () => {
-  test.each([0, 61])("a manual drain after %i s of downtime stays in force when the node returns", (seconds) => {
-    const scene = new Scene().fail(0).pass(seconds);
-    scene.drain(0, true);
-    scene.pass(100).silent.clear();
-    expect(scene.pass(1).draining).toEqual(["0 by cli"]);
-  });
+  test.each([0, 61])(
+    "a manual drain stays in force when the node returns: drained after %i s of downtime",
+    (seconds) => {
+      const scene = new Scene().fail(0).pass(seconds);
+      scene.drain(0, true);
+      scene.pass(100).silent.clear();
+      expect(scene.pass(1).draining).toEqual(["0 by cli"]);
+    },
+  );
 
   test("cancelling the drain suspends automatic replacement until the node has served again", () => {
     const scene = new Scene().fail(0).pass(61);

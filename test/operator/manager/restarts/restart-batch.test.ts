@@ -58,7 +58,7 @@ describe("a restart batch", () => {
   });
 
   test.each([{ replicas: 1 }, { replicas: 2, minInSyncReplicas: 1 }])(
-    "includes no node whose restart would interrupt a table with %j",
+    "includes no node whose restart would interrupt a table: %j",
     (table) => {
       const state = placedCluster(inZones(12), [{ slots: 64, ...table }]);
       expect(chooseBatch(state, askAll(state), viewOf()).nodes).toEqual([]);
@@ -134,7 +134,7 @@ describe("a leading manager", () => {
     return restartBatchReplySchema.parse(await play.post(`/v1/nodes/${names[first]}/restart-batch`, body));
   };
 
-  test("hands over the slots that a restart batch's nodes lead, and allows no second batch even after a manager election", async () => {
+  test("moves all leaders off the nodes of a restart batch, and allows only one batch at a time across manager elections", async () => {
     const play = await start();
     expect(await ask(play, 0)).toMatchObject({ nodes: [names[3]], staying: 4, members: 6 });
     await play.pass(2000);
@@ -155,7 +155,7 @@ describe("a leading manager", () => {
     expect(replies.map(({ nodes }) => nodes)).toEqual([[names[3]], []]);
   });
 
-  test("delays placing a new table while nodes are reserved for a restart batch, until the unused reservation expires", async () => {
+  test("does not place a new table while nodes are reserved for a restart batch", async () => {
     const play = await start();
     play.stepMs = 500;
     await ask(play, 0);
@@ -171,7 +171,7 @@ describe("a leading manager", () => {
     ["the stopping node", (startId: string) => ({ startId }), true],
     ["an earlier start of the node", () => ({ startId: "f".repeat(32) }), false],
   ])(
-    "keeps a hand-over in force after the node's restart batch expires, unless the request was stale (requested by %s)",
+    "does not undo a valid hand-over request when the node's restart batch expires: request from %s",
     async (_who, bodyOf, isKept) => {
       const play = await start();
       play.stepMs = 1500;

@@ -114,7 +114,7 @@ test.each<[StandbySpec["shape"], Partial<TableSpec>, StandbySource, string]>([
   [{}, { clientRouting: "Redirect" }, RANGES, "spec.clientRouting"],
   [{}, {}, { ...SOURCE, slots: 3 }, "damaged: slots"],
 ])(
-  "a standby with the layout %j and the spec %j reports ShapeMismatch for a conflicting source",
+  "a standby reports ShapeMismatch if its settings conflict with the source's slot layout: layout %j, spec %j",
   async (shape, spec, source, text) => {
     const cluster = await Standby.cluster();
     await cluster.put({ shape }, spec);
@@ -161,7 +161,7 @@ test("a spec change that a standby does not support is refused with the path of 
   expect(cluster.sent("s")).not.toHaveProperty("isArchived");
 });
 
-test("a promotion makes the table writable and archived in one epoch, and stays on record after replicaOf is removed", async () => {
+test("a promotion makes a standby writable and starts archiving it in the same epoch, and cannot be undone", async () => {
   const cluster = await Standby.following();
   await cluster.put({ promote: {} });
   const { epoch } = cluster.play.state;
@@ -188,7 +188,7 @@ test.each([
   [{ backup: "c" }, "RequestChanged"],
   [{}, "RequestChanged"],
 ] as const)(
-  "a promotion reports a shortfall if it finished at another target than is now requested (request %j, shortfall: %s)",
+  "a promotion reports a shortfall if its target was changed too late to take effect: request %j, shortfall %s",
   async (promote, reason) => {
     const cluster = await Standby.following();
     await cluster.put({ promote });
@@ -289,7 +289,7 @@ test.each([
   ["Waiting", true],
   ["Following", true],
 ])(
-  "after restoring old metadata in which a standby was %s, its current state is recovered from the nodes (promoted: %s)",
+  "after a metadata restore, a standby's state is recovered from the nodes: saved as %s, promoted since: %s",
   async (copied, isPromoted) => {
     const cluster = await Standby.cluster();
     await cluster.put();
@@ -324,7 +324,7 @@ test("a metadata rebuild recovers a promoted standby even if the first node's to
   expect(findTable(state, "s")?.table).toMatchObject({ id: cluster.sent("s").id, isPromoted: true });
 });
 
-test("after a metadata rebuild, a promoted table keeps the `leaders` mode of its source, even if its resent spec omits it", async () => {
+test("a promoted table keeps the `leaders` mode that it inherited from its source across a metadata rebuild", async () => {
   const cluster = await Standby.cluster();
   const before = toTopology(cluster.play.state, []);
   await cluster.put();
@@ -359,7 +359,7 @@ test("after the metadata is rebuilt from the nodes, a standby is still a standby
   expect(put(promoted, { replicaOf: REPLICA_OF })).toBe("spec.replicaOf");
 });
 
-test("the client sends a standby's spec with zero slots, which older managers refuse, and a new cluster accepts it", async () => {
+test("the manager client sends a standby's spec with zero slots, so that only managers with standby support accept it", async () => {
   const play = new Playground();
   const call = vi.spyOn(ProvenCaller.prototype, "call");
   onTestFinished(() => play.stop().finally(() => call.mockRestore()));

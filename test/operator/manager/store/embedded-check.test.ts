@@ -26,7 +26,7 @@ test.each([
   ["write-ahead log", 1, /\.log$/],
   ["SST file", 2, /\.ldb$/],
 ])(
-  "the embedded store refuses to open with a flipped bit in the %s, and names the file and the remedy",
+  "the embedded store refuses to open a file with a flipped bit, and names the file and the remedy: %s",
   async (_, openCount, pattern) => {
     const directory = await written(openCount);
     const [path] = filesIn(directory, pattern) as [string];

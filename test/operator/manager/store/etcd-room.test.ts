@@ -57,7 +57,7 @@ describe.runIf(hasEtcd())("an etcd that has used up its quota", () => {
 
   // The member m-0 is the one that is asked first, and m-1 is one of the others.
   test.each([0, 1])(
-    "frees space in every member while m-%i lags behind",
+    "frees space in every member, even one that lags behind: member %i",
     async (late) => {
       await store.close();
       store = new EtcdMetadataStore({ endpoints: ground.endpoints.toSpliced(late, 1) }, clock);

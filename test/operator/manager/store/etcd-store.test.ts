@@ -139,7 +139,7 @@ describe.runIf(hasEtcd())("on an etcd with TLS and users", () => {
     ["a stranger's certificate", () => ({ ...credentials, tls: { ...credentials.tls, client: pair(stranger) } })],
     ["another authority", () => ({ ...credentials, tls: { ...credentials.tls, ca: Buffer.from(stranger.cert) } })],
     ["Node's authorities", () => ({ ...credentials, tls: { client: pair(tls.client) } })],
-  ])("%s is refused", async (_what, given) => {
+  ])("a write with invalid credentials is refused: %s", async (_what, given) => {
     const store = open(given());
     await expect(store.commit(put("/t/refused"))).rejects.toMatchObject({ code: "StoreUnavailable" });
     await store.close();

@@ -187,7 +187,7 @@ describe("changes appended to an assignment", () => {
     expect(draft && transactionBytes({ compares: [], writes: draft.writes })).toBeLessThan(400);
   });
 
-  test("are merged into the assignment once they are too many or too large, and are never written at feature level 1", () => {
+  test("are merged into the stored assignment once they are too many or too large", () => {
     expect(changeKeys(changing(placed(256), Array(103).fill([7, 1])))).toHaveLength(2);
     expect(changeKeys(changing(placed(256), Array(4).fill([0, 100])))).toHaveLength(1);
     expect(changeKeys(changing(placed(256, 1), [[7, 1]]))).toEqual([]);

@@ -72,7 +72,7 @@ describe.each(["shared", "confirming"])("over a %s channel", (kind) => {
   });
 });
 
-test("a channel that confirms its writes detects a dropped SET, even if another key of the batch already existed", async () => {
+test("the key writer detects a lost SET, even if another key of the batch already existed in the target", async () => {
   const { writer } = await start("confirming", (command) => (command.join() === "SET,c,new,NX" ? ["PING"] : command));
   await expect(writer.writeBatch([string("a"), string("c")], false)).rejects.toThrow("has lost keys");
 });

@@ -32,7 +32,7 @@ test("progress without a total shows no estimate of the time left", () => {
   );
 });
 
-test("progress in bytes shows its details before the rate", () => {
+test("a progress line shows details, such as the slot count, between the byte count and the rate", () => {
   const after = watch({ phase: "restoring", unit: "bytes", done: 0, total: 1000, details: ["1 of 4 slots"] });
   expect(after({ done: 250 })).toBe("restoring: 250 B of 1 KiB (25 %), 1 of 4 slots, 250 B/s, 3 s left");
 });

@@ -111,15 +111,12 @@ test("streams are imported into a Redis 5, which has no stream counters", async 
   expect(await readContents(old)).toEqual(await readContents(source));
 });
 
-test.runIf(hasNewerServers)(
-  "streams are imported into Redis 8, which limits a group's counter to that of its stream",
-  async () => {
-    const [source, newer] = await Promise.all([startSource(), startNewer(NEWER_SERVERS.redis8)]);
-    expect((await importBetween(source.url, newer.url)).result).toBe(true);
-    expect(await readContents(newer)).toEqual(await readContents(source));
-    expect(await newer.ask("XINFO", "GROUPS", "counted")).toEqual(await source.ask("XINFO", "GROUPS", "counted"));
-  },
-);
+test.runIf(hasNewerServers)("streams and their consumer group counters are imported into Redis 8", async () => {
+  const [source, newer] = await Promise.all([startSource(), startNewer(NEWER_SERVERS.redis8)]);
+  expect((await importBetween(source.url, newer.url)).result).toBe(true);
+  expect(await readContents(newer)).toEqual(await readContents(source));
+  expect(await newer.ask("XINFO", "GROUPS", "counted")).toEqual(await source.ask("XINFO", "GROUPS", "counted"));
+});
 
 describe.runIf(hasKvrocks)("Kvrocks", () => {
   test("works as the target of a stream import, and as the source of an import and an export", {
@@ -144,7 +141,7 @@ test("a stream from an RDB file is imported into Pika 3.5, which has no XSETID",
 });
 
 test.each(["XADD", "XSETID", "XCLAIM", "XTRIM", "XDEL"])(
-  "a stream from an RDB file is rebuilt if an %s command is lost",
+  "a stream is imported correctly from an RDB file even if a command to the target is lost: %s",
   async (name) => {
     const lines = [...READ, "XACK @ two 5-1", "XDEL @ 1-1 3-1 5-1"];
     const [source, redis] = await Promise.all([startSource(lines.map((line) => line.split(" "))), startRedis()]);

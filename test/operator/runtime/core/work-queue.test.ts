@@ -55,7 +55,7 @@ describe("a failed key", () => {
     expect(keys.fail("a", nowMs, { random: 0 })).toBe(50);
   });
 
-  test("keeps its backoff if it is added again with the priority `change`, but skips the backoff with the priority `edit`", () => {
+  test("skips its backoff only if it is added again with priority `edit`, not with priority `change`", () => {
     const keys = queue();
     keys.add("a", edit, 0);
     keys.take(0);

@@ -18,7 +18,7 @@ test.each([
   ["default", "", "redis://demo.team.svc:6379"],
   ["default", "p", "redis://default:p@demo.team.svc:6379"],
   ["open", "", "redis://open:any@demo.team.svc:6379"],
-])("the table %s with the password %j has the URI %s", (table, password, uri) => {
+])("a connection URI carries the table's login: table %s, password %j, URI %s", (table, password, uri) => {
   expect(bindingEntries({ ...PLACE, table, password }).uri).toBe(uri);
 });
 

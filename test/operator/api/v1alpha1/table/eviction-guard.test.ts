@@ -43,7 +43,7 @@ test.each<[string, TableQuota | undefined, TableQuota | undefined, boolean]>([
   },
 );
 
-test("while a new quota awaits confirmation, the old maxBytes and evictionPolicy stay in force, but its other fields apply", () => {
+test("an unconfirmed quota applies its `maxOpsPerSecond`, but not its `maxBytes` or `evictionPolicy`", () => {
   const wanted = { ...all(20), maxOpsPerSecond: 7 };
   expect(judge([{ maxBytes: 9000, maxOpsPerSecond: 1 }, wanted])?.quota).toStrictEqual({
     maxBytes: 9000,

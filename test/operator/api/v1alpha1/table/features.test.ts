@@ -19,7 +19,7 @@ test.each([
   {},
   { users: [], quota: {}, redisVersion: "7.0", priority: "Normal", modules: [] },
   { quota: { evictionPolicy: "noeviction" } },
-])("the table spec %j has only default values, so it converts to an empty set of features", (spec) =>
+])("a table spec with only default values enables no features: %j", (spec) =>
   expect(convert(spec)).toStrictEqual({ features: {}, faults: [], passwords: new Map() }),
 );
 
@@ -54,7 +54,7 @@ test.each([
 });
 
 test.each(["+nosuchcommand", "+@nosuchcategory", "nopass", ">hunter2", "(+get"])(
-  "the invalid ACL rule %s is reported with its field, and the new user is left out",
+  "a new user with an invalid ACL rule is left out, and the error names the field: %s",
   (rules) => {
     const { features, faults, passwords } = convert({ users: [user("a"), user("b", rules)] }, { a: "1", b: "2" });
     expect([features.users?.map(({ name }) => name), [...passwords.keys()]]).toEqual([["a"], ["a"]]);
@@ -73,7 +73,7 @@ test.each([
   [{ quota: { maxConnections: 0 } }, "quota.maxConnections"],
   [{ priority: "high" }, "priority"],
   [{ modules: ["search"] }, "modules.0"],
-])("the schema refuses %j at %s", (spec, field) => {
+])("the schema refuses an invalid table spec and names the field: %j, field %s", (spec, field) => {
   expect(parse(spec).error?.issues.map(({ path }) => path.join("."))).toEqual([field]);
 });
 
@@ -85,7 +85,7 @@ test.each<[Record<string, string> | undefined, string[] | RegExp]>([
   [{ k: "new", "k-previous": "old\n" }, /^SecretInvalid the value of k-previous in Secret s has a line break/],
   [{ "k-previous": "old" }, /^SecretNotFound Secret s has no value for the key k$/],
   [undefined, /^SecretNotFound there is no Secret s$/],
-])("readPasswords of the Secret data %j gives %s", (values, expected) => {
+])("readPasswords returns a Secret's current and previous password, or an error: %j gives %s", (values, expected) => {
   const { passwords, fault } = readPasswords({ name: "s", key: "k" }, () => values);
   if (Array.isArray(expected)) expect(passwords).toEqual(expected);
   else expect(`${fault?.reason} ${fault?.message}`).toMatch(expected);

@@ -51,7 +51,7 @@ describe("a manifest with replicaOf", () => {
     expect(planOf({ replicaOf: { url, promote: { acceptLoss: false } } }).replicaOf?.promote).toStrictEqual({});
   });
 
-  test("is reported as following itself only if it names its own table in its own cluster's archive", () => {
+  test("is refused if its source is the standby itself", () => {
     const own = { tableName: "orders", clusterId: "a".repeat(32), backup: { url: `${url}/` } };
     expect(findSelfReference({ url }, own)).toContain("the standby itself");
     expect(findSelfReference({ url: "s3://copy", clusterID: own.clusterId }, own)).toContain("the standby itself");
@@ -75,7 +75,7 @@ describe("the spec of a standby that is sent to the managers", () => {
     expect([spec.slots, spec.splitKeys, spec.replicaOf?.shape]).toEqual([0, undefined, { splitKeys: ["m"] }]);
   });
 
-  test("includes consistency: Consistent and a size quota only after the promotion", () => {
+  test("omits `consistency: Consistent` and the size quota until the standby is promoted", () => {
     const quota = { maxBytes: 100, evictionPolicy: "allkeys-lru", maxOpsPerSecond: 5 } as const;
     const wanted: TableSpec = { ...WANTED, consistency: "Consistent", quota };
     const plan = planOf({ consistency: "Consistent", quota: { maxBytes: "100" }, replicaOf: { url, promote: {} } });
@@ -104,7 +104,7 @@ describe("the spec of a standby that is sent to the managers", () => {
     },
   );
 
-  test("counts as already stored, even if the managers have since filled in slots and leaders", () => {
+  test("matches the stored spec even after the managers have filled in `slots` and `leaders`", () => {
     const spec = declareStandby(WANTED, planOf({ replicaOf: { url } }), undefined);
     const stored = { ...promoted.spec, replicaOf: spec.replicaOf };
     expect(isDeclared(stored, spec)).toBe(true);

@@ -56,7 +56,7 @@ test("a PikaBackup from an earlier cluster of the same name is not taken again",
   expect(planHolds([earlier], cluster, { backups: [], isHeldKnown: true })).toBeUndefined();
 });
 
-test("PikaBackups beyond the limit wait, so that no older backup is released", () => {
+test("a PikaBackup beyond MAX_NAMED_BACKUPS waits with TooManyBackups instead of displacing an older backup", () => {
   const siblings = Array.from({ length: MAX_NAMED_BACKUPS + 1 }, (_, index) => backupOf(MAX_NAMED_BACKUPS - index));
   expect(planHolds(siblings, cluster, { backups: [], isHeldKnown: true })?.at(-1)?.id).toBe(`${MAX_NAMED_BACKUPS - 1}`);
   expect(reportedBackupOf(backupOf(MAX_NAMED_BACKUPS), { siblings })).toBe("Reconciling=True TooManyBackups");
@@ -73,7 +73,7 @@ test("a pending PikaBackup reports whether it waits for its cluster, for spec.ba
   });
 });
 
-test("a backup that waits shows the archive's failure for as long as that lasts", () => {
+test("a pending PikaBackup shows the archive's error until the archive is healthy again", () => {
   const withHealth = (status: "True" | "False" | "Unknown", reason: string) => ({
     cluster: { ...cluster, status: { conditions: [{ type: "BackupHealthy", status, reason, message: "" }] } },
   });
@@ -92,7 +92,7 @@ test("a ready PikaBackup stays ready if the managers or the cluster are gone, un
   expect(reportedBackupOf(backupOf(1, failed))).toBe("Stalled=True BackupFailed");
 });
 
-test("a PikaBackup gets recordedTime before it is ready, and that time is resent to managers that have lost it", () => {
+test("a pending PikaBackup stores its `recordedTime`, and the operator resends that time if the managers lose it", () => {
   const status = statusOf(backupOf(1), { known: known({ timeMs: NOW_MS }) });
   expect([status.recordedTime, status.time]).toEqual([new Date(NOW_MS).toISOString(), undefined]);
   expect(planHolds([backupOf(1, status)], cluster, { backups: [], isHeldKnown: false })).toEqual([

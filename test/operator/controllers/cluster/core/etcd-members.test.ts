@@ -87,7 +87,7 @@ describe("members of the cluster's etcd", () => {
     ["lx+", "Wait", "EtcdMemberLost", /demo-etcd-0/],
     ["l", "Fail", "EtcdQuorumLost", /1 of 1 .*keep data-demo-nodes-\*/],
   ])(
-    "members in the states %s (one character each) give a blocker of kind %s with the reason %s",
+    "unhealthy members are reported with the matching blocker: member states %s give %s %s",
     (states, kind, reason, message) => {
       expect(chooseBlocker(plan(states).outcomes)).toMatchObject({
         kind,
@@ -143,7 +143,7 @@ describe("members of the cluster's etcd", () => {
     expect(plan("+++").recreate).toBeUndefined();
   });
 
-  test("once the status has an epoch, the managers' ConfigMap tells them to expect existing metadata instead of creating it", () => {
+  test("once the cluster has reported an epoch, the managers are configured to expect existing metadata", () => {
     const { live } = observe();
     const config = (status: object) =>
       plan("+++", { live: { ...live, status: { ...live.status, ...status } } }).children.find(

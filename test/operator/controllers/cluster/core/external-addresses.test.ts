@@ -110,7 +110,7 @@ describe("Services", () => {
     expect(look(announcing(PORTED, { suspend: true }), { pods: [] }).nodeServices).toHaveLength(3);
   });
 
-  test("the cluster's Service targets the external port only if it is not ClusterIP and all nodes listen on that port", () => {
+  test("a LoadBalancer Service switches to the external port only once all nodes listen on that port", () => {
     const targetOf = (type: string, over: Partial<ClusterObservation>) => {
       const [own] = look({ service: { type, announce: BALANCED } }, over).ofKind("Service");
       return (own?.spec as { ports: [{ targetPort: number }] } | undefined)?.ports[0].targetPort;
@@ -132,7 +132,7 @@ describe("Services", () => {
     [[{ ipBlock: { cidr: "192.0.2.0/24" } }], [[{ ipBlock: { cidr: "192.0.2.0/24" } }]], "Announced"],
     [[{ podSelector: {} }], [[{ podSelector: {} }]], "BlockedByNetworkPolicy"],
     [[], [], "BlockedByNetworkPolicy"],
-  ])("the external port admits only networkPolicy.clients %j", (clients, admitted, reason) => {
+  ])("the external port admits only the clients in `networkPolicy.clients`: %j", (clients, admitted, reason) => {
     const over = { services: BALANCERS, manager: managerWith(OF_BALANCERS) };
     const { ofKind, condition } = look(announcing(BALANCED, { networkPolicy: { clients } }), over);
     type Policy = { ingress: { ports: [{ port: number }]; from?: unknown }[] };
@@ -228,7 +228,7 @@ describe("validation of service.announce", () => {
     [template("{machine}.com"), {}, /\.hostTemplate has \{machine\}, but/],
     [{ ...PORTED, annotations: { a: "{machine}" } }, {}, /\.annotations: the value of a has/],
     [{ ...PORTED, loadBalancerClass: "c" }, {}, /\.loadBalancerClass needs the type LoadBalancer/],
-  ])("refuses %j with the nodes %j", (announce, nodes, message) => {
+  ])("refuses an invalid value with InvalidSpec: announce %j, nodes %j", (announce, nodes, message) => {
     const { blocker, plan } = look(announcing(announce, { nodes }));
     expect(blocker).toMatchObject({ kind: "Fail", reason: "InvalidSpec", message: expect.stringMatching(message) });
     expect(blocker?.message).toMatch(/^spec\.service\.announce\./);
@@ -254,13 +254,16 @@ describe("validation of service.announce", () => {
     [{ type: "Ingress" }, "spec.service.announce.type: "],
     [{ ...PORTED, hostTemplate: 5 }, "spec.service.announce.hostTemplate: "],
     [{ ...PORTED, mode: "x" }, 'spec.service.announce: Unrecognized key: "mode"'],
-  ])("refuses the value %j that an earlier release stored, and still reads the rest of the spec", (announce, words) => {
-    const stored = announcing(announce, { nodes: { replicas: 5 } });
-    const spec = storedClusterSpec.parse(stored);
-    expect(spec.nodes.replicas).toBe(5);
-    const { blocker } = look({}, { spec, live: { ...observe().live, spec: stored } });
-    expect(blocker).toMatchObject({ reason: "InvalidSpec", message: expect.stringContaining(words) });
-  });
+  ])(
+    "refuses an invalid value that an earlier release stored, but still parses the rest of the spec: %j",
+    (announce, words) => {
+      const stored = announcing(announce, { nodes: { replicas: 5 } });
+      const spec = storedClusterSpec.parse(stored);
+      expect(spec.nodes.replicas).toBe(5);
+      const { blocker } = look({}, { spec, live: { ...observe().live, spec: stored } });
+      expect(blocker).toMatchObject({ reason: "InvalidSpec", message: expect.stringContaining(words) });
+    },
+  );
 });
 
 describe("TLS", () => {

@@ -49,7 +49,7 @@ test.each<[string, object, readonly Claim[], RegExp]>([
   ["another class of nodes", ofClass("fast"), kept(3), /data-demo-nodes-0 has StorageClass "slow", .* is "fast": /],
   ["another class of etcd", etcd(3, { storageClassName: "fast" }), kept(3), /data-demo-etcd-0 has StorageClass "slow"/],
 ])(
-  "a cluster that is recreated with %s reports AdoptionMismatch and gets no cluster id",
+  "a recreated cluster reports AdoptionMismatch if its spec does not match the retained volumes: %s",
   (_, spec, claims, message) => {
     expect(identifyAgain(spec, claims)).toEqual({
       clusterId: undefined,
@@ -63,6 +63,6 @@ test.each<[string, object, readonly Claim[]]>([
   ["another zone", zones("b"), [inZone("a")]],
   ["the class that they have", ofClass("slow"), kept(3)],
   ["another etcd", { etcd: { external: { endpoints: ["https://etcd.example:2379"] } } }, kept(5)],
-])("a cluster that is recreated with %s keeps its cluster id", (_, spec, claims) => {
+])("a cluster keeps its id if it is recreated on its retained volumes with: %s", (_, spec, claims) => {
   expect(identifyAgain(spec, claims)).toEqual({ clusterId: OLD, result: { kind: "Complete" } });
 });

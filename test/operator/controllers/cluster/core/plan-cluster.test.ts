@@ -77,7 +77,7 @@ describe("a new cluster", () => {
     });
   });
 
-  test("gets its node StatefulSet only once a manager leads, and a new cluster secret only if none exists", () => {
+  test("gets its node StatefulSet only once a manager leads, and reuses an existing cluster secret", () => {
     expect(names(observe())).not.toContain("StatefulSet demo-nodes");
     expect(names(observe({}, { manager: leads(3) }))).toContain("StatefulSet demo-nodes");
     const [secret] = plan(observe()).children;
@@ -156,7 +156,7 @@ describe("the nodes' memory", () => {
     ] as unknown as ClusterObservation["sets"],
   });
 
-  test("is derived from the cache size in new clusters, also in later reconciles", () => {
+  test("is derived from the cache size, both when a cluster is created and in later reconciles", () => {
     const limited = { requests: { memory: expect.any(String) }, limits: { memory: expect.any(String) } };
     expect(memory({})).toEqual(limited);
     expect(memory(made({ "pika.io/memory-limited": "true" }))).toEqual(memory({}));
@@ -374,7 +374,7 @@ describe("volumes that are being deleted with an earlier cluster", () => {
   test.each([
     ["are its own, and not marked yet", { ownerReferences: [gone] }],
     ["are marked", { deletionTimestamp: "2026-01-02T03:04:06Z" }],
-  ])("are awaited instead of adopted if they %s", (_, over) => {
+  ])("make a new cluster wait instead of adopting them: the volumes %s", (_, over) => {
     const observation = observe({}, { claims: [claim(over)] as never });
     const unnamed = { ...observation, live: { ...observation.live, status: {} } };
     expect(plan(unnamed).clusterId).toBeUndefined();

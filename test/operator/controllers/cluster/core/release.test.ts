@@ -107,15 +107,18 @@ describe("a version that is too old for the feature level", () => {
   };
   const levels = Array.from({ length: MAX_FEATURE_LEVEL }, (_, i) => i + 1);
 
-  test.each(levels)("is refused at level %i if it predates the release that introduced that level", (level) => {
-    for (const other of levels) {
-      const version = present(releaseOfLevel(other), `the release of level ${other}`);
-      if (other >= level) expect(faultAt(level, version)).toBeUndefined();
-      else expect(faultAt(level, version)).toContain(`${version} cannot run a cluster at feature level ${level}`);
-    }
-  });
+  test.each(levels)(
+    "is refused, while the release that introduced the level and later ones are accepted: level %i",
+    (level) => {
+      for (const other of levels) {
+        const version = present(releaseOfLevel(other), `the release of level ${other}`);
+        if (other >= level) expect(faultAt(level, version)).toBeUndefined();
+        else expect(faultAt(level, version)).toContain(`${version} cannot run a cluster at feature level ${level}`);
+      }
+    },
+  );
 
-  test("is also refused if the feature level is higher than any that the operator knows", () => {
+  test("is refused even if the cluster's feature level is unknown to the operator", () => {
     expect(faultAt(MAX_FEATURE_LEVEL + 1, "98.0.0")).toContain("cannot be lowered");
   });
 });
@@ -185,7 +188,7 @@ test.each([
   ["0.1.0", "1", false],
   ["0.2.0", "4", true],
 ])(
-  "a downgrade to %s is refused only if that version cannot run feature level %s (refused: %s)",
+  "a downgrade is refused only if the version cannot run the cluster's feature level: %s at level %s, refused: %s",
   (version, featureLevel, isRefused) => {
     const cluster = clusterOf({ version }, { version: "0.3.0", featureLevel });
     const fault = findVersionFault(cluster, { ...settings, programVersion: "0.3.0" });

@@ -53,7 +53,7 @@ test.each<[string, string, object]>([
   ["spec.tls.mode", "InvalidSpec", { tls: { mode: "Preferred" }, service: { type: "LoadBalancer" } }],
   ["spec.service.announce.type", "InvalidSpec", { service: { announce: {} } }],
 ])(
-  "if %s is refused, it keeps its last accepted value, and a scale-out in the same edit still applies",
+  "a refused field keeps its last accepted value, while a scale-out in the same edit still applies: %s",
   (field, reason, edit) => {
     const { plan, status, condition } = look(settle({ ...SCALED, ...edit }, GOOD));
     expect(plan.desired?.spec.nodes).toBe(5);
@@ -83,7 +83,7 @@ test("a downgrade to a version that lacks a configured option is refused, and th
   expect(settle({ ...accepted, version: "0.2.0" }, accepted).live.spec).toEqual(accepted);
 });
 
-test("with no earlier accepted spec, an invalid backup schedule falls back to the default, but an invalid node option blocks the plan", () => {
+test("in a cluster's first spec, an invalid backup schedule is ignored, but an invalid node option blocks the cluster", () => {
   const backup = { url: "s3://b", schedule: "0 25 * * *" };
   expect(settle({ nodes: {}, backup }, undefined).spec.backup).toEqual({ url: "s3://b" });
   expect(look(settle({ nodes: { config: { nosuch: 1 } } }, undefined)).plan.blueprint).toBeUndefined();
@@ -102,7 +102,7 @@ test("a field that names a missing Secret is refused, and the rest of the edit a
   ]);
 });
 
-test("without the admin Secret, the managers keep the old password and get the other changes", () => {
+test("if the admin Secret is missing, spec changes still reach the managers, with the old admin password", () => {
   const spec = { ...SCALED, auth: { adminSecretRef: { name: "deleted", key: "k" } } };
   const { plan, condition } = look(settle(spec, spec));
   expect(plan.desired?.spec).toMatchObject({ nodes: 5, adminPasswordHashes: ["hash of password of admin"] });
@@ -115,7 +115,7 @@ test("a new admin password is sent to the managers even if the rest of the spec 
   expect(plan.desired?.spec).toEqual({ nodes: 3, adminPasswordHashes: ["hash of new"] });
 });
 
-test("a cluster spec with unknown fields from a newer CRD is refused, but its tables can still read the known fields", () => {
+test("a cluster spec with fields from a newer CRD is refused, but specInForce still returns its known fields", () => {
   const spec = { nodes: { replicas: 5, later: 1, zones: [{ name: "a", later: 1 }] }, tls: { mode: "Later" } };
   expect(settleSpec(cluster(spec, GOOD), settings)).toMatchObject({ message: expect.stringContaining("newer") });
   expect(specInForce(cluster(spec, spec))?.nodes.replicas).toBe(5);
@@ -127,7 +127,7 @@ test("specInForce returns the last accepted cluster spec, or the live spec if th
   expect([live, edited].map((each) => specInForce(each)?.image)).toEqual(["", "refused"]);
 });
 
-test("a cluster whose first spec was refused starts like any new one", () => {
+test("once an invalid first spec is corrected, the cluster starts like any new cluster", () => {
   const settled = settle({ nodes: {} }, undefined);
   const conditions = ["Ready", "Stalled"].map((type) => ({
     type,

@@ -43,13 +43,13 @@ describe("a cluster that was ready", () => {
     ["an etcd member is down", podsWith(2, 3, 3), "SlotsWithoutLeader"],
     ["a manager is down", podsWith(3, 2, 3), "SlotsWithoutLeader"],
     ["an etcd member and the nodes' pods are down", podsWith(2, 3, 0), "WaitingForNodes"],
-  ])("reports its leaderless slots first while %s", (_, pods, reason) => {
+  ])("begins its Ready message with the leaderless slots, even while %s", (_, pods, reason) => {
     const cluster = reconcile({ pods, manager: unled });
     expect(cluster.message("Ready")).toMatch(/^table orders: 256 of 256 slots have no leader\. Bring demo-nodes-0, /);
     expect(cluster.states("Ready")).toEqual([`False ${reason}`]);
   });
 
-  test("puts leaderless slots first in the message when the operator also has an API error, but uses the API error's reason", () => {
+  test("reports an API error as its reason, but still begins the message with the leaderless slots", () => {
     const { plan } = reconcile({ manager: unled });
     expect(chooseBlocker(plan?.outcomes ?? [], retry("Forbidden", "may not patch"))).toMatchObject({
       reason: "Forbidden",
@@ -104,7 +104,7 @@ describe("a table that was ready", () => {
   }
   const behind = ["demo-nodes-0"];
 
-  test("reports its leaderless or lagging slots, rather than that a dead node has not applied the password", () => {
+  test("reports leaderless or lagging slots in preference to a password that a dead node has not applied", () => {
     expect(judge({ slots: UNLED, behind }, 3)).toBe(
       "SlotsWithoutLeader: 256 of 256 slots have no leader: bring demo-nodes-0, demo-nodes-1 and demo-nodes-2 back",
     );

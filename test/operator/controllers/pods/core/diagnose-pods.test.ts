@@ -72,13 +72,13 @@ describe("missing pods", () => {
     expect(diagnose({ pods: two, edited: "2026-01-01T00:00:59Z" })).toBe("PodsRefused");
   });
 
-  test("are reported as PodsRefused even if their claim is pending, since WaitingForVolumes applies only to pods that exist", () => {
+  test("are reported as PodsRefused, not WaitingForVolumes, even if their claim is pending", () => {
     expect(diagnose({ pods: two, pending: ["data-demo-nodes-2"] })).toBe("PodsRefused");
     const waiting = pod("demo-nodes-2", { status: { phase: "Pending" } });
     expect(diagnose({ pods: [...two, waiting], pending: ["data-demo-nodes-2"] })).toBe("WaitingForVolumes");
   });
 
-  test("are not reported at first, during a restart, or while another pod terminates", () => {
+  test("are not reported during a short grace period, during a rolling restart, or while another pod terminates", () => {
     expect(diagnose({ pods: two, since: "2026-01-01T00:00:55Z" })).toBeUndefined();
     expect(diagnose({ pods: two, since: "" })).toBeUndefined();
     expect(diagnose({ pods: two, made: "2026-01-01T00:00:55Z" })).toBeUndefined();
@@ -122,7 +122,7 @@ test.each([
   [{ conditions: [notReady, containersReady] }, "PodUnreachable"],
   [{ conditions: [{ ...notReady, reason: "ReadinessGatesNotReady" }, containersReady] }, undefined],
   [{ conditions: [notReady] }, undefined],
-])("a pod with the status %j is diagnosed as %s", (status, reason) => {
+])("a pod's problem is diagnosed from its status: %j gives %s", (status, reason) => {
   const others = [pod("demo-nodes-0"), pod("demo-nodes-1")];
   expect(diagnose({ pods: [...others, pod("demo-nodes-2", { status })] })).toBe(reason);
 });

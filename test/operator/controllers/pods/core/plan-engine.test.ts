@@ -56,7 +56,7 @@ function setWithout(): StatefulSet {
 }
 
 describe("the nodes' engine flag", () => {
-  test("is set to RocksDB only from feature level 3, and stays set during the conversion and during a manager outage", () => {
+  test("switches to RocksDB once the cluster reaches feature level 3, and does not revert in a manager outage", () => {
     const cluster = clusterWith("RocksDB");
     const before = setWithout();
     cluster.next({ sets: [before], manager: managerOf(2, LEVEL, LEVEL, LEVEL) });
@@ -161,7 +161,7 @@ describe("a node that converts its storage engine", () => {
     expect(cluster.states("Stalled")).toEqual(["True WaitingForNodes"]);
   });
 
-  test("is tracked in the status independently of condition messages, even while no manager answers", () => {
+  test("is remembered in `status.nodes.converting`, even while no manager answers", () => {
     const { cluster, next } = converting();
     next(0);
     expect(cluster.status.nodes?.converting).toEqual(["demo-nodes-2"]);

@@ -22,7 +22,7 @@ function pod(owner: string, revision: string, metadata: object = {}): Pod {
 const [etcd, node] = [pod("etcd", "r1"), pod("nodes", "r2")];
 const settled = { sets: [set("etcd"), set("nodes")], pods: [etcd, node, pod("foreign", "r1")] };
 
-test("only the cluster's own pods of an earlier revision are relabelled", () => {
+test("the revision label is updated only on the cluster's own pods that carry an earlier revision", () => {
   expect(planRevisions(settled, 0)).toEqual([{ set: set("etcd"), revision: "r2", pods: [etcd] }]);
 });
 
@@ -32,7 +32,7 @@ test.each<[string, Partial<typeof settled>, number]>([
   ["a pod of another role is not ready", { pods: [etcd, { ...node, status: {} }] }, 0],
   ["a pod has other inputs than its template", { pods: [pod("etcd", "r1", { annotations: {} }), node] }, 0],
   ["the status predates the template", { sets: [set("etcd", 1), set("nodes")] }, 0],
-])("no pod is relabelled while %s", (_, change, outdatedCount) => {
+])("no pod's revision label is updated while %s", (_, change, outdatedCount) => {
   expect(planRevisions({ ...settled, ...change }, outdatedCount)).toEqual([]);
 });
 

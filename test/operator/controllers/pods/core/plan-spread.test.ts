@@ -108,7 +108,7 @@ describe("scaling in", () => {
     expect(planOf(scene({ replicas: 3, size: 3, members: retired }))).toEqual({ nodes: 3, steps: [] });
   });
 
-  test("is blocked below feature level 2 while a leaving node holds replicas, and the message names their tables and the remedy", () => {
+  test("is blocked at feature level 1 by a leaving node's replicas, with a message that lists the tables and the remedy", () => {
     const tables = [
       { table: "orders", replicas: 21, leads: 10, only: 3 },
       { table: "carts", replicas: 2, leads: 0, only: 0 },
@@ -148,15 +148,12 @@ describe("scaling in", () => {
     [3, 0, 2],
     [9, 0, 6],
     [9, 2, 6],
-  ])(
-    "keeps enough nodes running for lease votes: with %i members, %i of them already stopped, the StatefulSet gets %i pods",
-    (count, out, nodes) => {
-      const members = Array.from({ length: count }, (_, i) => member(i, i === 0 ? { replicas: 4 } : DRAINING));
-      const over = { manager: leads(1, { members, featureLevel: 2 }) };
-      const plan = planOf(scene({ replicas: 1, size: count - out, members, over }));
-      expect(plan).toMatchObject({ nodes, progress: expect.any(String) });
-    },
-  );
+  ])("keeps enough nodes running for lease votes: %i members, %i stopped, next size %i", (count, out, nodes) => {
+    const members = Array.from({ length: count }, (_, i) => member(i, i === 0 ? { replicas: 4 } : DRAINING));
+    const over = { manager: leads(1, { members, featureLevel: 2 }) };
+    const plan = planOf(scene({ replicas: 1, size: count - out, members, over }));
+    expect(plan).toMatchObject({ nodes, progress: expect.any(String) });
+  });
 
   test.each([
     // update.maxUnavailable, the pods that are down, and the StatefulSet's next size.
@@ -164,11 +161,14 @@ describe("scaling in", () => {
     [3, 2, 8],
     [3, 1, 6],
     [1, 2, 6],
-  ])("with maxUnavailable %i and %i of nine nodes down, keeps %i nodes", (maxUnavailable, down, nodes) => {
-    const members = Array.from({ length: 9 }, (_, i) => member(i, i < 6 ? { replicas: 4 } : DRAINING));
-    const over = { manager: leads(6, { members, featureLevel: 2 }), pods: readyPods("node", 9).slice(down) };
-    expect(planOf(scene({ replicas: 6, members, spec: { update: { maxUnavailable } }, over })).nodes).toBe(nodes);
-  });
+  ])(
+    "stops fewer nodes while a restart batch is down: maxUnavailable %i, %i of nine down, next size %i",
+    (maxUnavailable, down, nodes) => {
+      const members = Array.from({ length: 9 }, (_, i) => member(i, i < 6 ? { replicas: 4 } : DRAINING));
+      const over = { manager: leads(6, { members, featureLevel: 2 }), pods: readyPods("node", 9).slice(down) };
+      expect(planOf(scene({ replicas: 6, members, spec: { update: { maxUnavailable } }, over })).nodes).toBe(nodes);
+    },
+  );
 
   test("removes several empty, dead nodes from the StatefulSet in one step", () => {
     const members = five({ ...DRAINING, isAlive: false });
@@ -256,7 +256,7 @@ describe("nothing is drained or retired", () => {
     expect(planOf(scene({ replicas: 3, members: holding, over: { sets: [] } }))).toMatchObject({ nodes: 5, steps: [] });
   });
 
-  test("if a node that holds replicas has dropped out of the StatefulSet, which is scaled back up instead", () => {
+  test("if the StatefulSet no longer covers a node with replicas; the StatefulSet is scaled back up instead", () => {
     const members = five({ ...DRAINING, isAlive: false, replicas: 2 });
     expect(planOf(scene({ replicas: 3, size: 3, members }))).toMatchObject({
       nodes: 5,
@@ -286,7 +286,7 @@ describe("zones", () => {
     ]);
   });
 
-  test("a removed zone's nodes are drained only after their replacements have joined, and never at feature level 1", () => {
+  test("a removed zone's nodes are drained only after their replacements have joined", () => {
     const withoutB = (a: number, members: readonly NodeReply[], featureLevel = "2") => {
       const { live, ...rest } = zoned(2, { a, b: 1 }, members);
       return planOf({ ...rest, spec: zoned(2, { a }, []).spec, live: { ...live, status: { featureLevel } } });

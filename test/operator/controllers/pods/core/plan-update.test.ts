@@ -207,13 +207,13 @@ describe("a rolling update", () => {
     expect(plan({ ...stopped, unready: NODES.slice(0, 2) })).toMatchObject({ next: undefined, open: [] });
   });
 
-  test("continues if the updated pod waits for broken peers, as an etcd member waits for its quorum", () => {
+  test("moves on to the next etcd member if all are unready, since the updated member needs a quorum to get ready", () => {
     const all = ["demo-etcd-0", "demo-etcd-1", "demo-etcd-2"];
     const open = ["demo-etcd"];
     expect(plan({ old: all.slice(1), unready: all, open })).toMatchObject({ next: "demo-etcd-1", isBroken: true });
   });
 
-  test("restarts an unschedulable pod for a template change that would not restart a running pod", () => {
+  test("restarts an unschedulable pod even for a template change that normally needs no restart", () => {
     const behind = ["demo-etcd-0", "demo-etcd-1"];
     expect(plan({ behind })).toMatchObject({ reason: "", next: undefined });
     const unschedulable = ["demo-etcd-0"];
@@ -221,7 +221,7 @@ describe("a rolling update", () => {
     expect(plan({ unschedulable, open: ["demo-etcd"] })).toMatchObject({ reason: "", next: undefined });
   });
 
-  test("lets the StatefulSet use the newest template for a pod that it has been unable to create", () => {
+  test("releases the newest pod template to a StatefulSet that keeps failing to create a pod", () => {
     const since = { reason: "", message: "", lastTransitionTime: "2026-01-02T03:04:06Z" };
     const conditions = [
       { type: "Ready", status: "False", ...since },
@@ -266,12 +266,12 @@ describe("kubectl rollout restart", () => {
     expect(plan({ restart: { at, since }, restarted: all })).toMatchObject({ reason: "", open: [] });
   });
 
-  test("is not carried out after an operator upgrade if it was requested under an older operator that ignored it", () => {
+  test("is ignored if the request predates the operator's support for it", () => {
     expect(plan({ restart: { at } })).toMatchObject({ reason: "", open: [] });
     expect(plan({ restart: { at, since: at } })).toMatchObject({ reason: "", open: [] });
   });
 
-  test("restarts pods even if several are broken, and stops at a restarted pod that does not get ready", () => {
+  test("is not blocked by pods that were already broken, but stops if a restarted pod stays unready", () => {
     const changes = {
       restart: { at, since },
       open: ["demo-nodes"],

@@ -275,21 +275,24 @@ describe("the automatic scale-out of a three-node cluster", () => {
     ["20Gi", CLUSTER_ID, 3],
     ["10Gi", CLUSTER_ID, 4],
     ["20Gi", "", 4],
-  ])("with full volumes of 10Gi, maxSize %s and the cluster id %j", (maxSize, id, desired) => {
-    const cluster = fill(new Growing(3, 8));
-    cluster.nodes.storage = { maxSize };
-    const size = { storage: "10Gi" };
-    const claim = { spec: { resources: { requests: size } }, status: { phase: "Bound", capacity: size } };
-    const annotations: Record<string, string> = id ? { "pika.io/cluster-id": id } : {};
-    const metadataOf = (pod: string) => ({
-      name: `data-${pod}`,
-      labels: { "app.kubernetes.io/component": "node" },
-      annotations,
-    });
-    cluster.claims = [...cluster.pods.keys()].map((pod) => ({ ...claim, metadata: metadataOf(pod) }));
-    cluster.reconcile();
-    expect(cluster.status.nodes?.desired).toBe(desired);
-  });
+  ])(
+    "adds a node for full 10Gi volumes only if the operator cannot expand them: maxSize %s, cluster id %j",
+    (maxSize, id, desired) => {
+      const cluster = fill(new Growing(3, 8));
+      cluster.nodes.storage = { maxSize };
+      const size = { storage: "10Gi" };
+      const claim = { spec: { resources: { requests: size } }, status: { phase: "Bound", capacity: size } };
+      const annotations: Record<string, string> = id ? { "pika.io/cluster-id": id } : {};
+      const metadataOf = (pod: string) => ({
+        name: `data-${pod}`,
+        labels: { "app.kubernetes.io/component": "node" },
+        annotations,
+      });
+      cluster.claims = [...cluster.pods.keys()].map((pod) => ({ ...claim, metadata: metadataOf(pod) }));
+      cluster.reconcile();
+      expect(cluster.status.nodes?.desired).toBe(desired);
+    },
+  );
 });
 
 test("a scale-out step adds one node to each zone, and the next step waits for the new pods and their moves", () => {
@@ -327,7 +330,7 @@ test.each([
   [100, 1, 4, "RecentMoves"],
   [100, 2, 5, "DisksFilling"],
 ])(
-  "with one of four disks at %i %% and the last move %i minutes ago, %i nodes are desired",
+  "the fuller a disk, the sooner a fifth node is added after the last move: %i %% full, %i minutes, %i nodes",
   (percent, minutes, desired, says) => {
     const cluster = new Growing(4, 8);
     cluster.usedPercent = (node) => (node === "demo-nodes-1" ? percent : 30);
@@ -371,23 +374,20 @@ describe("while a volume may still grow", () => {
   test.each([
     ["a step that was refused earlier", { maxSize: "20Gi" }, REFUSED],
     ["a larger size", { size: "20Gi" }, {}],
-  ])(
-    "a node is added only if the next attempt to expand the volume is refused (expansion due to %s)",
-    (_, storage, annotations) => {
-      const cluster = fill(new Growing(3, 8));
-      cluster.nodes.storage = storage;
-      setClaims(cluster, { annotations });
-      expect(reconcileAfter(cluster, 0)).toEqual([3, ""]);
-      cluster.isRefusing = true;
-      expect(reconcileAfter(cluster, 0)).toEqual([4, "DisksFilling"]);
-    },
-  );
+  ])("a node is added only after a new attempt to expand the volume is refused: %s", (_, storage, annotations) => {
+    const cluster = fill(new Growing(3, 8));
+    cluster.nodes.storage = storage;
+    setClaims(cluster, { annotations });
+    expect(reconcileAfter(cluster, 0)).toEqual([3, ""]);
+    cluster.isRefusing = true;
+    expect(reconcileAfter(cluster, 0)).toEqual([4, "DisksFilling"]);
+  });
 
   test.each([
     ["a late step", { maxSize: "20Gi" }, LATE],
     ["a person's expansion", {}, {}],
   ])(
-    "a pending expansion (%s) delays the scale-out until disk space is low and the expansion has stalled",
+    "a pending volume expansion delays the scale-out, unless it stalls while disk space is low: %s",
     (_, storage, annotations) => {
       const cluster = fill(new Growing(3, 8));
       cluster.nodes.storage = storage;
@@ -432,7 +432,7 @@ describe("a cluster that scaled out automatically from three to five nodes", () 
     [[{ maxReplicas: undefined }, { maxReplicas: 8 }], 5],
     [[{ maxReplicas: undefined }, { replicas: 4 }], 4],
     [[{ maxReplicas: undefined }, { replicas: 4 }, { replicas: 3 }], 3],
-  ])("after the edits %j, has %i nodes", (edits, count) => {
+  ])("adjusts its node count to edits of `replicas` and `maxReplicas`: %j gives %i nodes", (edits, count) => {
     const cluster = grownCluster();
     for (const edit of edits) {
       Object.assign(cluster.nodes, edit);
@@ -474,7 +474,7 @@ test("temporary extra nodes during a change of zones do not count as a scale-out
 });
 
 test.each(seeds({ first: 4, count: 6 }))(
-  "seed %i: the node count falls only by a spec edit, and rises only by a spec edit or an automatic scale-out",
+  "under random events, only spec edits and automatic scale-outs change the node count: seed %i",
   (seed) => {
     const random = new Prng(seed);
     const zones = ["", "ab", "abc"][random.nextBelow(3)] ?? "";
@@ -515,15 +515,18 @@ test.each(seeds({ first: 4, count: 6 }))(
 test.each([
   [1, ""],
   [100, "DisksFilling"],
-])("a node with %i GiB of data and 40 GiB free on a shared disk of 1 TiB reports %j", (dataGib, says) => {
-  const cluster = new Growing(3, 8);
-  cluster.claims = [0, 1, 2].map((i) => ({
-    metadata: { name: `data-demo-nodes-${i}`, labels: { "app.kubernetes.io/component": "node" } },
-    spec: { resources: { requests: { storage: "10Gi" } } },
-  }));
-  const disk = { state: "Ok", sizeBytes: 1024 * GIB, availableBytes: 40 * GIB };
-  const idle = { tables: [], opsPerSecond: 0, connectedClients: 0, memoryBytes: 0 };
-  cluster.over = () => ({ load: { ...idle, disk, diskBytes: dataGib * GIB, roomBytes: 30 * GIB } });
-  cluster.reconcile();
-  expect(cluster.says).toBe(says);
-});
+])(
+  "a nearly full shared disk causes a scale-out only if the node's own data is large: %i GiB, reason %j",
+  (dataGib, says) => {
+    const cluster = new Growing(3, 8);
+    cluster.claims = [0, 1, 2].map((i) => ({
+      metadata: { name: `data-demo-nodes-${i}`, labels: { "app.kubernetes.io/component": "node" } },
+      spec: { resources: { requests: { storage: "10Gi" } } },
+    }));
+    const disk = { state: "Ok", sizeBytes: 1024 * GIB, availableBytes: 40 * GIB };
+    const idle = { tables: [], opsPerSecond: 0, connectedClients: 0, memoryBytes: 0 };
+    cluster.over = () => ({ load: { ...idle, disk, diskBytes: dataGib * GIB, roomBytes: 30 * GIB } });
+    cluster.reconcile();
+    expect(cluster.says).toBe(says);
+  },
+);

@@ -80,7 +80,7 @@ test("a pod's quota usage is the larger of its containers' sum and its largest i
   expect(fits({ containers: [container("1Gi")], initContainers: [container("4Gi")] })).toBe(true);
 });
 
-test("a rejection that is not from a ResourceQuota still applies once the old pod is gone", () => {
+test("fitsOnceGone is false for a Pod Security rejection, which deleting the old pod cannot resolve", () => {
   const message = 'pods "p" is forbidden: violates PodSecurity "restricted:latest": runAsNonRoot != true';
   expect(fitsOnceGone(message, { containers: [container("1Gi")] })).toBe(false);
 });

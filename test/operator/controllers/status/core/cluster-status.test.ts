@@ -50,7 +50,7 @@ describe("live options", () => {
     expect(look(observe({}, { manager: leads(3, behind([], [])) })).condition("Updating")).toBeUndefined();
   });
 
-  test("are not sent again when unchanged, but their removal is sent", () => {
+  test("are sent to the managers when they are removed, but not while they are unchanged", () => {
     const knows = (nodeConfig: Readonly<Record<string, string>>) => {
       const manager = leads(3);
       const spec = { nodes: 3, adminPasswordHashes: ["hash of password of admin"], nodeConfig };

@@ -24,11 +24,14 @@ test.each([
   [0, "AcrossMachines", "rbac.readNodes"],
   [1, "AcrossMachines", "only one known zone"],
   [2, "AcrossZones", "several zones"],
-])("with %i known zones, replicas on separate machines give ReplicasSpread the reason %s", (zones, reason, text) => {
-  expect(conditionsOf({ machines: 3, zones, colocations: [] })).toMatchObject([
-    { status: "True", reason, message: expect.stringContaining(text) },
-  ]);
-});
+])(
+  "ReplicasSpread says whether replicas span zones or only machines: %i known zones, reason %s",
+  (zones, reason, text) => {
+    expect(conditionsOf({ machines: 3, zones, colocations: [] })).toMatchObject([
+      { status: "True", reason, message: expect.stringContaining(text) },
+    ]);
+  },
+);
 
 test("ReplicasSpread reports a machine with a majority of the nodes, even if no replicas share a machine", () => {
   expect(conditionsOf({ machines: 2, zones: 2, majorityMachine: "m1", colocations: [] })).toMatchObject([

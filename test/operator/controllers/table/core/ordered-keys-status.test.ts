@@ -68,7 +68,7 @@ test("a Range table is sent to the managers once, with one slot per range", () =
 test.each([
   ["distribution", RANGES],
   ["orderedKeys", ORDERED],
-])("%s is not sent to managers of 0.2.0, which would drop it", (field, spec) => {
+])("a table field that 0.2.0 managers would drop is not sent to them: %s", (field, spec) => {
   const { desired, blocker } = plan(see(spec, { level: 2 }));
   expect([desired, blocker?.message]).toEqual([undefined, expect.stringMatching(`^spec.${field} .*level 3`)]);
   expect(plan(see({ orderedKeys: false }, { level: 2 })).desired).toEqual(plan(see({})).desired);

@@ -111,7 +111,7 @@ test.each<[string, object, Partial<TableObservation>, string, string]>([
   expect(plan(observeTable(spec, over)).desired).toBeUndefined();
 });
 
-test("a conflict becomes Stalled after a minute despite progress in the cluster, until the older PikaTable is deleted", () => {
+test("a PikaTable that conflicts with an older one becomes Stalled after a minute, until the older one is deleted", () => {
   const older = live("first", { tableName: "orders" }, "2025-01-01T00:00:00Z");
   let table = live("orders", {});
   const stateAt = (seconds: number, sibling: LiveTable): string | undefined => {
@@ -228,7 +228,7 @@ test("a table is sent to the manager once, with its password hash and a request 
   expect(plan(rotated).desired?.spec.passwordHashes).toEqual(["hash of q"]);
 });
 
-test("a table's status shows all slots as leaderless once the status of its suspended cluster does", () => {
+test("a table reports its slots as leaderless once its suspended cluster reports that no slot has a leader", () => {
   const slotsOf = (suspend: boolean, withLeader: number) => {
     const { live: cluster } = observe({ suspend });
     const slots = { total: 8, withLeader };
@@ -313,7 +313,7 @@ test("a table with one replica reports AvailabilityAtRisk before any restart", (
 });
 
 test.each([{ leaders: "Together" }, { placement: { zones: ["a"] } }])(
-  "the table spec %j is sent to the managers only from feature level 2",
+  "a table that needs feature level 2 is not sent to the managers at level 1: %j",
   (spec) => {
     const at = (featureLevel: string, held = "") => {
       const { live: cluster } = observe({ nodes: {}, featureLevel: held });
@@ -467,7 +467,7 @@ test.each([
   ["app", "own", undefined],
   ["", "root", undefined],
 ])(
-  "a connection Secret may neither overwrite nor expose a cluster's Secret (name %j, password from %s, refusal: %s)",
+  "a connection Secret must not overwrite or leak one of the cluster's Secrets: name %j, password from %s, %s",
   (connectionSecret, name, reason) => {
     const cluster = observe({ nodes: {}, auth: { adminSecretRef: { name: "root", key: "k" } } }).live;
     const observation = observeTable({ connectionSecret, passwordSecretRef: { name, key: "k" } }, { cluster });

@@ -101,24 +101,27 @@ test.each([
   ["quota", { quota: { maxOpsPerSecond: 1 } }],
   ["redisVersion", { redisVersion: "7.4" }],
   ["clientRouting", { clientRouting: "Standalone" }],
-])("%s waits for feature level 3, except in a cluster that is still empty", (field, spec) => {
-  expect(plan(see(spec, { featureLevel: "2" }))).toMatchObject({
-    desired: undefined,
-    blocker: {
-      reason: "WaitingForFeatureLevel",
-      message: expect.stringContaining(`spec.${field} needs feature level 3`),
-    },
-  });
-  expect(plan(see(spec, { featureLevel: "2", cluster: { featureLevel: "2" } })).blocker?.reason).toBe("NotSupported");
-  expect(plan(see(spec, { featureLevel: "1", acceptedLevel: 3 })).desired?.spec).toHaveProperty(field);
-});
+])(
+  "a table field that needs feature level 3 waits for that level, unless the cluster is still empty: %s",
+  (field, spec) => {
+    expect(plan(see(spec, { featureLevel: "2" }))).toMatchObject({
+      desired: undefined,
+      blocker: {
+        reason: "WaitingForFeatureLevel",
+        message: expect.stringContaining(`spec.${field} needs feature level 3`),
+      },
+    });
+    expect(plan(see(spec, { featureLevel: "2", cluster: { featureLevel: "2" } })).blocker?.reason).toBe("NotSupported");
+    expect(plan(see(spec, { featureLevel: "1", acceptedLevel: 3 })).desired?.spec).toHaveProperty(field);
+  },
+);
 
 test.each<[string, object, object]>([
   ["priority", { priority: "High" }, {}],
   ["modules", { modules: ["json", "bloom"] }, {}],
   ["quota.maxConnections", { quota: { maxConnections: 5 } }, {}],
   ["quota.maxConnections", { quota: { maxConnections: 5, maxOpsPerSecond: 9 } }, { quota: { maxOpsPerSecond: 9 } }],
-])("%s of %j waits for feature level 4, and the other fields do not", (field, spec, applied) => {
+])("a field that needs feature level 4 is held back while the other fields apply: %s in %j", (field, spec, applied) => {
   const known = store(see({}));
   const waiting = plan(see(spec, { known }));
   expect(waiting.blocker).toMatchObject({
@@ -144,28 +147,25 @@ test.each<[string, object, Secrets]>([
   ["the quota is invalid", { quota: { maxBytes: "0" } }, {}],
   ["the table wants more replicas than there are nodes", { replicas: 7 }, {}],
   ["the slot count differs", { slots: 1 }, {}],
-])(
-  "removing a user takes effect even while %s, and leaves the rest of the stored spec unchanged",
-  (_, change, secrets) => {
-    const known = store(see(SPEC));
-    const spec = { ...SPEC, users: [user("ann")], ...change };
-    const { desired } = plan(see(spec, { known, secrets }));
-    expect(desired?.spec).toEqual({ ...known.spec, users: known.spec.users?.slice(0, 1) });
-    const after = see(spec, { known: { ...known, ...desired }, secrets });
-    expect(plan(after).desired).toBeUndefined();
-    expect(conditionOf(after, "Ready")).toMatchObject({
-      status: expect.not.stringMatching("True"),
-      message: expect.stringMatching(/^spec\./),
-    });
-  },
-);
+])("a user is removed even if the rest of the table's spec cannot be applied: %s", (_, change, secrets) => {
+  const known = store(see(SPEC));
+  const spec = { ...SPEC, users: [user("ann")], ...change };
+  const { desired } = plan(see(spec, { known, secrets }));
+  expect(desired?.spec).toEqual({ ...known.spec, users: known.spec.users?.slice(0, 1) });
+  const after = see(spec, { known: { ...known, ...desired }, secrets });
+  expect(plan(after).desired).toBeUndefined();
+  expect(conditionOf(after, "Ready")).toMatchObject({
+    status: expect.not.stringMatching("True"),
+    message: expect.stringMatching(/^spec\./),
+  });
+});
 
 test.each<[string, object, Scene, string]>([
   ["its Secret is missing", { passwordSecretRef: { name: "table", key: "typo" } }, {}, "SecretNotFound"],
   ["it wants more replicas than there are nodes", { replicas: 7 }, {}, "InsufficientCapacity"],
   ["a field needs a higher level", { orderedKeys: true, quota: { maxBytes: "1G" } }, {}, "WaitingForFeatureLevel"],
   ["that level is held", { consistency: "Consistent" }, { cluster: { featureLevel: "2" } }, "NotSupported"],
-])("the other fields of a table are applied while %s", (_, change, over, reason) => {
+])("a table field that cannot be applied does not block the other fields: %s", (_, change, over, reason) => {
   const base = { passwordSecretRef: SPEC.passwordSecretRef, connectionSecret: "app" };
   const known = store(see(base));
   const scene = { ...over, featureLevel: "2", secrets: { table: { k: "t2" } } };
@@ -187,7 +187,7 @@ test("if the managers refuse a table's spec, its password can still be changed b
   expect(plan(see({ leaders: "Together" }, { known })).fallbacks).toEqual([]);
 });
 
-test("the plan has two fallbacks in case the managers refuse a spec: first only the user changes, then only the user removals", () => {
+test("if the managers refuse a spec, the plan falls back to sending only its user changes, and then only its user removals", () => {
   const known = store(see(SPEC));
   const spec = { ...SPEC, users: [user("ann", { rules: "off" })], leaders: "Together" };
   const { desired, fallbacks = [] } = plan(see(spec, { known }));
@@ -196,7 +196,7 @@ test("the plan has two fallbacks in case the managers refuse a spec: first only 
   expect(plan(see({ ...spec, users: [] }, { known })).fallbacks?.map(usersOf)).toEqual([undefined]);
 });
 
-test("a blocked spec never changes the users of a table that has another owner", () => {
+test("a PikaTable whose Secret is missing does not remove users from a table that has another owner", () => {
   const known = store(see(SPEC), { owner: "earlier" });
   expect(plan(see({ ...SPEC, users: [] }, { known, secrets: { table: undefined } })).desired).toBeUndefined();
 });
@@ -233,23 +233,26 @@ test("a table with users but no password of its own reports AccessAtRisk", () =>
 test.each([
   ["table", "orders", { ...SPEC, connectionSecret: "app" }],
   ["ann", "orders_ann", { ...SPEC, users: [user("ann", { connectionSecret: "app" })] }],
-])("the connection Secret of %s gets a new password only when all nodes accept it", (secret, username, spec) => {
-  const written = (values: Record<string, string>, behind: string[] | "unsent") => {
-    const secrets = { [secret]: values };
-    const known = behind === "unsent" ? store(see(spec)) : store(see(spec, { secrets }), { behind });
-    const observation = see(spec, { secrets, known });
-    const [binding] = listBindings(observation, plan(observation));
-    if (!binding?.passwords) return undefined;
-    const { object } = planBinding(observation, binding, { ca: undefined, before: { username, password: "old" } });
-    return decodeValues(object.data as Record<string, string>)?.uri?.replace(/@.*/, "");
-  };
-  const both = { k: "new", "k-previous": "old" };
-  expect(written(both, "unsent")).toBeUndefined();
-  expect(written(both, ["demo-nodes-1"])).toBe(`redis://${username}:old`);
-  expect(written(both, [])).toBe(`redis://${username}:new`);
-  // Nodes that are up to date refuse the old one already.
-  expect(written({ k: "new" }, ["demo-nodes-1"])).toBe(`redis://${username}:new`);
-});
+])(
+  "during a password rotation, a connection Secret keeps the old password until all nodes accept the new one: %s",
+  (secret, username, spec) => {
+    const written = (values: Record<string, string>, behind: string[] | "unsent") => {
+      const secrets = { [secret]: values };
+      const known = behind === "unsent" ? store(see(spec)) : store(see(spec, { secrets }), { behind });
+      const observation = see(spec, { secrets, known });
+      const [binding] = listBindings(observation, plan(observation));
+      if (!binding?.passwords) return undefined;
+      const { object } = planBinding(observation, binding, { ca: undefined, before: { username, password: "old" } });
+      return decodeValues(object.data as Record<string, string>)?.uri?.replace(/@.*/, "");
+    };
+    const both = { k: "new", "k-previous": "old" };
+    expect(written(both, "unsent")).toBeUndefined();
+    expect(written(both, ["demo-nodes-1"])).toBe(`redis://${username}:old`);
+    expect(written(both, [])).toBe(`redis://${username}:new`);
+    // Nodes that are up to date refuse the old one already.
+    expect(written({ k: "new" }, ["demo-nodes-1"])).toBe(`redis://${username}:new`);
+  },
+);
 
 test.each([
   ["demo-admin", "ann", "k", /is a Secret of the cluster/],
@@ -260,7 +263,7 @@ test.each([
   ["app", "root", "k-previous", /would give away/],
   ["app", "clients-ca", "ca.key", /would give away/],
 ])(
-  "a user's connection Secret %s with the password from %s/%s is refused, without affecting other connection Secrets",
+  "a user's connection Secret is refused if its name is taken or it would leak a cluster credential: %s from %s/%s",
   (connectionSecret, name, key, why) => {
     const tls = { mode: "Required", clientCertificates: { caSecretRef: { name: "clients-ca", key: "ca.crt" } } };
     const cluster = { auth: { adminSecretRef: { name: "root", key: "k" } }, tls };
@@ -299,7 +302,7 @@ test("a table that is throttled or full gets the QuotaReached condition, but sta
   expect([statusOf(away).quota?.usedPercent, conditionOf(away, "QuotaReached")?.reason]).toEqual([75, "TableFull"]);
 });
 
-test("the Secrets of the table and of its users leave out the key ssl on request", () => {
+test("`connectionSecretOmitsSsl` removes the key `ssl` from the connection Secrets of a table and its users", () => {
   const hasSsl = (over: object) => {
     const spec = { ...SPEC, connectionSecret: "app", users: [user("ann", { connectionSecret: "ann-app" })], ...over };
     const now = see(spec, { known: store(see(spec)) });
@@ -316,7 +319,7 @@ const CACHE = { maxBytes: "1Gi", evictionPolicy: "allkeys-lru" };
 const SLIP = { ...SPEC, users: [user("ann")], quota: { ...CACHE, maxBytes: "20", maxOpsPerSecond: 9 } };
 
 test.each(["uid", "a former owner"])(
-  "a quota that would evict nearly all keys waits for the confirm-eviction annotation, while other edits apply (owner: %s)",
+  "a quota that would evict nearly all keys waits for the confirm-eviction annotation (owner: %s)",
   (owner) => {
     const before = store(see({ ...SPEC, quota: CACHE }), { bytes: 2 ** 29, owner });
     const { desired } = plan(see(SLIP, { known: before }));
@@ -365,7 +368,7 @@ test("EvictionStarted is emitted once when evictions begin, even if the managers
   expect(countEvents([0, 5, 9].map((evictedKeys) => seen({ evictedKeys })))).toEqual([0, 1, 0]);
 });
 
-test("a quota with an eviction policy is not sent until a node is alive, because the table may hold data unknown to the managers", () => {
+test("a quota with an eviction policy is not sent to the managers until at least one node is alive", () => {
   const fresh = see(SLIP);
   const manager = fresh.manager as Extract<TableObservation["manager"], { kind: "Leads" }>;
   const status = { ...manager.status, nodes: { ...manager.status.nodes, alive: 0 } };

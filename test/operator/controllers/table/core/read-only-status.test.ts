@@ -104,7 +104,7 @@ test("a pending readOnly does not hide the progress of a restore", () => {
 test.each([
   ["Enforced", "True"],
   ["Applying", "False"],
-] as const)("a table whose read-only state was %s keeps ReadOnly=%s during a manager outage", (state, holds) => {
+] as const)("the ReadOnly condition keeps its value during a manager outage: state %s, ReadOnly=%s", (state, holds) => {
   const status = statusOf(see(ON, { known: store(ON, state) }));
   expect(conditionOf(statusOf({ ...see(ON, { status }), manager: NONE_READY }))?.status).toBe(holds);
 });

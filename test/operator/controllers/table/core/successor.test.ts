@@ -31,12 +31,15 @@ test.each<[string, boolean, LiveTable, object]>([
   ["another cluster", false, table("b", { clusterRef: { name: "other" } }), {}],
   ["another table name", false, table("b", { tableName: "u" }), {}],
   ["a deletion timestamp", false, table("b", {}, DELETED), {}],
-])("a PikaTable with %s is a successor: %s", (_, isSuccessor, waiting, stored) => {
-  const known = { name: "t", spec: { slots: 2 }, ...stored } as TableReply;
-  expect(findSuccessor(old, [old, waiting], known)).toBe(isSuccessor ? waiting : undefined);
-});
+])(
+  "a deleted PikaTable leaves its data only to a compatible PikaTable: one with %s (compatible: %s)",
+  (_, isSuccessor, waiting, stored) => {
+    const known = { name: "t", spec: { slots: 2 }, ...stored } as TableReply;
+    expect(findSuccessor(old, [old, waiting], known)).toBe(isSuccessor ? waiting : undefined);
+  },
+);
 
-test("only an older PikaTable that is not being deleted is a conflict", () => {
+test("a PikaTable conflicts with an older PikaTable for the same table, unless the older one is being deleted", () => {
   const all = [old, table("b"), table("c")];
   expect(all.map((each) => findConflict(each, all)?.reason)).toEqual([undefined, "Terminating", "Conflict"]);
 });

@@ -78,19 +78,22 @@ test.each<[string, () => Promise<Secret | undefined>]>([
   ["tls.crt was not issued by a CA in", async () => issue({}, { "ca.crt": (await TestAuthority.create("other")).ca })],
   ["tls.crt has expired", () => issue({ fromDays: -3, untilDays: -2 })],
   ["tls.crt is not valid before", () => issue({ fromDays: 2 })],
-])("%s: a new cluster gets no child objects, and a running one keeps its old certificate", async (words, make) => {
-  const given = await make();
-  const atFirst = look(seen({ mode: "Required", secretRef }, { given }));
-  expect(atFirst.plan.children).toEqual([]);
-  expect(atFirst.blocker).toMatchObject({ kind: "Wait", message: expect.stringContaining(words) });
-  const later = look(seen({ mode: "Required", secretRef }, { given, kept: good }));
-  expect(later.copy).toEqual(good.data);
-  expect(later.plan.blueprint).toBeDefined();
-  expect(later.condition("CertificatesValid")).toMatchObject({
-    status: "False",
-    message: expect.stringMatching(`${words}.*the nodes keep`),
-  });
-});
+])(
+  "an unusable TLS Secret blocks a new cluster, while a running cluster keeps its old certificate: %s",
+  async (words, make) => {
+    const given = await make();
+    const atFirst = look(seen({ mode: "Required", secretRef }, { given }));
+    expect(atFirst.plan.children).toEqual([]);
+    expect(atFirst.blocker).toMatchObject({ kind: "Wait", message: expect.stringContaining(words) });
+    const later = look(seen({ mode: "Required", secretRef }, { given, kept: good }));
+    expect(later.copy).toEqual(good.data);
+    expect(later.plan.blueprint).toBeDefined();
+    expect(later.condition("CertificatesValid")).toMatchObject({
+      status: "False",
+      message: expect.stringMatching(`${words}.*the nodes keep`),
+    });
+  },
+);
 
 test("a TLS mode without a certificate is refused", () => {
   expect(look(seen({ mode: "Preferred" }, {})).blocker).toMatchObject({ kind: "Fail", reason: "InvalidSpec" });
@@ -100,11 +103,14 @@ test.each<[TestLeaf, string | undefined]>([
   [{ fromDays: -80, untilDays: 10 }, "CertificateExpiring"],
   [{ fromDays: -2, untilDays: 1 }, undefined],
   [{ names: ["example.com"] }, "CertificateNameMismatch"],
-])("a certificate with %j is used, and CertificateAtRisk has the reason %s", async (leaf, reason) => {
-  const given = await issue(leaf, { "ca.crt": "" });
-  const { copy, condition } = look(seen({ mode: "Preferred", secretRef }, { given }));
-  expect([copy, condition("CertificateAtRisk")?.reason]).toEqual([given.data, reason]);
-});
+])(
+  "a certificate that expires soon or has the wrong name is still used, but sets CertificateAtRisk: %j gives %s",
+  async (leaf, reason) => {
+    const given = await issue(leaf, { "ca.crt": "" });
+    const { copy, condition } = look(seen({ mode: "Preferred", secretRef }, { given }));
+    expect([copy, condition("CertificateAtRisk")?.reason]).toEqual([given.data, reason]);
+  },
+);
 
 test("nodes restart when a client TLS certificate is first added or is removed, but not when the mode or Secret name changes", () => {
   const hashOf = (tls: object) => inputHash(look(seen(tls, { given: good })).plan.blueprint as never, "node");
@@ -126,7 +132,7 @@ test.each([
   ["Required", "Required", 2, "required", "required", "Required"],
   ["Required", "Disabled", 3, "required", "disabled", "Disabled"],
 ] as const)(
-  "TLS is required only after all three nodes have restarted (%s → %s, %i restarted, current: %s, sent: %s, status: %s)",
+  "TLS becomes mandatory only after all nodes have restarted: %s → %s, %i of 3 restarted (current %s, sent %s, status %s)",
   (...row) => {
     const [before, mode, count, tlsMode, told, shown] = row;
     const { cluster, ...leading } = leads(3);
@@ -141,7 +147,7 @@ test.each([
   },
 );
 
-test("the copy of the certificate is deleted once no pod mounts it", () => {
+test("the operator's copy of the TLS Secret is deleted once neither the spec nor a pod uses it", () => {
   const unused = (tls: object, count: number) => findUnusedCopy(seen(tls, { kept: good }, { pods: podsWith(count) }));
   expect([unused({}, 1), unused({ secretRef }, 0), unused({}, 0)]).toEqual([undefined, undefined, good]);
 });
@@ -187,17 +193,20 @@ test("enabling client certificates restarts the nodes with the CA flag, and need
 test.each([
   [undefined, "SecretNotFound"],
   ["torn", "SecretInvalid"],
-])("unusable client CAs (%s) do not enable client certificates, and running nodes keep their old CAs", (ca, reason) => {
-  const given = ca === undefined ? {} : { ca };
-  const first = look(seenMutual(MUTUAL, given), "0.3.0");
-  expect([first.blocker?.reason, first.plan.blueprint]).toEqual([reason, undefined]);
-  const { copy, condition, status } = look(seenMutual(MUTUAL, { ...given, kept: authority.ca }), "0.3.0");
-  expect([clientCaOf(copy), status.tls?.clients?.requiresCertificate]).toEqual([authority.ca, true]);
-  expect(condition("CertificatesValid")).toMatchObject({
-    reason,
-    message: expect.stringMatching(/^spec.tls.clientCertificates.caSecretRef: .*keep their current CAs$/),
-  });
-});
+])(
+  "a missing or invalid client CA blocks a new cluster, while a running cluster keeps its old CA: %s",
+  (ca, reason) => {
+    const given = ca === undefined ? {} : { ca };
+    const first = look(seenMutual(MUTUAL, given), "0.3.0");
+    expect([first.blocker?.reason, first.plan.blueprint]).toEqual([reason, undefined]);
+    const { copy, condition, status } = look(seenMutual(MUTUAL, { ...given, kept: authority.ca }), "0.3.0");
+    expect([clientCaOf(copy), status.tls?.clients?.requiresCertificate]).toEqual([authority.ca, true]);
+    expect(condition("CertificatesValid")).toMatchObject({
+      reason,
+      message: expect.stringMatching(/^spec.tls.clientCertificates.caSecretRef: .*keep their current CAs$/),
+    });
+  },
+);
 
 test("after clientCertificates is removed, the client CAs stay as long as a pod needs the file", () => {
   const plain = { mode: "Required", secretRef };
@@ -206,7 +215,7 @@ test("after clientCertificates is removed, the client CAs stay as long as a pod 
   expect(look({ ...observation, pods: [] }, "0.3.0").copy).toMatchObject({ "client-ca.crt": "" });
 });
 
-test("an unready cert-manager Certificate blocks a new cluster, while a cluster that has a certificate only reports it", () => {
+test("an unready cert-manager Certificate blocks a new cluster, while a running cluster keeps its old certificate", () => {
   const tls = { mode: "Required", certManager: { issuerRef: { name: "ca" } } };
   const faultOf = (...conditions: object[]) =>
     findIssuanceFault({ metadata: { name: "demo-clients", generation: 2 }, status: { conditions } });

@@ -92,7 +92,7 @@ describe("the CA", () => {
     expect(plan({ ca: lost, roles: strange }).ca).toEqual({ kind: "create", version: "9" });
   });
 
-  test("renews nothing after its key is lost, and its successor CA issues a certificate that is missing", () => {
+  test("renews no certificate once its private key is lost; the replacement CA issues only missing certificates", () => {
     const ca = known({ current: { ...A1, hasKey: false }, next: A2 });
     const bundle = { bundle: [A1, A2], bundleSinceMs: NOW_MS };
     expect(stepsOf({ ca })).toEqual(ROLES.map((name) => [name, undefined, "the CA bundle changed"]));

@@ -76,7 +76,7 @@ test.each([
   ["Retain beside what nobody understands", { deletionPolicy: "Retain", nodes: 7, shape: "round" }, 1],
   ["Delete", { deletionPolicy: "Delete", nodes: 7 }, 0],
 ])(
-  "only deletionPolicy decides whether the claims lose their owner reference, even if the spec is invalid (policy: %s)",
+  "claims lose their owner reference unless `deletionPolicy` is Delete, even if the spec is invalid: %s",
   (_, spec, count) => {
     const { live } = observe();
     const other = { ...OWN, uid: "uid-2" };

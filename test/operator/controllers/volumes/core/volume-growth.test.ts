@@ -133,15 +133,22 @@ test.each<[what: string, volume: Volume, step: string | undefined, blocker?: str
     undefined,
     "ExpansionDelayed",
   ],
-])("automatic growth decides whether, and to what size, to expand a volume that %s", (_, volume, step, blocker) => {
-  const observation = cluster([volume]);
-  expect(sizes(observation)).toEqual(step ? [step] : []);
-  expect(reportGrowth(observation).conditions.map(({ reason }) => reason)).toEqual(blocker ? [blocker] : []);
-  expect(canGrow(observation, "demo-nodes-0")).toBe(blocker === undefined);
-  expect(judgeClaims(observation, CLUSTER_ID, SPREAD).kind).toBe("Complete");
-  const without = cluster([volume], {});
-  expect([sizes(without), reportGrowth(without).conditions, canGrow(without, "demo-nodes-0")]).toEqual([[], [], false]);
-});
+])(
+  "automatic growth expands a volume only when that is needed and possible: the volume %s",
+  (_, volume, step, blocker) => {
+    const observation = cluster([volume]);
+    expect(sizes(observation)).toEqual(step ? [step] : []);
+    expect(reportGrowth(observation).conditions.map(({ reason }) => reason)).toEqual(blocker ? [blocker] : []);
+    expect(canGrow(observation, "demo-nodes-0")).toBe(blocker === undefined);
+    expect(judgeClaims(observation, CLUSTER_ID, SPREAD).kind).toBe("Complete");
+    const without = cluster([volume], {});
+    expect([sizes(without), reportGrowth(without).conditions, canGrow(without, "demo-nodes-0")]).toEqual([
+      [],
+      [],
+      false,
+    ]);
+  },
+);
 
 test("a volume does not grow until its node has applied the spec's disk watermark", () => {
   const observation = cluster([{ usedShare: 1 }]);
@@ -243,7 +250,7 @@ test("under random delays, a volume grows by at least half per step until maxSiz
   );
 });
 
-test("other files on a shared disk are reported only once the node is short of space, and its own volume grows for them", () => {
+test("SharedFileSystem is reported only once other files leave the node short of disk space", () => {
   const reasonsAt = (usedShare: number) =>
     reportGrowth(cluster([{ fileSystem: "1Ti", data: "1Gi", usedShare }])).conditions.map(({ reason }) => reason);
   expect([reasonsAt(0.79), reasonsAt(0.9999)]).toEqual([[], ["SharedFileSystem"]]);

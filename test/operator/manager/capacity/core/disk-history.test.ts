@@ -113,7 +113,7 @@ test.each([
   [10 * MINUTE, 10 * GB],
   [2 * HOUR, 10 * GB],
 ])(
-  "after %i s of steady writes, the disk forecast reacts within 70 s when they stop or slow down",
+  "the disk forecast reacts within 70 s when steady writes stop or slow down: after %i s of writes",
   (seconds, bytes) => {
     const fill = ramp(0, seconds, bytes);
     const slow: Curve = (second) => fill(second) + ramp(seconds, seconds, bytes / 4)(second);

@@ -64,7 +64,7 @@ test.each([
   ["vdr", "vdr"],
   ["dvvl", "dvvl"],
   ["svv", "svv"],
-])("the next epoch changes the replica roles %s to %s", (before, after) => {
+])("each epoch changes at most one voter of a slot: replica roles %s become %s", (before, after) => {
   expect(arrange(before).shown).toBe(after);
 });
 

@@ -133,7 +133,7 @@ describe("followers of a standby that lag behind their leader's copy", () => {
     expect(obstacleOf("filling")).toBeUndefined();
   });
 
-  test("wait for the leader once the table serves reads", () => {
+  test("need --accept-data-loss for a failover once the standby serves reads", () => {
     expect(obstacleOf("following")?.remedy).toContain("--accept-data-loss");
   });
 

@@ -21,7 +21,7 @@ function afterLoss(positions: readonly (ObservedPosition | undefined)[], away: r
   return { state, observed, expectedEpoch: state.epoch };
 }
 
-test("if a lost leader had no log entries, a follower is promoted automatically, and one with entries is preferred", () => {
+test("a lost leader with an empty log is replaced automatically, preferably by a follower that has log entries", () => {
   expect(leaderOf(afterLoss([at(0), at(0)]).state)).toBe(nodeIdOf(1));
   expect(leaderOf(afterLoss([at(0), at(0, 2), at(5)]).state)).toBe(nodeIdOf(2));
 });
@@ -30,20 +30,23 @@ test.each([
   ["had no follower", [at(5)]],
   ["has an empty follower", [at(5), at(0, 3)]],
   ["has an empty follower and a leader that this manager never heard", [undefined, at(0)]],
-])("a slot that %s stays lost until accept-loss is run", (_name, positions) => {
-  const { state, ...input } = afterLoss(positions);
-  expect(leaderOf(state)).toBeUndefined();
-  expect(isLost(state, slotOf(state), input.observed)).toBe(true);
-  const result = acceptLoss(state, "t", input);
-  if (!result.ok) throw new Error(result.fault.message);
-  const after = planState(result.state, input.observed);
-  const { term, replicas } = slotOf(after);
-  expect(leaderOf(after)).toBeDefined();
-  expect(term).toBeGreaterThan(positions.at(-1)?.term ?? 1);
-  expect(replicas.filter(({ node }) => node !== nodeIdOf(0))).toHaveLength(positions.length);
-  expect(after.counters.nextReplicaId).toBe(state.counters.nextReplicaId + 1);
-  expect(acceptLoss(after, "t", { ...input, expectedEpoch: 99 })).toEqual({ ok: true, state: after });
-});
+])(
+  "after its leader's data is lost, a slot has no leader until accept-loss is run: the slot %s",
+  (_name, positions) => {
+    const { state, ...input } = afterLoss(positions);
+    expect(leaderOf(state)).toBeUndefined();
+    expect(isLost(state, slotOf(state), input.observed)).toBe(true);
+    const result = acceptLoss(state, "t", input);
+    if (!result.ok) throw new Error(result.fault.message);
+    const after = planState(result.state, input.observed);
+    const { term, replicas } = slotOf(after);
+    expect(leaderOf(after)).toBeDefined();
+    expect(term).toBeGreaterThan(positions.at(-1)?.term ?? 1);
+    expect(replicas.filter(({ node }) => node !== nodeIdOf(0))).toHaveLength(positions.length);
+    expect(after.counters.nextReplicaId).toBe(state.counters.nextReplicaId + 1);
+    expect(acceptLoss(after, "t", { ...input, expectedEpoch: 99 })).toEqual({ ok: true, state: after });
+  },
+);
 
 test.each([
   ["is away", afterLoss([at(0), at(0), at(0)], [2])],

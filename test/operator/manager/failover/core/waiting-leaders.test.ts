@@ -43,7 +43,7 @@ test.each([
   ["keeps its other slots", true, { moved: 3, left: 0 }],
   ["hands its other slots over", false, { moved: 5, left: 0 }],
 ])(
-  "a failover with --accept-data-loss unblocks a leader's waiting slots, and the node %s",
+  "`failover --accept-data-loss` unblocks the slots whose leader waits for its followers: the node %s",
   async (_, isStaying, reply) => {
     const play = await ScriptedNodes.start(3);
     const { nodeId } = play.node(1);

@@ -40,7 +40,7 @@ test("an event that nodes report again to the next manager is recorded once", ()
 });
 
 test.each(["Restore", "Users", "NodeBusy", "RangeTooHot"] as const)(
-  "one table's flood of %s events pushes neither cluster events nor other tables' events out of the log",
+  "a flood of events from one table does not push other events out of the log: %s",
   (kind) => {
     const pages = new Map<number, ReturnType<EventLog["page"]>>();
     let log = new EventLog();

@@ -7,7 +7,7 @@ describe("how a member of etcd starts", () => {
     [{ hasLog: true, isBootstrapped: false }, "resume"],
     [{ hasLog: false, isBootstrapped: false }, "bootstrap"],
     [{ hasLog: false, isBootstrapped: true }, "ask"],
-  ])("with %o, the start mode is %s", (facts, start) => {
+  ])("the start mode depends on whether the member has a log and etcd is bootstrapped: %o gives %s", (facts, start) => {
     expect(chooseStart(facts)).toBe(start);
   });
 

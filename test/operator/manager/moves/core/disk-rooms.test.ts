@@ -5,7 +5,7 @@ import { emptyState } from "../../../../../operator/manager/core/cluster-state.t
 import { bookRooms } from "../../../../../operator/manager/moves/core/disk-rooms.ts";
 import { CLUSTER, nodeIdOf } from "../../../../support/topology-arbitrary.ts";
 
-test("a node's free space is reserved first for moves and then for added replicas, smallest first, until it runs out", () => {
+test("a node's free space is reserved for moves first, and then for added replicas in ascending order of size", () => {
   const [table, node] = [tableId(1), nodeIdOf(1)];
   const missingBytes = [40, 30, 50, 10];
   const slots = missingBytes.map((_, index): SlotAssignment => {

@@ -80,7 +80,7 @@ describe("draining", () => {
     expect(renewed.nodes.get(nodeIdOf(9))?.drainedBy).toBe("me");
   });
 
-  test("is mentioned in the blocker of a new table that has no nodes to be placed on", () => {
+  test("is named as the cause if it leaves no node on which to place a new table", () => {
     const all = ["demo-nodes-0", "demo-nodes-1"].reduce((state, name) => done(drain(state, name)), placed);
     const waiting = planState(withTable(all, "u"), planContext({ nowMs: 60_000 }));
     expect([...waiting.assignments.keys()]).toHaveLength(1);

@@ -70,7 +70,7 @@ test.each([
   ["bytes", GiB],
   ["opsPerSecond", 2000],
 ] as const)(
-  "slots that are heavy by %s move to different nodes, and noise causes no moves back and forth",
+  "two heavy slots move to different nodes, and stay there when the measurements fluctuate: %s",
   (kind, unit) => {
     const state = placedCluster(plain(2), [{ slots: 16, replicas: 1 }]);
     const values = Array.from({ length: 16 }, (_, slot) => (slot < 2 ? 30 : 1) * unit);
@@ -137,7 +137,7 @@ function reportsOf(state: ClusterState, unready: NodeId): FailoverView {
 }
 
 test.each([2, 4, 8].flatMap((slots) => [2, 3].map((replicas) => [slots, replicas] as const)))(
-  "a Together table of %i slots × %i replicas ends up on one set of nodes once a stuck move target is excluded",
+  "a Together table gathers on one set of nodes after a stuck move target is excluded: %i slots × %i replicas",
   (slots, replicas) => {
     for (const refusing of [0, 1, 2, 3, 4].map(nodeIdOf)) {
       const waiting = movedExceptTo(gathering(slots, replicas), refusing, ALL_WELL);

@@ -47,7 +47,7 @@ function sumByNode(state: ClusterState, sizes: readonly number[]): number[] {
 }
 
 test.each([2, 3, 5, 7, 100, 1023, 1024])(
-  "%i ranges are placed evenly, and neighbours have different leaders",
+  "ranges are placed evenly, and adjacent ranges have different leaders: %i ranges",
   (count) => {
     const state = place(3, count, 2);
     const leaders = slotsOf(state).map(leaderNodeOf);
@@ -70,7 +70,7 @@ test.each<[string, ClusterState, number[], number[]]>([
   expect(planMoves(state, view).moves.length).toBeLessThanOrEqual(10);
 });
 
-test("balancing separates two busy ranges, but moves neither a range that dwarfs the others nor tiny ranges", () => {
+test("balancing separates two busy ranges, but leaves a dominant range and tiny ranges where they are", () => {
   const busy = [5, 0, 0, 5, 0, 0];
   expect(sumByNode(settle(place(3, 6), weighing("opsPerSecond", busy)), busy)).toEqual([0, 5, 5]);
   const moved = (sizes: number[]) => planMoves(place(3, 6), weighing("bytes", sizes)).moves.map(({ slot }) => slot);
@@ -79,7 +79,7 @@ test("balancing separates two busy ranges, but moves neither a range that dwarfs
 });
 
 test.each(seeds({ first: 1, count: 10 }))(
-  "planning ends, and the fullest node does not get fuller: seed %i",
+  "balancing ranges by size terminates, and never raises the largest node load: seed %i",
   (seed) => {
     const random = new Prng(seed);
     // Whole GiB from 1 on, so that the planner's weight of a range is 4 × size − 0.5.

@@ -88,7 +88,7 @@ describe("adopting a node's newer topology into restored metadata", () => {
   });
 
   test.each(["old", "alpha"])(
-    "recovers the ACL SETUSER users of table %s, even if its spec was declared again",
+    "recovers users created by ACL SETUSER, even if the table was declared again after the restore: %s",
     (name) => {
       const declared = (user: string) => ({ users: [{ name: user, rules: "", passwordHashes: [] }] });
       const { found, restored } = lose((state) => {
@@ -196,7 +196,7 @@ describe("adopting a node's newer topology into restored metadata", () => {
     for (const state of [restored, empty]) expect(adopt(state, found).settings.desired?.spec).toEqual(spec);
   });
 
-  test("accepts the node's epoch only in the last of several transactions, so that nodes drop no table in between", () => {
+  test("marks the node's epoch as known only in the last transaction, after all tables are stored", () => {
     const names = Array.from({ length: 130 }, (_, i) => `t-${i}`);
     const { found, restored } = lose((state) => names.reduce((all, name) => put(all, name), state));
     const adopted = adopt(restored, found);

@@ -24,7 +24,7 @@ describe("epochs and ids after an election", () => {
     expect(restored.gaps.tables).toEqual([[3, restored.counters.nextTableId - 1]]);
   });
 
-  test("do not jump if the clock was set back, but still rise above the highest numbers known to be in use", () => {
+  test("rise above the highest numbers known to be in use, even if the clock was set back", () => {
     expect(beginNumbers(copy, 0)).toBe(copy);
     expect(riseAboveKnown(copy, { epoch: 17, table: 2, replica: 199 }, 0)).toBe(copy);
     const risen = riseAboveKnown(copy, { epoch: 40, table: 9, replica: 700 }, 0);

@@ -151,7 +151,7 @@ test("readOnly is cleared from restored metadata if the nodes' newer topology sh
   expect([scene.record.table.readOnly, scene.record.readOnlyConfirmed]).toEqual([undefined, undefined]);
 });
 
-test("if the spec asks for readOnly again after a metadata restore, it stays Applying until the nodes have stored it again", () => {
+test("after a metadata restore, `readOnly` is in the state Applying until the nodes have stored it again", () => {
   const scene = new Scene().enforce();
   const copy = scene.state;
   scene.put(SPEC);

@@ -71,7 +71,7 @@ class Metadata {
 
 describe("an ACL rule for JSON or Bloom filters", () => {
   test.each(["+@json", "-@BLOOM", "(+@bloom)", "(~a +@json)", "+JSON.GET", "(+bf.add)"])(
-    "%s needs feature level 4",
+    "needs feature level 4: %s",
     (rules) => {
       const metadata = new Metadata();
       expect(metadata.put("t", { users: [user("a", "+@all ~json.* &bf.*")] })).toBeUndefined();
@@ -191,7 +191,7 @@ describe("the size limits of users", () => {
   }
   const largest = Array.from({ length: 64 }, (_, i) => user(`u${i}`, longPattern(3900)));
 
-  test("keep a table's record within one transaction, and count declared users and ACL SETUSER users separately", () => {
+  test("let a table with the largest allowed set of users fit into one store transaction", () => {
     const metadata = new Metadata();
     metadata.put("t");
     metadata.put("many");
