@@ -1,13 +1,14 @@
 /**
- * Turns a schema of this program into the structural OpenAPI schema of a CustomResourceDefinition, so that the two
- * never disagree. Pure.
+ * Converts a zod schema to the structural OpenAPI schema of a CustomResourceDefinition, so that the two never disagree. Pure.
  *
- * What differs from plain JSON Schema (Kubernetes, "Specifying a structural schema"):
- * - Unknown fields are pruned or refused by the API server itself: `additionalProperties: false` is left out; a map of
- *   anything becomes `x-kubernetes-preserve-unknown-fields`.
- * - Only scalars get defaults: the API server would write defaults of objects into what the user wrote.
- * - A choice between integer and string becomes `x-kubernetes-int-or-string`, a choice of numbers one enum.
- * Refuses (assert) what has no structural form, and strings, lists and maps without a maximum.
+ * The result differs from plain JSON Schema in these ways (Kubernetes, "Specifying a structural schema"):
+ * - `additionalProperties: false` is omitted, because the API server itself prunes or refuses unknown fields.
+ * - A map with arbitrary values becomes `x-kubernetes-preserve-unknown-fields`.
+ * - Only scalars get defaults. The API server would insert a default object into the user's resource.
+ * - A union of integer and string becomes `x-kubernetes-int-or-string`.
+ * - A union of numbers becomes one enum.
+ *
+ * An assertion fails for a schema that has no structural form, and for a string, list or map without a maximum size.
  */
 
 import { z } from "zod";

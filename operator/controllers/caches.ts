@@ -73,8 +73,9 @@ interface NamedRef {
 }
 
 /**
- * Returns the keys of the objects that `object` references at `paths`, even if its spec is invalid.
- * Where a path crosses a list, every entry is searched.
+ * Returns `namespace/name` of each object that `object` references. Works even if its spec is invalid.
+ * @param paths the dotted paths of the references, such as `spec.tls.secretRef`.
+ * If a path passes through a list, every entry is searched.
  */
 function namesIn(object: KubeObject, paths: readonly string[]): readonly string[] {
   return paths.flatMap((path) => {

@@ -1,10 +1,11 @@
 /**
- * Applies the planned child objects in order. If the API server refuses a child, that is reported and the others are still
- * applied. If it does not answer, the error is thrown and the reconcile is retried.
- * No StatefulSet is created or changed while a Secret or ConfigMap differs from the plan, because its pods would start with
- * another owner's data.
- * No StatefulSet is created once its owner is gone. Kubernetes would garbage-collect the StatefulSet, but not the volumes that it
- * had created by then.
+ * Applies the planned child objects in order.
+ * - If the API server refuses a child, the refusal is reported and the other children are still applied.
+ * - If the API server does not answer, the error is thrown and the reconcile is retried.
+ * - StatefulSets are not written while a Secret or ConfigMap differs from the plan.
+ *   That object may belong to another owner, and pods would start with its data.
+ * - No StatefulSet is created for a deleted owner. Kubernetes would garbage-collect the StatefulSet, but leave its volumes
+ *   behind.
  */
 
 import { messageOf } from "../../node/base/errors.ts";

@@ -15,8 +15,8 @@ import { type Blocker, retry } from "./core/task.ts";
 const FORBIDDEN_RETRY_MS = 10_000;
 
 /**
- * Returns a blocker if pods, claims or StatefulSets may not be listed.
- * A reconcile needs these lists, and reads other children by name.
+ * Returns a blocker if the operator may not list pods, claims or StatefulSets.
+ * Other kinds are not checked, because a reconcile can read those children by name.
  */
 export function findForbidden(caches: NamespaceCaches): Blocker | undefined {
   const sets = storeOf(caches, STATEFUL_SETS);

@@ -44,7 +44,10 @@ const TRANSIENT_CODES: ReadonlySet<string | undefined> = new Set(["ManagerUnavai
 
 const JUST_ELECTED = "a manager was just elected and has not heard from all nodes yet";
 
-/** If the managers cannot move replicas, the status lists the replicas per table for at most this many draining nodes. */
+/**
+ * The maximum number of draining nodes for which a poll fetches the replica counts per table.
+ * The status shows these counts to explain a blocked scale-in, if the managers cannot move replicas.
+ */
 const MAX_DESCRIBED = 4;
 
 const READS: ReadonlySet<string | symbol> = new Set([
@@ -83,8 +86,9 @@ export class ManagerPoller {
   }
 
   /**
-   * How long a caller should wait after its write so that it shares the next poll instead of causing an extra one.
-   * 0 if the latest poll began after that write, or if a new poll is due anyway.
+   * Returns how long a caller that has just written to the managers should wait for the next shared poll.
+   * Asking earlier would cause an extra poll.
+   * Returns 0 if the latest poll began after the write, or if a new poll is already due.
    */
   behindMs(caller: Caller): number {
     const cached = this.#cached.get(caller.cluster);
@@ -179,7 +183,7 @@ async function ask(port: ManagerPort): Promise<ManagerPoll> {
     port.tables(),
     isArchived ? port.backups() : undefined,
   ]);
-  // Another manager may have been elected since the status was fetched.
+  // Check `isSettling` again, because a new manager may have been elected since the status was fetched.
   if ([...nodes, ...tables].some(({ isSettling }) => isSettling)) throw new OperatingError(SETTLING, JUST_ELECTED);
   return {
     status,

@@ -41,7 +41,10 @@ export class ManagerConnections {
     this.#connect = connect;
   }
 
-  /** @param key `namespace/name` of the PikaCluster. */
+  /**
+   * Returns the cached client for a cluster's managers. Creates a new client if there is none, or if `target` has changed.
+   * @param key `namespace/name` of the PikaCluster.
+   */
   of(key: string, target: ManagerTarget): ManagerPort {
     const text = JSON.stringify(target);
     const kept = this.#kept.get(key);

@@ -34,7 +34,7 @@ export interface PikaOperatorOptions {
   readonly monitoring?: OperatorSettings["monitoring"];
   /** The start of each alert's `runbook_url`. */
   readonly runbookBaseUrl?: string;
-  /** Unique to this process. */
+  /** The name of this operator process in the leader election. It must be unique. */
   readonly identity: string;
   readonly leaseNamespace: string;
   readonly leaseName: string;
@@ -108,7 +108,7 @@ export class PikaOperator implements Service {
     const enqueue = (controller: Controller) => (key: string, isEdit: boolean) =>
       controller.add(key, isEdit ? "edit" : "change");
     caches.onBackupChange(enqueue(backups), enqueue(clusters));
-    // The decision to restart a pod needs a poll of the managers that is newer than the last observed pod change.
+    // Discard the cached poll of the managers when a pod changes, so that the next restart is not decided on outdated data.
     const invalidate = (key: string): void => {
       if (caches.has("clusters", key)) poller.invalidate(clusterCaller(key));
     };
@@ -116,8 +116,8 @@ export class PikaOperator implements Service {
     // Discard the cached poll when a PikaTable is deleted. That poll may still list the deleted table, which would then be
     // reported as orphaned.
     caches.onTableGone(invalidate);
-    // Drop a deleted cluster's metrics on the watch event, because an operator that has lost the leadership runs no reconcile
-    // that would drop them. Stale metrics would eventually raise an alert.
+    // Drop a deleted cluster's metrics, because stale metrics would eventually raise an alert.
+    // Do this on the watch event, because an operator that has lost the leadership no longer reconciles.
     caches.onClusterGone((cluster) => {
       metrics.forget(keyOf(cluster));
       poller.forget(keyOf(cluster));

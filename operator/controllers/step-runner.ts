@@ -1,7 +1,7 @@
 /**
  * Runs a reconcile as a list of steps, and then writes the status (docs/operator.md, "Steps").
- * A blocked step does not stop the later ones, so that one refused object cannot hold up the rest of a cluster.
- * The status reports the first blocker, unless a later step stops the list or fails.
+ * If a step returns a blocker, the later steps still run, so that one refused object cannot hold up the rest of a cluster.
+ * The status reports the first blocker. A later `stop()`, or an error inside `reportErrors`, replaces that blocker.
  */
 
 import type { Clock } from "../../node/base/clock.ts";
@@ -56,8 +56,9 @@ export function stop(blocker?: Blocker): StepResult {
 }
 
 /**
- * Runs the steps, writes the status, and returns the requeue. A missing permission stops the list, and is reported.
- * @throws any other error of a step. The status is written first if the step is within `reportErrors` or `deferErrors`.
+ * Runs the steps, writes the status, and returns the requeue delay.
+ * If a step lacks an RBAC permission, the remaining steps are skipped and the status reports the missing permission.
+ * @throws any other error of a step. If the step is inside `reportErrors` or `deferErrors`, the status is written first.
  */
 export async function runReconcile<C extends StepContext>(
   context: C,
@@ -71,7 +72,10 @@ export async function runReconcile<C extends StepContext>(
   return Number.isFinite(requeueAfterMs) ? { requeueAfterMs } : {};
 }
 
-/** Runs `steps` if `condition` holds when the group is reached. A type guard gives the steps its narrower context. */
+/**
+ * Returns a step that runs `steps` only if `condition` is true. If `condition` is a type guard, `steps` get the narrowed context
+ * type.
+ */
 export function when<C extends StepContext, N extends C>(
   condition: (context: C) => context is N,
   steps: Step<N>[],
@@ -81,7 +85,10 @@ export function when<C extends StepContext>(condition: (context: C) => boolean, 
   return (context) => (condition(context) ? runSteps(context, steps) : undefined);
 }
 
-/** An error in one of `steps` skips only the rest of this group, and becomes the reason in the status. */
+/**
+ * Combines `steps` into one step. If one of them throws, the remaining `steps` are skipped, but the reconcile continues.
+ * The error is reported in the status.
+ */
 export function reportErrors<C extends StepContext>(steps: Step<C>[]): Step<C> {
   return (context) =>
     runSteps(context, steps).catch((error) => {
@@ -91,7 +98,10 @@ export function reportErrors<C extends StepContext>(steps: Step<C>[]): Step<C> {
     });
 }
 
-/** An error in one of `steps` skips only the rest of this group, and does not appear in the status. */
+/**
+ * Combines `steps` into one step. If one of them throws, the remaining `steps` are skipped, but the reconcile continues.
+ * The error is saved in `outcome.error`, and does not appear in the status.
+ */
 export function deferErrors<C extends StepContext>(steps: Step<C>[]): Step<C> {
   return (context) =>
     runSteps(context, steps).catch((error) => {

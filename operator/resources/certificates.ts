@@ -145,7 +145,7 @@ export function issuedCertificate(
   };
 }
 
-/** The `connectionSecret` of one of the cluster's tables, or of one of its users. */
+/** Builds the `connectionSecret` of a table or of a table's user. */
 export function bindingSecret(place: Place, name: string, texts: SecretTexts): PlannedChild {
   const metadata = childMetadata(place, name, labelsOf(place.name));
   return { resource: SECRETS, object: { metadata, type: `servicebinding.io/${BINDING_TYPE}`, data: encoded(texts) } };

@@ -67,12 +67,15 @@ export const RETIRING_NODE = "pika.io/retiring-node";
  * Clusters that earlier operators created lack this annotation.
  */
 export const MEMORY_LIMITED = "pika.io/memory-limited";
-/** The time of the last `kubectl rollout restart`, which kubectl sets on a StatefulSet's pod template, and so on new pods. */
+/**
+ * The time of the last `kubectl rollout restart`. kubectl sets this annotation on a StatefulSet's pod template, and new pods
+ * inherit it.
+ */
 export const RESTARTED_AT = "kubectl.kubernetes.io/restartedAt";
 /**
- * Annotation on StatefulSets: the value of `RESTARTED_AT` when an operator that supports `kubectl rollout restart` first saw the
- * set.
- * Earlier operators ignored such requests. This baseline keeps an operator upgrade from restarting pods for an old request.
+ * Annotation on StatefulSets: a value of `RESTARTED_AT` that causes no restart.
+ * Earlier operators ignored `kubectl rollout restart`, so a StatefulSet may carry an old request.
+ * The operator records that request here when it first sees the StatefulSet, so that upgrading the operator restarts no pods.
  */
 export const RESTARTS_SINCE = "pika.io/restarts-since";
 /** Marks the node pods that mount the certificate for client TLS. */
@@ -85,7 +88,7 @@ export const ENGINE = "pika.io/engine";
 export const MEMBER_CONTAINER = "member";
 /** Annotation on certificate Secrets: when the set of CAs in `ca.crt` last changed. */
 export const CA_BUNDLE_SINCE = "pika.io/authorities-since";
-/** Annotation on the CA's Secret: until when certificates from the previous CA may still be valid. */
+/** Annotation on the CA's Secret: the time by which all certificates from the previous CA have expired. */
 export const PREVIOUS_UNTIL = "pika.io/previous-until";
 /** The name of the volume claim template. A pod's PersistentVolumeClaim is named `data-<pod>`. */
 export const DATA_CLAIM = "data";

@@ -47,8 +47,8 @@ export function secrets(
 }
 
 /**
- * Returns the Secret `<cluster>-read-only-token`, with the token derived from the current cluster secret, and the CA that
- * verifies the managers. Returns undefined if the cluster secret is empty.
+ * Builds the Secret `<cluster>-read-only-token`, which holds the token and the CA that verifies the managers.
+ * The token is derived from the current cluster secret. Returns undefined if that secret is empty.
  * @param sources both values are in base64.
  */
 export function readOnlyTokenSecret(
@@ -64,9 +64,10 @@ export function readOnlyTokenSecret(
 }
 
 /**
- * The ConfigMap from which managers get the cluster id at each start. Before the bootstrap, it names the cluster that they may
- * create. Afterwards, it names the cluster that the store must contain.
- * The id is kept out of the pod template, so that a pod of an old revision never starts with an outdated setting.
+ * Builds the ConfigMap from which managers read the cluster id at each start.
+ * Before the bootstrap, it allows them to create a cluster with this id.
+ * Afterwards, it requires etcd to contain that cluster already.
+ * The setting is not in the pod template, because a pod of an old revision would start with an outdated value.
  */
 export function managerConfig(blueprint: ClusterBlueprint): PlannedChild {
   const { name, clusterId, isBootstrapped, isRebuilding } = blueprint;

@@ -18,7 +18,10 @@ import { DISRUPTION_BUDGETS, NETWORK_POLICIES, SERVICE_ACCOUNTS, SERVICES } from
 import { followsPlatformRules, MESH_TUNNEL_PORT } from "./platforms.ts";
 
 type Fields = Readonly<Record<string, unknown>>;
-/** Each port declares `appProtocol`. A service mesh would otherwise guess from the name, but the managers' port `http` uses TLS. */
+/**
+ * A Service port. Without `appProtocol`, a service mesh guesses the protocol from the name.
+ * It would guess wrong for the managers' port named `http`, which uses TLS.
+ */
 type Port = readonly [name: string, port: number, appProtocol: "tcp" | "tls" | "http" | "https"];
 type Ports = readonly Port[];
 
@@ -107,9 +110,9 @@ export function serviceAccounts(blueprint: ClusterBlueprint): PlannedChild[] {
 }
 
 /**
- * Builds a PodDisruptionBudget for each role, which allows one eviction at a time. Unhealthy pods may always be evicted.
- * No healthy node may be evicted while its loss would make a slot unavailable.
- * A role with a single pod gets no budget, because a budget would only block `kubectl drain`.
+ * Builds a PodDisruptionBudget for each role that has several pods. For a single pod, a budget would only block `kubectl drain`.
+ * A budget allows one eviction at a time. Unhealthy pods may always be evicted.
+ * @param mayLoseNode false if the loss of a node would make a slot unavailable. The nodes' budget is then 0.
  */
 export function disruptionBudgets(
   blueprint: ClusterBlueprint,

@@ -1,8 +1,9 @@
 /**
- * The default memory of a node's container, derived from its cache size and I/O threads.
- * Clusters that older operators created get no default, and a memory setting in the user's template overrides it.
- * The amount is not part of the pods' input hash. If a later release changes it, pods get the new amount when they restart for
- * another reason. Pure.
+ * Computes the default memory of a node's container from its cache size and I/O threads. Pure.
+ * - A memory setting in the user's pod template overrides the default.
+ * - Clusters that older operators created have no default.
+ * - If a later release changes the default, no pod is restarted, because the amount is not in the pods' input hash.
+ *   Pods get the new amount at their next restart.
  */
 
 import { type OptionTable, readOptions } from "../../node/base/options.ts";

@@ -203,8 +203,9 @@ type ClientTlsParts = Required<Pick<PodParts, "annotations" | "mounts" | "volume
 const CLIENT_TLS_FOLDER = "/etc/pika/client-tls";
 
 /**
- * The flags, annotations and volumes of nodes for client TLS. The actual TLS mode is set at runtime.
- * Until then, a node accepts both TLS and plain connections.
+ * Returns the node pods' flags, annotations and volumes for client TLS.
+ * A node starts in the mode `preferred`, which accepts both TLS and plain connections.
+ * It receives the spec's mode later, as a live option.
  */
 export function clientTlsParts({ name, spec }: ClusterBlueprint): ClientTlsParts {
   if (!hasCertificateSource(spec.tls)) return { flags: {}, annotations: {}, mounts: [], volumes: [] };

@@ -1,7 +1,7 @@
 /**
- * The replicator of a standby: a Deployment of `pika replicate`, which the PikaTable owns. All its state is in the table's
- * slots, so its pod can be replaced at any time. It authenticates as a node does. Pure.
- * The delay and the promotion reach it through the managers, so neither restarts the pod.
+ * Builds a standby's replicator: a Deployment of `pika replicate`, which the PikaTable owns. Pure.
+ * The replicator authenticates like a node. It keeps all its state in the table's slots, so its pod can be replaced at any time.
+ * It gets `replicaOf.delaySeconds` and `replicaOf.promote` from the managers, so changing them does not restart the pod.
  */
 
 import { type ReplicaOfSpec, sourceFlagsOf } from "../api/v1alpha1/table/replica-of.ts";

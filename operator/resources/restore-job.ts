@@ -1,6 +1,7 @@
 /**
- * The Job that runs `pika restore` for a PikaTable. It is a client with the table's password and its restore token, and gets none of
- * the cluster's credentials. Its container is restarted until it succeeds, and resumes each time. Pure.
+ * Builds the Job that runs `pika restore` for a PikaTable. Pure.
+ * The Job connects as a client, with the table's password and restore token. It gets none of the cluster's credentials.
+ * A failed container is restarted, and resumes the restore where it stopped.
  */
 
 import { createHash } from "node:crypto";
@@ -96,8 +97,8 @@ function partsOf(place: PodPlace, blueprint: RestoreBlueprint): PodParts {
     "target-cert-file": certificate && `${CERTIFICATE_FOLDER}/tls.crt`,
     "target-key-file": certificate && `${CERTIFICATE_FOLDER}/tls.key`,
   };
-  // If the client Service is external, use the nodes' headless Service.
-  // Otherwise nodes would announce external addresses, which a pod may be unable to reach.
+  // If the client Service is exposed outside Kubernetes, connect through the nodes' headless Service instead.
+  // Through the exposed Service, nodes announce their external addresses, which the Job's pod may be unable to reach.
   const { type, announce } = place.spec.service;
   const service = announce && type !== "ClusterIP" ? nameOf(place.name, "node") : place.name;
   const host = `${service}.${place.namespace}.svc.${place.clusterDomain}`;

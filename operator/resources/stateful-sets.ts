@@ -1,8 +1,9 @@
 /**
- * The StatefulSets of nodes, managers and etcd. All use Parallel pod management, because ordered starts deadlock etcd's
- * bootstrap, and all retain their volumes.
- * Between restarts, the strategy is RollingUpdate with `partition` = replicas.
- * So a template change restarts nothing, and a recreated pod keeps its revision until the operator updates it.
+ * Builds the StatefulSets of nodes, managers and etcd.
+ * - They use `Parallel` pod management, because ordered starts would deadlock etcd's bootstrap.
+ * - They retain their volumes.
+ * - Their strategy is `RollingUpdate` with `partition` equal to `replicas`, except while the operator restarts a pod.
+ *   So a template change restarts nothing by itself, and a recreated pod keeps its old revision.
  */
 
 import { engineFlagsOf } from "../api/v1alpha1/cluster/storage-engines.ts";
@@ -67,13 +68,13 @@ export interface SetChoice {
   readonly members?: number;
   /** The size in the existing volume claim template, which is immutable. Defaults to the size in the spec. */
   readonly claimSize?: string;
-  /** The annotations of the existing volume claim template, which are immutable too. */
+  /** The annotations of the existing volume claim template, which is immutable. */
   readonly claimAnnotations?: Readonly<Record<string, string>>;
   /** Whether a pod is being restarted for an update. Pods that are created meanwhile get the newest revision. */
   readonly isRestarting?: boolean;
   /**
-   * The value for `RESTARTS_SINCE`: the last `kubectl rollout restart` from before the operator supported it.
-   * Absent if there was none.
+   * The value of the `RESTARTS_SINCE` annotation: the timestamp of an old `kubectl rollout restart` that must be ignored.
+   * That restart was requested before the operator supported the command. Absent if there is no such request.
    */
   readonly restartsSince?: string;
   /** Whether this set's zone has yet to get its share of the nodes. */
@@ -355,10 +356,10 @@ function memberContainer(blueprint: ClusterBlueprint, flags: Readonly<Record<str
 }
 
 /**
- * etcd's TLS settings. etcd rereads its certificate and key at each handshake, but reads the CAs only at startup, so the CAs are
- * part of its pods' input hash.
- * Nodes have certificates from the same CA and must be kept out, so clients and peers also need a specific name in their
- * certificates.
+ * Returns etcd's TLS flags. etcd accepts only clients and peers with a specific name in their certificates.
+ * This keeps out the nodes, whose certificates come from the same CA.
+ * etcd rereads its certificate and key at each handshake, but reads the CAs only at startup.
+ * So the CAs are part of the pods' input hash, and a change of CAs restarts etcd.
  */
 function etcdTlsFlags(blueprint: ClusterBlueprint) {
   const { ca, certificate, key } = tlsFiles;

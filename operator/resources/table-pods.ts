@@ -1,4 +1,4 @@
-/** The template and the scratch volume of the pods that a PikaTable owns: a restore's and a replicator's. Pure. */
+/** Builds the pod template and the scratch volume for a PikaTable's restore pod and replicator pod. Pure. */
 
 import { dropAbsent } from "../../node/base/plain-data.ts";
 import type { ArchiveLocation } from "../api/v1alpha1/archive-location.ts";
@@ -18,8 +18,8 @@ const EPHEMERAL = "ephemeral-storage";
 const DEFAULT_SCRATCH_REQUEST = "1Gi";
 
 /**
- * The pod settings of a restore or a replicator. @param own the table's `restore` or `replicaOf`.
- * If that has no `url`, the pod reads the cluster's own archive.
+ * Returns the pod settings of a restore or a replicator.
+ * @param own the PikaTable's `spec.restore` or `spec.replicaOf`. Without `own.url`, the pod reads the cluster's own archive.
  */
 export function tableTemplateOf(
   place: PodPlace,

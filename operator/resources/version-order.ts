@@ -1,4 +1,4 @@
-/** The order of program versions. Pure. */
+/** Compares semantic versions such as `0.4.0`. Pure. */
 
 /** Whether version `a` is newer than `b`, by the precedence rules of Semantic Versioning 2.0, section 11. */
 export function isNewer(a: string, b: string): boolean {

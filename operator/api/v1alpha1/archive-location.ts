@@ -8,7 +8,7 @@
 import { z } from "zod";
 import { nameRef, secretKeyRef, type ValidationRule } from "./fields.ts";
 
-/** The first version whose programs have the flags for `addressingStyle` and `serverSideEncryption`, and use a proxy. */
+/** The first version that supports `addressingStyle`, `serverSideEncryption` and a proxy for the object store. */
 export const STORE_SETTINGS_SINCE = "0.4.0";
 export const ADDRESSING_STYLES = ["VirtualHost", "Path"] as const;
 
@@ -133,7 +133,10 @@ export const STORE_FLAGS = ["url", "endpoint", "region", "addressing-style", "ca
 /** The fields of an archive location that are passed to a process unchanged, as flags. */
 export type StoreSettings = Pick<ArchiveLocation, "url" | "endpoint" | "region" | "addressingStyle">;
 
-/** @param caFile where the process finds the value of `caSecretRef`, if that is set. */
+/**
+ * Converts an archive location to command-line flags.
+ * @param caFile the path of the file with the CA from `caSecretRef`, if that field is set.
+ */
 export function storeFlagsOf(
   { url, endpoint, region, addressingStyle }: StoreSettings,
   caFile: string | undefined,

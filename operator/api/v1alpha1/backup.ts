@@ -25,7 +25,10 @@ import {
 import { ATOMIC_LIST, nameRef, quantity, resourceName, withRules } from "./fields.ts";
 import { podTemplate } from "./pod-template.ts";
 
-/** The first version whose image has `pika backup run` and `pika restore`, and whose managers know the fields. */
+/**
+ * The first version that supports `spec.backup` and `spec.restore`: its image has `pika backup run` and `pika restore`, and its
+ * managers accept these settings.
+ */
 export const BACKUP_SINCE = "0.3.0";
 /** The first version whose `pika restore` has `--expiries` and `--clock`. */
 export const EXPIRIES_SINCE = "0.4.0";
@@ -135,7 +138,10 @@ export function encryptionFlagsOf({
   return { "sse-algorithm": encryption?.algorithm, "sse-kms-key-id": encryption?.kmsKeyID };
 }
 
-/** Names the first setting in `spec` that versions before `STORE_SETTINGS_SINCE` refuse at startup, for an error message. */
+/**
+ * Returns the name of the first setting in `spec` that needs version `STORE_SETTINGS_SINCE`, or undefined.
+ * Older versions fail to start with such a setting.
+ */
 export function findNewStoreSetting(
   spec: Pick<BackupSpec, "addressingStyle" | "serverSideEncryption" | "schedule">,
 ): string | undefined {
@@ -261,8 +267,9 @@ export function timeMsOfRestore({ time }: Pick<RestoreSpec, "time">): number | u
 }
 
 /**
- * The values of `--time`, `--clock` and `--expiries`. Version 0.3.0 accepts only RFC 3339 times, so other forms are converted.
- * An RFC 3339 time is not normalized, because a change of the arguments would replace a running Job.
+ * Returns the values of `--time`, `--clock` and `--expiries`. The time is converted to RFC 3339, the only form that version 0.3.0
+ * accepts.
+ * A time that already has this form is passed verbatim, because any change of the arguments would replace a running Job.
  */
 export function flagsOfRestore(restore: RestoreSpec): {
   time: string | undefined;

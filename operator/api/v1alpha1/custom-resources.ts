@@ -270,7 +270,8 @@ function rootSchema(resource: Resource): StructuralSchema {
       kind: { type: "string" },
       metadata: { type: "object" },
       spec: toStructuralSchema(resource.spec),
-      // Flux and Helm take an object without a status for healthy. An outdated generation makes them wait for the operator.
+      // Flux and Helm treat an object without a status as healthy. The default `observedGeneration: 0` makes them wait for the
+      // operator.
       status: { ...toStructuralSchema(resource.status), default: { observedGeneration: 0 } },
     },
     "x-kubernetes-validations": resource.rules,

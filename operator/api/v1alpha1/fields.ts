@@ -1,7 +1,9 @@
 /**
- * The schemas of fields that several resources share: names, quantities, references, bounded maps, validation rules.
- * Every list, map and string has a maximum, every quantity a pattern (API conventions of this project).
- * Refuses unknown fields: a misspelt field must never be silently ignored.
+ * The schemas of fields that several resources share: names, quantities, references, bounded maps and validation rules.
+ * They follow the project's API conventions:
+ * - Every list, map and string has a maximum size.
+ * - Every quantity has a pattern.
+ * - Unknown fields are refused, so that a misspelt field is never silently ignored.
  */
 
 import { z } from "zod";
@@ -71,9 +73,11 @@ const SIZE_RULE: ValidationRule = {
 
 /**
  * A Kubernetes quantity of bytes: `10Gi`, `1.5Gi`, `500M`, `"1024"`.
- * Parsing removes the fraction (`1536Mi`), so child objects never have one.
- * The CRD's type admits integers only so that the CEL rule can refuse them and ask for a unit.
- * The API server's own message would ask for a string, and a user who then wrote "20" would get 20 bytes.
+ * Parsing converts a fraction to a smaller unit, so `1.5Gi` reaches the child objects as `1536Mi`.
+ *
+ * An unquoted integer such as 20 is invalid. It passes the CRD's type check on purpose, so that the CEL rule can refuse it and
+ * ask for a unit.
+ * The type check's message would ask for a string, and a user who then wrote "20" would get 20 bytes.
  */
 export const quantity = z
   .string({ error: describeSizeFault })
@@ -95,7 +99,7 @@ export const nameRef = z.strictObject({
   name: z.string().min(1).max(253).describe("Name of the object, in the same namespace."),
 });
 
-/** The fields of `metadata` that this program reads. Other fields are accepted unchecked. */
+/** The schema of a resource's `metadata`. Only `name` and `namespace` are validated, and other fields are accepted unchecked. */
 export const objectMeta = z.looseObject({ name: resourceName, namespace: z.string().max(63).optional() });
 
 export const API_GROUP = "pika.io";

@@ -112,7 +112,10 @@ const quota = z
   .meta(withRules(QUOTA_RULES))
   .describe("Limits of the table. Needs feature level 3.");
 
-/** The limits in `meta` apply only to the CRD. `splitKeysSchema` has its own check, which gives better messages and counts bytes. */
+/**
+ * The schema of `spec.splitKeys`. The limits in `.meta()` only go into the CRD.
+ * Parsing uses the checks in `splitKeysSchema` instead, which give better messages and measure keys in bytes.
+ */
 const splitKeys = splitKeysSchema
   .meta({
     ...ATOMIC_LIST,

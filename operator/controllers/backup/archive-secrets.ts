@@ -1,4 +1,4 @@
-/** Reads the Secrets that open an archive, and checks them before a pod is started with them. */
+/** Reads the Secrets with an archive's credentials and CA, and validates them before a pod is started with them. */
 
 import { sha256 } from "../../../node/base/auth/mac.ts";
 import type { ArchiveLocation } from "../../api/v1alpha1/archive-location.ts";

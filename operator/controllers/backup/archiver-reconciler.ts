@@ -1,6 +1,6 @@
 /**
- * Keeps a cluster's archiver running, and declares the cluster's PikaBackups to the managers.
- * Blockers are returned for the backup conditions. They never stop the rest of a reconcile, and never affect `Ready`.
+ * Keeps a cluster's archiver running, and sends the cluster's PikaBackups to the managers.
+ * A failure here appears only in the backup conditions. It neither stops the reconcile nor affects `Ready`.
  * A running archiver is left unchanged while its Secrets are missing or invalid.
  */
 

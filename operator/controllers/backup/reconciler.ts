@@ -1,6 +1,7 @@
 /**
- * Writes the status of a PikaBackup from the managers' report. The PikaCluster's reconciler declares the backups to the managers.
- * A PikaBackup has no finalizer: deleting it only lets retention delete the backup.
+ * Writes the status of a PikaBackup from the managers' report. Sending the backups to the managers is the job of the
+ * PikaCluster's reconciler.
+ * A PikaBackup has no finalizer. After it is deleted, its backup stays in the archive until retention removes it.
  */
 
 import { OperatingError } from "../../../node/base/errors.ts";

@@ -134,7 +134,10 @@ class RestoreReconciler {
       : undefined;
   }
 
-  /** Checks the Job's client certificate in advance. Nodes that require one would refuse every attempt of a Job that lacks it. */
+  /**
+   * Validates the restore Job's client certificate before the Job starts.
+   * If the nodes require client certificates, a Job without one would fail on every attempt.
+   */
   async #checkClientCertificate(
     { clientCertificateSecretRef: ref }: RestoreSpec,
     isRequired: boolean,
@@ -162,8 +165,8 @@ class RestoreReconciler {
   }
 
   /**
-   * Returns the Job's TLS settings, or undefined for plain TCP. Optional TLS is used only if the nodes' certificate is sure to
-   * verify.
+   * Returns the Job's TLS settings, or undefined for plain TCP.
+   * If the cluster accepts both, TLS is chosen only if the Job is sure to be able to verify the nodes' certificate.
    */
   async #readTls(): Promise<TargetTls | undefined> {
     const { spec, cluster } = this.#observation;

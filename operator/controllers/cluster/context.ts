@@ -1,4 +1,4 @@
-/** The context that the steps of a PikaCluster share, and the conditions under which they run. */
+/** The context that a PikaCluster's reconcile steps share, and the predicates that decide which steps run. */
 
 import { keyOf } from "../../kube/core/api-object.ts";
 import type { ArchiverFacts } from "../backup/core/backup-status.ts";
@@ -44,8 +44,8 @@ export const isPlanned = (context: ClusterContext): context is PlannedCluster =>
 export const isLeading = ({ runtime }: PlannedCluster): boolean => runtime.isLeading;
 
 /**
- * Whether the plan has a blueprint, the resolved settings from which children are built.
- * That requires a usable spec and a stored cluster id. A plan without a blueprint does not list all children.
+ * Whether the plan has a blueprint, which holds the resolved settings for building the cluster's child objects.
+ * There is no blueprint until the spec is usable and the cluster id is stored. Without one, `plan.children` is incomplete.
  */
 export const hasBlueprint = ({ plan }: PlannedCluster): boolean => plan.blueprint !== undefined;
 

@@ -1,8 +1,8 @@
 /**
  * Applies the objects of `spec.monitoring`, and deletes them when their field is switched off.
- * Blockers are returned for the condition `MonitoringApplied`, and never stop the rest of a reconcile.
- * The Prometheus operator's objects are read by name and never watched.
- * So a cluster without these fields causes no request, and needs neither the CRDs nor a permission.
+ * A failure appears in the condition `MonitoringApplied`, and never stops the reconcile.
+ * ServiceMonitors and PrometheusRules are read by name instead of being watched.
+ * So their CRDs and RBAC permissions are needed only if a cluster uses them. Other clusters cause no API request.
  */
 
 import type { Clock } from "../../../node/base/clock.ts";
@@ -144,7 +144,7 @@ function describeFailure(error: OperatingError, { resource, statusField }: Monit
     return { mayExist: false, fault: { reason: "DefinitionMissing", message } };
   }
   const refusal = refusalOf(error);
-  // A request without an answer may have created the object.
+  // The API server did not clearly refuse the request, so the object may have been created.
   if (!refusal) return { mayExist: true, fault: { reason: "Failed", message: messageOf(error) } };
   const remedy = statusField && isRightMissing(error) ? "; set the chart value rbac.monitoring to true" : "";
   return { mayExist: isKnown, fault: { reason: refusal.reason, message: `${refusal.message}${remedy}` } };

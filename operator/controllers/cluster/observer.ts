@@ -175,10 +175,9 @@ export class ClusterObserver {
   }
 
   /**
-   * Returns the cluster's StatefulSets.
-   * An expected StatefulSet that is missing from the cache may only have lost its label. It is read from the API server, because
-   * its current state decides what may be written to it. That read is skipped until a manager has led, since the StatefulSets may
-   * not exist yet.
+   * Returns the cluster's StatefulSets. Their current state decides what may be written to them, so none may be overlooked.
+   * If an expected StatefulSet is not in the cache, it is read from the API server, because it may only have lost its label.
+   * That read is skipped for a new cluster without `status.epoch`, whose StatefulSets may not exist yet.
    */
   async #observeSets(live: LiveCluster, spec: ClusterSpec, signal: AbortSignal): Promise<readonly StatefulSet[]> {
     const { namespace = "", name = "", uid } = live.metadata;

@@ -18,7 +18,7 @@ export async function readUncached(
   return now?.metadata.uid === uid && now?.metadata.deletionTimestamp === undefined ? now : undefined;
 }
 
-/** Asks the API server whether the PikaCluster still exists with the generation that was planned from. */
+/** Asks the API server whether the PikaCluster still exists, and whether its spec is unchanged since the plan was made. */
 export async function isSpecCurrent({ cluster, runtime, signal }: ClusterCall): Promise<boolean> {
   return (await readUncached(cluster, runtime, signal))?.metadata.generation === cluster.metadata.generation;
 }

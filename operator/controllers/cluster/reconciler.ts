@@ -41,7 +41,7 @@ const STEPS: Step<ClusterContext>[] = [
   observeAndPlan,
   when(isPlanned, [
     reportErrors([
-      // Check the next restart first, because applyChildren switches that pod's StatefulSet to the new revision.
+      // Check that the next pod may restart before `applyChildren` switches its StatefulSet to the new revision.
       checkRestart,
       applyChildren,
       when(hasBlueprint, [pruneChildren]),
@@ -62,7 +62,7 @@ const STEPS: Step<ClusterContext>[] = [
       ]),
       when(hasBlueprint, [inheritMetadata, updateRevisions, replaceLostVolumes]),
     ]),
-    // The add-ons never affect Ready, and are applied even if a step above has failed.
+    // The remaining steps never affect `Ready`, and run even if a step above has failed.
     applyArchiver,
     applyMonitoring,
     when(hasChildren, [applyReadOnlyToken]),

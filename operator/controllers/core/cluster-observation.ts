@@ -118,7 +118,7 @@ export function lastSyncMs(manager: { readonly kind: "Unavailable" } | Pick<Lead
 /** The base64 values of a Secret that the user names. Undefined if the Secret does not exist. */
 export type UserSecret = Readonly<Record<string, string>> | undefined;
 
-/** Fields of the spec whose edit is not applied, as paths such as `nodes.config`, and why. */
+/** An edit of the spec that the operator has refused. `fields` holds paths such as `nodes.config`, and `blocker` gives the reason. */
 export interface RefusedPart {
   readonly fields: readonly string[];
   readonly blocker: Blocker;
@@ -134,12 +134,12 @@ export interface ClusterObservation {
   /** Pods and volumes with the cluster's label, without the pods of the archiver, restores and replicators. */
   readonly pods: readonly Pod[];
   readonly claims: readonly Claim[];
-  /** `data` of ConfigMap `<c>-manager`. */
+  /** The `data` of the ConfigMap `<cluster>-manager`. */
   readonly managerConfig: Readonly<Record<string, string>> | undefined;
   /** The base64 values of the Secrets that the operator generates. Each is undefined until it has been generated. */
   readonly clusterSecret: string | undefined;
   readonly adminSecret: string | undefined;
-  /** The previous administrator's password, which a user adds to the admin Secret during a rotation. */
+  /** The old admin password, which a user adds to the admin Secret during a password rotation. */
   readonly previousAdminSecret?: string | undefined;
   /** The resourceVersions of the cluster Secret and the admin Secret. Undefined for a Secret that does not exist. */
   readonly secretVersions: { readonly cluster?: string | undefined; readonly admin?: string | undefined };

@@ -61,8 +61,9 @@ export function makeCondition(
 /**
  * Whether to skip the status write because the managers have been unavailable for only a few seconds.
  * Otherwise each manager election would rewrite the status of every ready object twice.
- * While a newly elected manager is still learning the nodes' state, the write is skipped for unready objects too.
- * It is never skipped for a cluster that resumes from a suspension.
+ * - For a ready object, the write is skipped.
+ * - For an unready object, it is skipped only while a newly elected manager is learning the nodes' state.
+ * - For a cluster that resumes from a suspension, it is never skipped.
  */
 export function isBriefOutage(
   { before, generation, blocker }: ProgressInput,
@@ -99,8 +100,8 @@ export function isServing(conditions: readonly Condition[] | undefined): boolean
 const SPEC_REFUSALS = ["InvalidSpec", "NotSupported", "UnsupportedVersion"];
 
 /**
- * Whether the resource is in its first start, or is resuming from a suspension.
- * The first start lasts until the resource becomes ready, or stalls for a reason other than a refused spec.
+ * Whether the resource is starting for the first time, or is resuming from a suspension.
+ * The first start ends when the resource becomes ready or stalls. A stall caused by a refused spec does not end it.
  */
 function isBeginning({ before, isUnstarted }: Pick<ProgressInput, "before" | "isUnstarted">): boolean {
   const ready = before?.find(({ type }) => type === "Ready");
@@ -122,9 +123,8 @@ function isOverdue(input: ProgressInput): boolean {
   const { before, blocker, generation, nowMs, deadlineMs, progressedMs } = input;
   if (!hasDeadline(blocker?.reason)) return false;
   const stalled = before?.find(({ type }) => type === "Stalled");
-  // If the resource was stalled by a permanent failure and now has a different reason, that failure is resolved, so the deadline
-  // starts again. An unchanged reason means that a request which a manager refused is being retried, so the resource stays
-  // stalled.
+  // Restart the deadline once a permanent failure is resolved, which shows as a change of the reason.
+  // If the reason is unchanged, the operator is only retrying a request that the managers refused, so the resource stays stalled.
   if (stalled && isFinal(stalled.reason) && stalled.reason !== blocker?.reason) return false;
   if (stalled) return stalled.observedGeneration === generation && progressedMs < timeOf(stalled);
   const sinceMs = waitingSinceMs(input);
@@ -132,8 +132,9 @@ function isOverdue(input: ProgressInput): boolean {
 }
 
 /**
- * Returns when the current wait began or last made progress. Returns undefined if the resource was not waiting.
- * An edit restarts the wait now, because status-change.ts is about to reset `lastTransitionTime`.
+ * Returns the time from which the progress deadline counts: the start of the current wait, or its last progress.
+ * Returns undefined if the resource was not waiting.
+ * After a spec edit, returns `nowMs`, because status-change.ts is about to reset `lastTransitionTime`.
  */
 function waitingSinceMs({ before, generation, nowMs, progressedMs }: ProgressInput): number | undefined {
   const reconciling = before?.find(({ type }) => type === "Reconciling");

@@ -6,8 +6,8 @@
 import type { AnyReason } from "./reasons/reported-reason.ts";
 
 /**
- * The tasks that a cluster's plan checks. `Ready` reports the first incomplete task.
- * If the task `clients` is incomplete, clients' commands fail, and that is reported first.
+ * The tasks that a cluster's plan checks. `Ready` normally reports the first incomplete task.
+ * The task `clients` takes precedence, because it is incomplete only while clients' commands fail.
  */
 export type TaskName =
   | "validate"
@@ -33,7 +33,7 @@ export type TaskResult =
   | { readonly kind: "Complete" }
   /** A watch event will end the wait. */
   | { readonly kind: "Wait"; readonly reason: AnyReason; readonly message: string }
-  /** No event will come, so the operator polls. */
+  /** A wait that no watch event will end. The operator reconciles again after `afterMs`. */
   | { readonly kind: "Retry"; readonly reason: AnyReason; readonly message: string; readonly afterMs: number }
   /** The spec cannot work, so the object is `Stalled` at once. */
   | { readonly kind: "Fail"; readonly reason: AnyReason; readonly message: string };
@@ -74,7 +74,10 @@ export function hasDeadline(reason: string | undefined): boolean {
   return reason !== WAITING_FOR_LEVEL && reason !== CONVERTING_ENGINE;
 }
 
-/** Waits for the feature level that `field` needs. The regular poll of the managers notices when the level rises. */
+/**
+ * Returns a blocker saying that `field` needs a higher feature level.
+ * The regular poll of the managers notices when the level rises.
+ */
 export function waitForLevel(field: string, level: number): Blocker {
   const remedy =
     "it rises once the PikaCluster has run a spec.version that knows it for ten healthy minutes, unless spec.featureLevel holds it";
@@ -117,23 +120,28 @@ export function retriesOf(outcomes: readonly TaskOutcome[], stepBlocker: Blocker
 }
 
 /**
- * Returns the blocker that `Ready` reports, or undefined if all is done. An invalid spec has precedence, then the blocker
- * of a step, then the first incomplete task. If clients' commands fail, the message says so first.
+ * Returns the blocker that `Ready` reports, or undefined if there is none. The order of precedence is:
+ * 1. An invalid spec.
+ * 2. `stepBlocker`.
+ * 3. The first incomplete task.
+ *
+ * If clients' commands are failing, `putHarmFirst` merges that failure into the result.
  */
 export function chooseBlocker(outcomes: readonly TaskOutcome[], stepBlocker?: Blocker): Blocker | undefined {
   const incomplete = outcomes.flatMap(({ task, result }) => (result.kind === "Complete" ? [] : [{ task, result }]));
   const harm = incomplete.find(({ task }) => task === "clients")?.result;
   const first = incomplete.find(({ task }) => task !== "clients");
   const other = first?.task === "validate" ? first.result : (stepBlocker ?? first?.result);
-  // A blocked step or a node pod that is down may be why clients' commands fail.
-  // In that case report the reason of that blocker, which says what to fix.
+  // If a step is blocked or a node's pod is down, that may be the cause of the clients' errors.
+  // So use the reason of `other` in these two cases, because it tells the user what to fix.
   return putHarmFirst(harm, other, stepBlocker !== undefined || first?.task === "nodes");
 }
 
 /**
- * Joins `harm`, the blocker that says that clients' commands fail, with another blocker of the same object.
- * If `other` is a `Fail`, it is returned unchanged, so that the object stays `Stalled`.
- * @param isCause whether `other` may be the cause of the harm. The result then has the reason of `other`.
+ * Merges two blockers of the same object, with the message of `harm` first.
+ * @param harm a blocker that makes clients' commands fail.
+ * @param other any other blocker. A `Fail` is returned unchanged, so that the object stays `Stalled`.
+ * @param isCause whether `other` may be the cause of `harm`. The result then has the reason of `other`.
  */
 export function putHarmFirst(
   harm: Blocker | undefined,

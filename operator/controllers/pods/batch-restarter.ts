@@ -1,9 +1,13 @@
 /**
  * Restarts the rest of a batch after its first pod was evicted (docs/operator.md, "Batches").
- * That eviction has used up the disruption budget. So no `kubectl drain` has evicted another node, and none can while the first
- * pod is down.
- * The other pods get a label that takes them out of the budget, and are evicted too. Webhooks and other budgets still apply.
- * Invariant: stopping after any step is safe. The next reconcile removes the labels, and the manager releases its reservation.
+ *
+ * The first eviction acts as a lock, because the disruption budget allows only one.
+ * While that pod is down, `kubectl drain` cannot take down another node.
+ * The operator then labels the batch's other pods to exclude them from this budget, and evicts them.
+ * Webhooks and other budgets still apply.
+ *
+ * Invariant: the operator may stop after any step. The next reconcile removes the labels, and the manager releases the nodes that
+ * it reserved for the batch.
  */
 
 import { codeOf, messageOf, OperatingError } from "../../../node/base/errors.ts";
@@ -57,10 +61,9 @@ async function reserve(
 }
 
 /**
- * Sets the nodes' disruption budget to 0 now, without waiting for the next reconcile.
- * A later reconcile reopens it (node-budget.ts).
- * If all pods of a StatefulSet leave the budget, as when a whole zone restarts, Kubernetes no longer counts them as missing and
- * could allow another eviction.
+ * Sets the nodes' disruption budget to 0 at once. A later reconcile raises it again (node-budget.ts).
+ * This is needed because the budget's selector excludes the pods of a batch restart. If the batch is a whole StatefulSet, such as
+ * one zone's, Kubernetes does not count its pods as missing and could allow another eviction.
  */
 async function closeBudget({ runtime, cluster, signal }: RestartCall): Promise<void> {
   const { namespace = "", name = "" } = cluster.metadata;

@@ -1,6 +1,7 @@
 /**
- * Reads the zone labels and external addresses of the Kubernetes nodes that a cluster's pods run on. The right to get Nodes is
- * optional: without it neither is known, and nothing else changes. Nodes are read by name, so the operator needs no cache of all of them.
+ * Reads the zone labels and external addresses of the Kubernetes Nodes that a cluster's pods run on.
+ * The RBAC permission to get Nodes is optional. Without it, these zones and addresses stay unknown.
+ * Nodes are read by name, so the operator does not have to cache all Nodes.
  */
 
 import type { Clock } from "../../../node/base/clock.ts";
@@ -52,8 +53,9 @@ export class MachineZoneReader {
   }
 
   /**
-   * Returns the zones to send to the managers. Returns undefined if none is known, or if the leading manager would drop them.
-   * A machine whose Node cannot be read now keeps the zone that the managers have.
+   * Returns each machine's zone, to be sent to the managers. If a Node is gone or briefly unreadable, the zone that the managers
+   * have stored is kept.
+   * Returns undefined if no zone is known, or if there is no leading manager that supports machine zones.
    */
   async read(observation: ClusterObservation, signal: AbortSignal): Promise<MachineZones | undefined> {
     const { manager } = observation;
@@ -76,7 +78,7 @@ export class MachineZoneReader {
     return labelled.length === 0 ? undefined : Object.fromEntries(labelled);
   }
 
-  /** The addresses of the type ExternalIP, by machine, as `read` found them. */
+  /** Returns each machine's `ExternalIP` addresses, as of the last call of `read`. */
   externalAddresses(): ReadonlyMap<string, readonly string[] | undefined> {
     return new Map([...this.#readings].map(([name, { externalIps }]) => [name, externalIps]));
   }

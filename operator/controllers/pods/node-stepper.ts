@@ -1,8 +1,9 @@
 /**
  * Sends the planned drain, undrain and retire requests to the manager.
- * Each request is a compare-and-set on the epoch: the plan's epoch at first, then the epoch that the previous request returned.
- * Moves change the epoch many times a second, so a request is retried at a later epoch if the node and the spec are unchanged.
- * After any other change, the next reconcile plans again.
+ * Each request succeeds only if the topology still has the expected epoch.
+ * The first expects the plan's epoch, and each later one expects the epoch from the previous reply.
+ * Moves change the epoch many times a second, so a mismatch is retried with the current epoch.
+ * If the node or the spec has changed, there is no retry, and the next reconcile plans again.
  */
 
 import { codeOf, messageOf, OperatingError } from "../../../node/base/errors.ts";

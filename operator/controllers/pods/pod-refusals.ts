@@ -1,7 +1,7 @@
 /**
  * Finds out why Kubernetes refuses a StatefulSet's pod: a quota, a LimitRange, Pod Security or an admission webhook.
- * The pod is created as a dry run, which goes through all these checks. That needs the permission to create pods.
- * Without it the cause stays unknown, and nothing is blocked.
+ * The operator creates the pod as a dry run, which goes through all these checks.
+ * If the operator lacks the permission to create pods, it carries on without this diagnosis.
  */
 
 import { messageOf } from "../../../node/base/errors.ts";
@@ -33,7 +33,8 @@ export async function findRefusal(
   } catch (error) {
     const status = statusOf(error);
     const message = messageOf(error);
-    // An overloaded or failing API server says nothing about the pod. An unreachable webhook, however, does block its creation.
+    // Rethrow if the API server is overloaded or failing, because the dry run is then inconclusive.
+    // An unreachable webhook counts as a refusal, because it would block the real pod too.
     const isServerError = status === undefined || status === 429 || (status >= 500 && !message.includes("webhook"));
     if (isServerError) throw error;
     // A 409 means that the old pod still has the name. The name is checked last, so the pod has passed all admission checks.
@@ -64,7 +65,7 @@ function normalizeRefusal(message: string): string {
 const MISSING_MS = 10_000;
 
 export class MissingPods {
-  /** Since when each StatefulSet has lacked a pod, in ms since 1970, by its name. */
+  /** Maps a StatefulSet's name to the time when it was first seen to lack a pod, in ms since 1970. */
   #sinceMs = new Map<string, number>();
 
   /** Returns Kubernetes' refusal for each StatefulSet that has lacked a pod for `MISSING_MS`, by the StatefulSet's name. */

@@ -1,9 +1,10 @@
 /**
- * Evicts the next pod of a rolling update. It uses the Eviction API, so that the operator and `kubectl drain` share one budget.
- * The managers and the budget are checked before the pod's StatefulSet switches to the new revision, and again just before the
- * eviction.
- * If the restart would interrupt slots, `update.allowInterruption` decides.
- * With `update.maxUnavailable`, more nodes follow (batch-restarter.ts).
+ * Evicts the next pod of a rolling update. It uses the Eviction API, so that the operator and `kubectl drain` share one
+ * disruption budget.
+ * - The managers and the budget must allow the restart. This is checked before the pod's StatefulSet switches to the new
+ *   revision, and again just before the eviction.
+ * - `update.allowInterruption` decides whether a restart may interrupt slots.
+ * - If `update.maxUnavailable` is above 1, further nodes can restart at the same time (batch-restarter.ts).
  */
 
 import { codeOf, messageOf } from "../../../node/base/errors.ts";
@@ -28,8 +29,9 @@ import type { RestartCall } from "./restart-call.ts";
 const REFUSED_RETRY_MS = 10_000;
 
 /**
- * Returns the reason why the pod may not restart now: the managers or a disruption budget forbid it, or Kubernetes would refuse
- * its replacement. Changes nothing. An error during the check is returned, so that it blocks only this pod.
+ * Checks whether the pod may restart now, without changing anything.
+ * Returns a blocker if the managers or a disruption budget forbid the restart, or if Kubernetes would refuse the replacement pod.
+ * If the check itself fails, the error is returned as a blocker too, so that it holds up only this pod.
  */
 export async function findRestartBlocker(step: PodRestart, call: RestartCall): Promise<Blocker | undefined> {
   try {
@@ -100,8 +102,8 @@ const BUDGET_REFUSAL = /violate the pod's disruption budget/;
 
 /**
  * Evicts the pod, and turns any refusal into a retry.
- * A refusal by the cluster's own disruption budget is normal, because that budget drops to 0 after each restart.
- * With `hasBudget`, a 429 cannot come from a second budget, because Kubernetes answers 500 for a pod with two budgets.
+ * The cluster's own disruption budget drops to 0 after each restart, so its refusals (HTTP 429) are reported as a normal wait.
+ * They cannot be confused with a second budget's refusals, because Kubernetes answers 500 for a pod with two budgets.
  */
 async function evict(
   { pod, hasBudget }: PodRestart,
@@ -139,9 +141,9 @@ async function askSafety(port: ManagerPort, node: string): Promise<RestartSafety
 }
 
 /**
- * Asks the API server whether this very pod still exists, since the cache may not have seen its replacement yet.
- * Evicting a replaced pod fails on the UID, but only after the API server has recorded the name as disrupted in the budget.
- * The replacement then counts as down for two minutes, which blocks all other evictions.
+ * Asks the API server whether the pod with this UID still exists. The cache may show a pod that has already been replaced.
+ * Trying to evict such a pod is harmful, although the request fails. The API server first records the pod's name as disrupted in
+ * the PodDisruptionBudget. The new pod of that name then counts as down for two minutes, which blocks all other evictions.
  */
 async function podExists(
   { metadata }: PodRestart["pod"],

@@ -1,9 +1,11 @@
 /**
- * Runs the replicator Deployment of a PikaTable's `spec.replicaOf` until the table is promoted, except while its cluster is
- * suspended.
- * A running replicator is left unchanged while its Secrets or its claim are missing.
- * If a filled table is to be promoted and no replicator runs, one is started even without the Secrets and the claim, because they
- * may have been lost with the source.
+ * Runs the replicator Deployment for a PikaTable with `spec.replicaOf`.
+ * The replicator stops when the table is promoted or its cluster is suspended.
+ *
+ * If the archive's Secrets or volume claim are missing:
+ * - A running replicator is left unchanged.
+ * - A new replicator is started only to promote a filled standby. It runs without them, because they may have been lost together
+ *   with the source.
  */
 
 import { messageOf, OperatingError } from "../../../node/base/errors.ts";

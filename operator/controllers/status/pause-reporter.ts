@@ -1,6 +1,6 @@
 /**
- * Emits an event when the managers report that a node is back, saying how long the slots that it led were paused.
- * Each pause is reported once, so a newly started operator reports only recent pauses.
+ * Emits an event when the managers report that a node is back. The event says how long the node's slots were paused.
+ * To avoid duplicate events, a newly started operator reports only recent pauses.
  */
 
 import type { NodeReply } from "../../../node/meta/api/manager-api.ts";

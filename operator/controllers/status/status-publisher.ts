@@ -18,7 +18,7 @@ export interface StatusTarget<Status> extends Pick<StepContext, "runtime" | "sig
   readonly eventsOf: (before: Status | undefined, after: Status, notices: readonly Notice[]) => StatusEvent[];
 }
 
-/** Returns the delay in ms before another attempt, if the status could not be written yet. */
+/** Writes the status, and records events for its changes. If the status cannot be written yet, returns the retry delay in ms. */
 export async function publishStatus<Status extends ConditionedStatus>(
   { status, notices }: StatusReport<Status>,
   { runtime, resource, live, store, eventsOf, signal }: StatusTarget<Status>,
@@ -30,7 +30,7 @@ export async function publishStatus<Status extends ConditionedStatus>(
 }
 
 /**
- * Builds the status of an object whose reconcile a blocker has stopped, and asks for the requeue.
+ * Builds the status after a blocker has stopped the reconcile, and schedules the requeue.
  * Only `Ready`, `Reconciling` and `Stalled` change. All other conditions and fields keep their last known values.
  */
 export function refuse(

@@ -1,8 +1,9 @@
 /**
- * Maintains the Secrets that a PikaTable and its users name as `connectionSecret`, and deletes those that are no longer named.
- * The PikaTable owns these Secrets, so they are deleted with it. It adopts a Secret that an earlier PikaTable of the same table
- * has orphaned.
- * A Secret with another owner is never touched, and an unchanged Secret is not written.
+ * Maintains the Secrets that a PikaTable and its users name as `connectionSecret`. A Secret that is no longer named is deleted.
+ * - The PikaTable owns these Secrets, so they are deleted with it.
+ * - A Secret that was orphaned by an earlier PikaTable of the same table is adopted.
+ * - A Secret with another owner is never touched.
+ * - An unchanged Secret is not written.
  */
 
 import { inheritedMetadata } from "../../api/v1alpha1/cluster/inherited-metadata.ts";
@@ -41,7 +42,7 @@ export async function ensureBindings(
 }
 
 class BindingReconciler {
-  /** The names of the Secrets that the table and its users have, as far as is known. */
+  /** The names of the connection Secrets that are known to exist for the table and its users. */
   readonly names: Set<string>;
   readonly #observation: TableObservation;
   readonly #runtime: OperatorRuntime;

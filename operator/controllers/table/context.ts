@@ -1,4 +1,4 @@
-/** The context that the steps of a PikaTable share, and the conditions under which they run. */
+/** The context that a PikaTable's reconcile steps share, and the predicates that decide which steps run. */
 
 import { objectKey } from "../../kube/core/api-object.ts";
 import type { Step, StepContext } from "../step-runner.ts";

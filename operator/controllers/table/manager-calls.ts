@@ -27,7 +27,7 @@ export async function pollManagers(context: TableContext, cluster: LiveCluster |
   const spec = specInForce(cluster);
   if (!spec) return { ...unavailable, message: "this operator does not understand the spec of its PikaCluster" };
   if (spec.suspend) return { ...unavailable, reason: SUSPENDED, message: "its PikaCluster is suspended" };
-  // A cluster has no epoch until a manager has led.
+  // Contact the managers only if `status.epoch` is set. Until then, the cluster has never had a leading manager.
   const port = cluster.status?.epoch !== undefined && (await observer.reach(cluster, spec, signal));
   if (!port) return unavailable;
   try {

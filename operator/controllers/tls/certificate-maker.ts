@@ -1,8 +1,8 @@
 /**
  * Issues a cluster's internal certificates as planned, and returns the desired Secrets.
- * Each write is conditional on the resourceVersion that the plan saw.
- * Secrets that need no change are returned too, so that manual edits are reverted.
- * The CA's Secret is first created empty and then filled by a conditional write, so two concurrent operators create only one CA.
+ * - Each write is conditional on the resourceVersion that the plan saw.
+ * - Secrets that need no change are returned too, so that manual edits are reverted.
+ * - The CA's Secret is created empty, and then filled by a conditional write. If two operators race, only one CA is stored.
  */
 
 import { type Issued, issueAuthority, issueCertificate } from "../../../node/base/tls/certificate-issuer.ts";

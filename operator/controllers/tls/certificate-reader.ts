@@ -50,7 +50,10 @@ function fingerprintOf({ fingerprint256 }: X509Certificate): string {
 }
 
 interface ReadSecret {
-  /** The CA's Secret at the time of parsing. `facts` depend on it, because a certificate's issuer may appear only in that Secret. */
+  /**
+   * The CA's Secret at the time when `facts` were parsed. `facts` depend on that Secret, because it may hold the only copy of the
+   * issuing CA.
+   */
   readonly beside: Secret | undefined;
   readonly facts: CaFacts | RoleFacts;
 }
@@ -59,7 +62,10 @@ export class CertificateReader {
   /** The parse results. A Secret object is a safe key, because the caches create a new object for each version. */
   readonly #known = new WeakMap<Secret, ReadSecret>();
 
-  /** @param owner the PikaCluster that must control the Secret. */
+  /**
+   * Parses the CA's Secret.
+   * @param owner the PikaCluster that must control the Secret.
+   */
   ca(secret: Secret | undefined, owner: KubeObject): CaFacts {
     if (!secret) return { kind: "Absent", version: undefined };
     const foreign = describeForeign(secret, owner);

@@ -1,7 +1,7 @@
 /**
  * Applies the cert-manager Certificate of `spec.tls.certManager`, and deletes it when the field is removed.
- * Certificates are read by name and never watched. So a cluster without the field causes no request, and needs neither the CRD
- * nor a permission.
+ * Certificates are read by name instead of being watched. So their CRD and RBAC permissions are needed only if a cluster sets the
+ * field. Other clusters cause no API request.
  */
 
 import { messageOf, OperatingError } from "../../../node/base/errors.ts";

@@ -1,7 +1,10 @@
 /**
- * Deletes the claims of retired nodes, and claims that were never bound. Only this file and volume-replacer.ts delete a bound claim.
- * Each deletion names a UID and a version, and needs a fresh Lease. A cache may be stale, so the operator first asks the
- * API server for the PikaCluster, and for the pod of a retired node.
+ * Deletes the claims of retired nodes, and claims that were never bound.
+ * Only this file and volume-replacer.ts delete a bound claim.
+ * Safeguards:
+ * - Each deletion is conditional on the object's UID and resourceVersion.
+ * - The operator must still hold its leader election Lease.
+ * - The PikaCluster and a retired node's pod are first read from the API server, because the caches may be stale.
  */
 
 import { statusOf } from "../../kube/api-error.ts";

@@ -1,6 +1,7 @@
 /**
  * Tracks how long each claim's requested size and capacity have been unchanged.
- * A restarted operator counts from zero, which only delays a scale-out.
+ * This detects a stalled volume expansion, which can trigger a scale-out.
+ * A restarted operator counts from zero, which only delays that scale-out.
  */
 
 import type { Clock } from "../../../node/base/clock.ts";

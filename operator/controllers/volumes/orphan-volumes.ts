@@ -1,10 +1,11 @@
 /**
- * Cleans up claims that Kubernetes created just as their PikaCluster was deleted.
- * With `deletionPolicy: Delete`, a claim is garbage-collected because the operator made the cluster its owner. These claims
- * appeared too late for that. They now get the deleted cluster as their owner, so they are collected too, and a recreated cluster
- * does not adopt them.
- * Claims that existed a minute before the deletion are left alone. So are claims that appear well after it or have a data source,
- * because those were restored from a copy with their old annotations.
+ * Cleans up claims that Kubernetes created just as their PikaCluster was deleted with `deletionPolicy: Delete`.
+ * The operator had no time to give these claims an owner reference, so they would remain, and a recreated cluster would adopt
+ * them. It now sets the deleted cluster as their owner, which makes Kubernetes garbage-collect them.
+ *
+ * A claim is left alone in these cases:
+ * - It was created more than a minute before the deletion.
+ * - It was created well after the deletion, or has a data source. Such a claim is a restored copy with the old annotations.
  */
 
 import type { Clock } from "../../../node/base/clock.ts";
@@ -15,8 +16,8 @@ import { type ClaimChange, ownershipOf } from "./core/plan-claims.ts";
 
 const RECENT_MS = 60_000;
 /**
- * A claim created up to this long after the cluster's deletion is cleaned up. The cluster's StatefulSets normally disappear
- * sooner. If they create a claim later, the only harm is a leftover empty volume.
+ * A claim is cleaned up if it was created at most this long after the cluster's deletion. The StatefulSets that create claims are
+ * normally gone by then. If one creates a claim later, the only harm is a leftover empty volume.
  */
 const LATE_MS = 10_000;
 /** How long a deleted cluster is remembered. By then its StatefulSets are gone and create no more claims. */
@@ -42,7 +43,8 @@ export class OrphanVolumes {
   }
 
   /**
-   * Plans the patches that make a deleted cluster the owner of its late claims.
+   * Finds the claims that were created just as their PikaCluster was deleted.
+   * Plans patches that make the deleted cluster their owner, so that they are garbage-collected.
    * @param live the PikaCluster that now has this key, if any.
    * @param claims the claims of all past and present clusters with this key.
    */

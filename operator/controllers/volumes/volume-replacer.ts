@@ -66,7 +66,8 @@ export class VolumeReplacer {
     let first: Blocker | undefined;
     for (const one of stranded) {
       const { pod, role, claim } = one;
-      // The managers decide when a node has been down long enough. They do not watch etcd members, so the operator times those.
+      // For a node, the managers decide when it has been down long enough to be replaced.
+      // The managers do not watch etcd members, so for an etcd pod the operator measures the downtime itself.
       const isDue =
         role === "node" ? isNodeReplaced(observation, one) : nowMs - (sinceMs.get(pod.metadata.uid) ?? nowMs) >= waitMs;
       if (claim === undefined) await this.#recreate(pod, call);
@@ -137,8 +138,8 @@ export class VolumeReplacer {
   }
 
   /**
-   * Rechecks the preconditions, bypassing all caches. Returns why the volume is not needed, or undefined if that is no longer
-   * certain.
+   * Checks again that the pod's volume can be replaced, bypassing all caches.
+   * Returns the justification, such as "2 other etcd members are ready". Returns undefined if the volume may still be needed.
    */
   async #confirm({ pod, role }: Bound, call: ReplacementCall): Promise<string | undefined> {
     const { observation, signal } = call;

@@ -1,6 +1,7 @@
 /**
- * The alerts about clusters, for the chart and for `spec.monitoring.prometheusRule`. `make docs` writes the chart's copy.
- * Each alert has a section of its name in docs/operations/troubleshoot.md. Released names and labels stay. Pure.
+ * Defines the Prometheus alerts for clusters. Pure.
+ * They are used by `spec.monitoring.prometheusRule`, and `make docs` copies them into the Helm chart.
+ * Each alert has its own section in docs/operations/troubleshoot.md. Do not change the name or labels of a released alert.
  */
 
 import { CLUSTER, maxBy, type Select, sumBy, TABLE } from "./series.ts";
@@ -143,8 +144,8 @@ function redundancyAlerts(select: Select): Alert[] {
     },
     {
       name: "PikaElectionsRepeat",
-      // Count the five-minute intervals that had elections, instead of the elections.
-      // A single node failure causes an election in every slot that the node led.
+      // Count how many five-minute intervals had an election. The number of elections would mislead, because a single node
+      // failure causes one in every slot that the node led.
       expr: `count_over_time((${elections} > 0)[1h:5m]) > 6`,
       severity: "warning",
       summary: `Consistent tables of ${THE_CLUSTER} keep electing leaders.`,

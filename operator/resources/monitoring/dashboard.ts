@@ -1,6 +1,8 @@
 /**
- * The Grafana dashboard as JSON, for the chart and for `spec.monitoring.dashboard`. `make docs` writes the chart's copy.
- * A cluster's dashboard has its own uid and title, so it can stand beside the chart's and those of other clusters. Pure.
+ * Builds the Grafana dashboard as JSON. Pure.
+ * `make docs` writes the dashboard for all clusters into the Helm chart.
+ * `spec.monitoring.dashboard` creates one for a single cluster.
+ * Each dashboard has its own uid and title, so one Grafana can hold them all.
  */
 
 import { createHash } from "node:crypto";

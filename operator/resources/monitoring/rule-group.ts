@@ -20,11 +20,15 @@ export interface RuleGroup {
   readonly rules: readonly Rule[];
 }
 
-/** A series that a cluster's own rule group records. The group for all clusters skips the clusters that have it. */
+/**
+ * A marker series, recorded by each per-cluster rule group. The rule group for all clusters does not alert for clusters with this
+ * marker.
+ */
 const HAS_OWN_RULES = "pika:cluster_rules:present";
 
 /**
- * @param cluster undefined for all clusters.
+ * Builds the Prometheus rule group with the alerts.
+ * @param cluster the cluster to alert on, or undefined for all clusters.
  * @param runbookBaseUrl the URL of the directory that holds docs/. If it is empty, `runbook_url` is a relative path.
  */
 export function ruleGroupOf(cluster: ClusterName | undefined, runbookBaseUrl: string): RuleGroup {

@@ -1,7 +1,8 @@
 /**
- * How alerts and panels select series. Both the chart's PodMonitors and a cluster's ServiceMonitor label a series with
- * `namespace`, `pika_io_cluster`, `pod` and `instance`. If a Prometheus has both, it scrapes each pod twice, and the two
- * series differ only in `job` and `service`. Every query must therefore reduce a pod to one series before it adds. Pure.
+ * PromQL helpers that select and aggregate series for alerts and panels. Pure.
+ * Each series has the labels `namespace`, `pika_io_cluster`, `pod` and `instance`.
+ * Prometheus may scrape a pod twice: through the chart's PodMonitor, and through the cluster's ServiceMonitor.
+ * The duplicate series differ only in `job` and `service`. Every query must remove such duplicates before it sums.
  */
 
 export interface ClusterName {

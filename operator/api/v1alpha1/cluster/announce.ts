@@ -79,8 +79,9 @@ export function isHostName(host: string): boolean {
 }
 
 /**
- * Describes the first field of `announce` that cannot work.
- * @param nodes the placeholder values of the desired nodes, with at least two nodes in each zone.
+ * Returns an error text for the first invalid field of `announce`, or undefined.
+ * @param nodes the values for template placeholders such as `{pod}`, one entry per desired node.
+ * Pass at least two nodes for each zone.
  */
 export function findAnnounceFault(announce: Announce, nodes: readonly TemplateValues[]): string | undefined {
   const { type, annotations = {} } = announce;

@@ -1,6 +1,6 @@
 /**
- * `spec.failover` and `minInSyncReplicas` in the form that managers take. Pure.
- * Defaults are left out, since managers of 0.1.0 drop both fields.
+ * Converts `spec.failover` and `minInSyncReplicas` for the managers' API. Pure.
+ * A field with its default value is omitted, because managers of version 0.1.0 do not store these fields.
  */
 
 import type { ClusterSpec, TableSpec } from "../../../../node/meta/api/manager-api.ts";

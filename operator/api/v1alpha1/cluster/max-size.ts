@@ -4,7 +4,10 @@ import type { ValidationRule } from "../fields.ts";
 
 export const MAX_SIZE_TOO_SMALL = "must be at least spec.nodes.storage.size: raise it, or remove it";
 
-/** An invalid quantity passes this rule, because the field's own rule refuses it with a better message. */
+/**
+ * Requires `maxSize` to be at least `size`. A malformed quantity is ignored here, because its field's own rule gives a better
+ * message.
+ */
 export const NODE_STORAGE_RULES: readonly ValidationRule[] = [
   {
     rule:

@@ -96,7 +96,7 @@ export function startFlagsOf(config: NodeConfig, table: OptionTable): Readonly<R
   );
 }
 
-/** Formats an option's value. A size is written without a fraction, which nodes before 0.4.0 refuse. */
+/** Formats an option's value. A size is written as a whole number, because nodes before 0.4.0 refuse fractions such as `1.5Gi`. */
 function formatValue(value: string | number, spec: OptionSpec | undefined): string {
   return spec?.kind === "bytes" ? toWholeSize(String(value)) : String(value);
 }

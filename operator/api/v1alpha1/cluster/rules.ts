@@ -1,10 +1,13 @@
 /**
- * The CEL validation rules of a PikaCluster: constraints that types cannot express, checked by the API server.
+ * The CEL validation rules of a PikaCluster. The API server checks them, for constraints that types cannot express.
  *
+ * Conventions:
  * - Transition rules are attached to `spec` or the root, and test `has()` on the old and the new value.
- *   A rule on an optional field could be bypassed by removing the field and adding it again.
- * - Objects get no defaults (see structural-schema.ts), so the rules treat an absent object as having its default values.
- * - Every rule evaluates without an error on any object that can be stored. The root rules use `has()` to limit their cost.
+ *   If such a rule were attached to an optional field, a user could bypass it by removing the field and adding it again.
+ * - The API server does not fill in a missing nested object (see structural-schema.ts).
+ *   So each rule supplies the default values itself.
+ * - A rule must evaluate without an error on any resource that can be stored.
+ * - Rules at the root use `has()` to limit their CEL cost.
  */
 
 import { RESOURCE_NAME_RULE, type ValidationRule } from "../fields.ts";

@@ -16,8 +16,9 @@ interface StoredCluster {
 }
 
 /**
- * Parses a stored cluster spec. Releases up to 0.2.0 accepted any map as `service.announce`. An invalid map must not fail the
- * whole spec, which would stop the renewal of certificates. It is parsed as an empty `announce`, which the operator then refuses.
+ * Parses a stored cluster spec, and tolerates an invalid `service.announce`. Releases up to 0.2.0 accepted any map in that field.
+ * An invalid map is parsed as `{}`, which validation refuses later.
+ * A parse error would instead block the whole spec, and so stop the renewal of certificates.
  */
 export const storedClusterSpec = z.preprocess((spec) => {
   if (findStoredAnnounceFault(spec) === undefined) return spec;
@@ -36,9 +37,9 @@ export function readAcceptedSpec({ status }: StoredCluster): unknown {
 }
 
 /**
- * The cluster spec that applies to the cluster's tables and backups: `status.acceptedSpec`, or `spec` if the operator has not yet
- * validated its generation. Fields that do not fit the schema are left out, so that a mistake in a cluster's spec never blocks
- * its tables.
+ * Returns the cluster spec that the cluster's tables and backups must use.
+ * This is normally `status.acceptedSpec`. Until the operator has validated the latest edit, it is `spec`.
+ * Fields that do not fit the schema are left out, so that a mistake in a cluster's spec never blocks its tables.
  */
 export function specInForce(cluster: StoredCluster | undefined): PikaCluster["spec"] | undefined {
   if (!cluster) return undefined;

@@ -18,7 +18,7 @@ export interface DistributionSpec {
 
 export interface DistributionFault {
   readonly field: keyof DistributionSpec;
-  /** The error text, worded to follow the field's name. */
+  /** The error text. The caller prefixes it with the field's name. */
   readonly message: string;
 }
 
@@ -59,7 +59,7 @@ export function distributionOf({ splitKeys }: Pick<KeyLayout, "splitKeys">): "Ha
 
 /**
  * Returns an error if the ranges of an existing table differ from the wanted ranges.
- * The message is worded to follow the table's name.
+ * The caller prefixes the message with the table's name.
  */
 export function findRangeChange(stored: KeyLayout, wanted: KeyLayout): DistributionFault | undefined {
   const [has, wants] = [stored.splitKeys, wanted.splitKeys];

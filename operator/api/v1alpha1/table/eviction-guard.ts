@@ -46,8 +46,10 @@ export function findQuotaHold({ wanted, table, nodes, confirmation }: QuotaChang
 }
 
 /**
- * Whether the manager has caught up with the nodes' topology. Every node has the whole topology, so one live node is enough.
- * Until then, restored metadata may lack a table or have an old quota, so no quota with an eviction policy may be sent.
+ * Whether the manager has caught up with the topology that the nodes hold.
+ * One live node is enough, because each node holds all of it.
+ * Do not send a quota with an eviction policy until this is true. If the manager's metadata were restored, they may still lack
+ * the table or have an old quota.
  */
 export function hasHeardNodes({ isSettling, nodes }: StatusReply): boolean {
   return !isSettling && !(nodes.registered > 0 && nodes.alive === 0);
@@ -59,7 +61,7 @@ export function evictsMore(before: TableQuota | undefined, after: TableQuota | u
   return reachOf(after) > reachOf(before) || (reachOf(after) > 0 && limitOf(after) < limitOf(before));
 }
 
-/** Whether more than half of a table of this size is above the limit. */
+/** Whether a table of `bytes` would have to evict more than half of its data to fit into `maxBytes`. */
 export function evictsMost(bytes: number, maxBytes: number): boolean {
   return bytes > 2 * maxBytes;
 }

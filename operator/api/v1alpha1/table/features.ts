@@ -1,9 +1,10 @@
 /**
- * Turns `users`, `quota`, `priority`, `readOnly`, `redisVersion` and `modules` of a PikaTable into the fields of the managers'
- * TableSpec, for the operator and for `pika up`. Unused fields are left out, since earlier managers drop them. Pure.
- *
- * A field with a fault keeps its stored value, and every other field is converted. So one user's missing Secret never delays
- * the removal of another user. A new user with a fault is left out.
+ * Converts a PikaTable's `users`, `quota`, `priority`, `readOnly`, `redisVersion` and `modules` for the managers' TableSpec.
+ * The operator and `pika up` share this code. Pure.
+ * - An unused field is omitted, because older managers would not store it.
+ * - An invalid field, such as one user's `rules`, keeps its stored value. All other fields are still converted.
+ *   So one user's missing Secret never delays the removal of another user.
+ * - An invalid new user is omitted.
  */
 
 import { dropAbsent } from "../../../../node/base/plain-data.ts";

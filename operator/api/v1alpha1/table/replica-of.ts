@@ -100,8 +100,8 @@ export const STANDBY_SPEC_RULES: readonly ValidationRule[] = [
 ];
 
 /**
- * The checks of `STANDBY_SPEC_RULES`, without CEL. Each fault has a path relative to `spec`, and a message worded to follow that
- * path.
+ * Makes the same checks as the CEL rules in `STANDBY_SPEC_RULES`. Each fault has the field's path below `spec`, and a message to
+ * print after that path.
  */
 export function findStandbyFaults(spec: {
   readonly replicaOf?: ReplicaOfSpec | undefined;
@@ -119,8 +119,8 @@ export function findStandbyFaults(spec: {
 }
 
 /**
- * Returns an error text if a new standby names itself as its source, which the API server cannot check.
- * The text is worded to follow `spec.replicaOf`.
+ * Returns an error text if a new standby names itself as its source. The API server cannot check this.
+ * The caller prefixes the text with `spec.replicaOf`.
  * @param own the table's name, and the id and archive of its cluster.
  */
 export function findSelfReference(
@@ -161,9 +161,9 @@ export function sourceFlagsOf(
 }
 
 /**
- * The flags of `sourceFlagsOf`, plus the flags that locate the archive.
- * The replicator gets the delay and the promotion from the managers.
- * @param place `caFile` is where the process finds the value of `caSecretRef`, if that is set.
+ * Returns the flags of `pika replicate`: those from `sourceFlagsOf`, and those that locate the archive.
+ * `delaySeconds` and `promote` have no flags, because the replicator gets them from the managers.
+ * @param place.caFile the path of the file with the CA from `caSecretRef`, if that field is set.
  */
 export function replicatorFlagsOf(
   replicaOf: StoreSettings & Pick<ReplicaOfSpec, "table" | "clusterID">,

@@ -5,8 +5,9 @@ import type { RestoreSource } from "../../../../node/meta/tables/restore-source.
 import { flagsOfRestore, type RestoreSpec, timeMsOfRestore } from "../backup.ts";
 
 /**
- * Builds the `RestoreSource` of a restore. A missing `url` is not filled in from the cluster, so that moving the cluster's
- * archive does not change the source.
+ * Builds the `RestoreSource`, which identifies the data that a restore reads.
+ * If the spec has no `url`, the result has none either.
+ * Filling in the cluster's archive URL would make the source appear to change when that archive is moved.
  */
 export function sourceOfRestore(restore: RestoreSpec, tableName: string): RestoreSource {
   const { url, table = tableName, backup, clusterID } = restore;

@@ -12,8 +12,8 @@ import {
 } from "./distribution.ts";
 
 /**
- * The CEL expression for the table's name in the cluster. The name defaults to `metadata.name`, so only rules on the root can use
- * it.
+ * The CEL expression for the table's name in the cluster. It reads `metadata.name`, so it works only in rules at the root of the
+ * CRD's schema.
  */
 const TABLE_NAME = "has(self.spec.tableName) && self.spec.tableName != '' ? self.spec.tableName : self.metadata.name";
 
@@ -148,7 +148,7 @@ const RESTORED_FIELDS = ["url", "table", "time", "clock", "backup", "expiries", 
 const HAS_RESTORE_STATUS = "has(oldSelf.status) && has(oldSelf.status.restore)";
 const KEEPS_SOURCE = keepsFields("restore", RESTORED_FIELDS);
 
-/** Whether optional fields of the object at `parent`, below `spec`, are unchanged. */
+/** Returns a CEL expression that is true if the optional `fields` of `spec.<parent>` are unchanged. */
 function keepsFields(parent: string, fields: readonly string[]): string {
   return fields
     .map((field) => `self.spec.${parent}.${field}`)

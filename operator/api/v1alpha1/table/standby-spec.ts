@@ -1,9 +1,10 @@
 /**
- * Turns `spec.replicaOf` into the managers' TableSpec, for the operator and for `pika up`. Pure.
+ * Converts `spec.replicaOf` to the managers' TableSpec, for the operator and for `pika up`. Pure.
  *
- * A standby takes its shape (slots, split keys, leaders) and `orderedKeys` from its source. A field that the manifest omits gets
- * the source's value, even after `replicaOf` has been removed. A field that the manifest sets is checked.
- * The CRD's default of 64 slots counts as omitted.
+ * A standby inherits `slots`, `splitKeys`, `leaders` and `orderedKeys` from its source.
+ * - If the manifest sets one of these fields, the value is checked. `orderedKeys` simply overrides the source's value.
+ * - If the manifest omits one, the source's value applies, even after `replicaOf` has been removed.
+ * - `slots: 64` counts as omitted, because it is the CRD's default.
  */
 
 import { dropAbsent, isSameData } from "../../../../node/base/plain-data.ts";
@@ -19,7 +20,10 @@ type KnownTable = Pick<TableReply, "spec" | "standby">;
 
 const EXPIRIES = { Keep: undefined, Shift: "shift", Drop: "drop" } as const;
 
-/** What a manifest says about a table that is a standby, or may have been one. */
+/**
+ * The standby settings from a table's manifest. They are needed even without `replicaOf`, because the table may be a former
+ * standby.
+ */
 export interface StandbyPlan {
   readonly replicaOf?: StandbySpec | undefined;
   readonly shape: StatedShape;
@@ -47,10 +51,10 @@ export function standbyPlanOf(spec: Spec, tableName: string): StandbyPlan {
 }
 
 /**
- * The spec to send to the managers. For a table that never was a standby, this is `ordinary` unchanged.
- * A spec with `replicaOf` has 0 slots and no split keys, so that older managers refuse it instead of silently dropping
+ * Adds the standby settings to a table's spec for the managers. The spec of a table that never was a standby is unchanged.
+ * A standby is sent with 0 slots and no split keys. Older managers then refuse the spec, instead of silently ignoring
  * `replicaOf`.
- * @param ordinary the spec as an ordinary table would have it.
+ * @param ordinary the spec without standby settings.
  */
 export function declareStandby(ordinary: TableSpec, plan: StandbyPlan, known: KnownTable | undefined): TableSpec {
   const isOrdered = known?.standby?.isSourceOrdered && !plan.statesUnordered;

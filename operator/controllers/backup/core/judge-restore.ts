@@ -94,7 +94,10 @@ export function judgeRestore(reported: RestoreStatus | undefined, { job, pods }:
   return running(`restoring the moment ${new Date(progress.timeMs).toISOString()}; status.restore shows the progress`);
 }
 
-/** Reports a restore pod on a dead machine, unless its replacement has started or has a problem of its own. */
+/**
+ * Returns a blocker if a restore pod is on a dead machine. Earlier pods are ignored once the `current` pod has started or shows
+ * an error.
+ */
 function findLostPod(current: Pod | undefined, pods: readonly Pod[], nowMs: number): Blocker | undefined {
   const isReplaced =
     current !== undefined && (current.status?.phase !== "Pending" || diagnosePod(current) !== undefined);

@@ -85,8 +85,8 @@ export function backupStatusOf(observation: BackupObservation): BackupStatus {
   const time = timeMs === undefined ? undefined : new Date(timeMs).toISOString();
   const recorded = { ...previous, ...(time && { recordedTime: time, clusterID: cluster?.status?.clusterID }) };
   const facts = state === "ready" && time ? { ...recorded, time, sizeBytes, size: sizeText(sizeBytes) } : recorded;
-  // A finished backup, which has a `time`, stays ready even while its cluster is down, because it is in the archive.
-  // It counts as lost only if the archiver reports so.
+  // A backup is finished once `facts.time` is set. It is then in the archive, so it stays ready even while its cluster is down.
+  // It fails only if the archiver reports it as lost.
   const blocker = findFailure(observation) ?? (facts.time === undefined ? findWait(observation) : undefined);
   const done = { reason: "Ready", message: describeReady(observation, facts.time) } as const;
   // The duration of the first base copy depends on the data size, so it does not count against the deadline.
@@ -111,7 +111,10 @@ function findProblem({ cluster, known }: BackupObservation): string | undefined 
   return health?.status === "False" ? health.reason : known?.problem?.reason;
 }
 
-/** The `Ready` message of a finished backup. It warns if the backup is later than the PikaBackup's creation or lacks tables. */
+/**
+ * Returns the `Ready` message of a finished backup. The message warns if tables are missing from the backup, or if it was taken
+ * some time after the PikaBackup was created.
+ */
 function describeReady({ live, known }: BackupObservation, time = ""): string {
   const earlier = live.status?.conditions?.find(({ type, status }) => type === "Ready" && status === "True");
   if (earlier !== undefined && live.status?.time === time) return earlier.message;

@@ -1,8 +1,8 @@
 /**
- * Plans `spec.restore` of a PikaTable: whether the table may be created, when the Job is created or deleted, and the progress.
- * Pure.
- * A restore is complete once the managers or the PikaTable's status say so, and then never runs again.
- * The Job's own state does not decide this.
+ * Plans `spec.restore` of a PikaTable. Pure.
+ * The plan decides whether the table may be created, when the restore Job is created or deleted, and what progress is shown.
+ * A restore counts as complete once the managers or the PikaTable's status record its completion, whatever the Job's state.
+ * A completed restore never runs again.
  */
 
 import { dropAbsent, isSameData } from "../../../../node/base/plain-data.ts";
@@ -40,7 +40,10 @@ import { hasEnded, type JobFacts, PROGRESS_POLL_MS, RESTORE_FAILED, RESTORING } 
 
 /** The Job is kept this long after the restore, so that users can read its log. */
 const KEEP_JOB_MS = 600_000;
-/** If the managers have not seen the restore finish this long after its Job ended, the Job is replaced. */
+/**
+ * After a Job has ended, the operator waits this long for the managers to report the restore as complete.
+ * If they do not, it replaces the Job.
+ */
 const ENDED_JOB_MS = 30_000;
 
 /** Whether the operator has to run a restore, or go on running it. */
@@ -63,8 +66,9 @@ export function restoreMarkOf(
 }
 
 /**
- * Returns the restore's source if it must be sent to the managers. For an existing table, the cluster's feature level must allow
- * storing it. For a new table it is always sent, since a new cluster raises its level to store it.
+ * Returns the `RestoreSource` to send to the managers, or undefined if there is nothing to send.
+ * Storing a source needs `RESTORE_SOURCE_LEVEL`, so an existing table's source is sent only from that feature level on.
+ * A new table's source is always sent, because a new cluster raises its level on demand.
  */
 export function findUnsentSource(
   { live, spec, cluster }: TableObservation,
@@ -115,19 +119,20 @@ export function findRestoreFault(observation: TableObservation, known: TableRepl
 }
 
 /**
- * Whether the existing table was not produced by this `spec.restore`. Used when the managers store no restore source to compare.
- * A table that an earlier PikaTable restored from the same manifest counts as produced by it, so that a recreated PikaTable can
- * adopt the table.
+ * Whether the existing table has an origin other than this `spec.restore`.
+ * This is the fallback for managers that have stored no restore source.
+ * Returns false if an earlier PikaTable restored the table from the same manifest, so that a recreated PikaTable can adopt it.
  */
 function isOtherTable({ live, spec }: TableObservation, known: TableReply): boolean {
   if (known.restore === undefined) return known.spec.restore !== true && !isRebuilt(live, known);
   if (known.restore.state === "restoring" || known.owner === live.metadata.uid) return false;
   // With `clock: Store`, do not compare the requested time with the restored time.
-  // Such a restore ends at a log object before the requested time, so the two differ.
+  // Such a restore ends with the log that the object store had at the requested time, so the restored time differs.
   const timeMs = spec.restore?.clock === "Store" ? undefined : timeMsOfRestore(spec.restore ?? {});
   const restoredMs = known.restore.progress?.timeMs;
   if (timeMs !== undefined && restoredMs !== undefined) return timeMs !== restoredMs;
-  // If the previous PikaTable had no spec.restore, the table came from a different manifest.
+  // The times cannot be compared, so check the spec that the managers have stored.
+  // If it has no `restore`, a different manifest declared the table.
   return known.spec.restore !== true && !isRebuilt(live, known);
 }
 
@@ -139,7 +144,7 @@ export function planJob({ job, pods }: JobFacts, wanted: KubeObject, nowMs: numb
   return end && nowMs - Date.parse(end.lastTransitionTime ?? "") > ENDED_JOB_MS ? "remove" : undefined;
 }
 
-/** Whether the Job of a restore that is no longer due can be deleted. */
+/** Whether the restore Job can be deleted: `spec.restore` has been removed, or the restore completed more than `KEEP_JOB_MS` ago. */
 export function isJobSpent({ live, spec, nowMs }: TableObservation): boolean {
   return !spec.restore || nowMs - Date.parse(live.status?.restore?.completionTime ?? "") > KEEP_JOB_MS;
 }

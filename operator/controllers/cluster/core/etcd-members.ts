@@ -37,9 +37,9 @@ function whyLost(pod: Pod, nowMs: number): string | undefined {
   const ended = state?.terminated ?? lastState?.terminated;
   const report = decodeReport(ended?.message ?? "");
   if (report) return report.message;
-  // The init container reports only once, and Kubernetes may lose the report. A kill or a reboot overwrites it, and the kubelet
-  // garbage-collects the terminated container once the next one is created but not yet started.
-  // So a restarted init container that keeps running also counts as evidence of a lost volume.
+  // There is no termination message, so infer a lost volume from an init container that has restarted and keeps running.
+  // The init container writes its message only once, and the message can be lost. A kill or a reboot overwrites it.
+  // The kubelet can also garbage-collect the terminated container before the next one has started.
   const hasFailed = restartCount > 0 && ended?.exitCode !== 0;
   const isAsking = hasFailed && nowMs - Date.parse(state?.running?.startedAt ?? "") >= ASKING_MS;
   return isAsking ? `the log of its container ${MEMBER_CONTAINER} says what it waits for` : undefined;
@@ -49,7 +49,10 @@ function memberStatus(pod: Pod) {
   return pod.status?.initContainerStatuses?.find(({ name }) => name === MEMBER_CONTAINER);
 }
 
-/** @param otherwise the result to return if no member has lost its volume. */
+/**
+ * Returns a blocker if an etcd member has lost its volume.
+ * @param otherwise the result to return if no member has lost its volume.
+ */
 export function judgeMembers(observation: ClusterObservation, memberCount: number, otherwise: TaskResult): TaskResult {
   const lost = lostMembers(observation);
   const [first] = lost;

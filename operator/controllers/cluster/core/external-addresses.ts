@@ -113,8 +113,9 @@ function resolveAddress(observation: ClusterObservation, values: TemplateValues,
 }
 
 /**
- * The external address of the pod's machine, or else the pod's host IP.
- * @param hasAddress whether the node has a previous address to keep while the machine's Node object cannot be read.
+ * Returns the external IP of the pod's machine, or else the pod's host IP.
+ * @param hasAddress whether the node already has an external address.
+ * If so, an unreadable Node object yields undefined, and the caller keeps that address.
  */
 function machineAddressOf(
   { machineAddresses }: ClusterObservation,
@@ -154,7 +155,7 @@ export function planExternalAccess(observation: ClusterObservation, spread: Node
   return { port: PORTS.external, addresses: Object.fromEntries(entries) };
 }
 
-/** Whether every node has applied `access`. */
+/** Whether every node has applied the external port and addresses in `access`. */
 export function isApplied({ manager }: ClusterObservation, access: ExternalAccess | undefined): boolean {
   return (
     manager.kind === "Leads" &&

@@ -15,7 +15,10 @@ export interface Identity {
   readonly result: TaskResult;
 }
 
-/** @param newId 32 random hex digits. */
+/**
+ * Determines the cluster id. It comes from the status, or else from existing volumes.
+ * @param newId the id for a new cluster: 32 random hex digits.
+ */
 export function identify(observation: ClusterObservation, newId: string): Identity {
   const { live, claims } = observation;
   const known = live.status?.clusterID;
@@ -46,7 +49,10 @@ function severalClusters(ids: ReadonlySet<string>): string {
   return `the volumes of this name belong to several clusters (${[...ids].join(", ")}): keep those of one`;
 }
 
-/** Describes a mismatch between the spec and the volumes to adopt, in a setting that cannot be changed later. */
+/**
+ * Compares the spec with the existing volumes that the cluster would adopt.
+ * Returns an error text if an immutable setting differs.
+ */
 function findMisfit(observation: ClusterObservation): string | undefined {
   const { nodes, etcd } = observation.spec;
   // Ignore claims that were never bound. They hold no data, and unbound-claims.ts replaces them.

@@ -86,8 +86,8 @@ export interface PlanInput {
   /** SHA-256 of a password in hex. */
   readonly hashPassword: (password: string) => string;
   /**
-   * Why the pod that was chosen for the next restart must not restart.
-   * Set only when the reconcile plans a second time, without that restart.
+   * Why the next pod of the rolling update must not restart now.
+   * If the first plan's restart turns out to be blocked, the reconcile sets this field and plans again.
    */
   readonly restartBlocker?: Blocker;
 }
@@ -150,7 +150,8 @@ export function planCluster(input: PlanInput): ClusterPlan {
   const older = judgeAge(observation);
   if (older) {
     outcomes.push({ task: "desired state", result: older });
-    // Certificates are still safe to write, because each write is conditional on the resourceVersion that was observed.
+    // Plan only the certificates. They are safe to write even from an outdated observation, because each write is conditional on
+    // the observed resourceVersion.
     return { ...nothing, certificates };
   }
   const spread = planSpread(observation);
@@ -166,8 +167,8 @@ export function planCluster(input: PlanInput): ClusterPlan {
   const desired = planDesired(input, clusterId, spread);
   const removals = planClaimRemovals(observation, clusterId);
   outcomes.push(...judge(observation, blueprint, { spread, desired, update, removals }));
-  // Apply StatefulSets only once the certificates exist. Pods need the certificates to start.
-  // The CAs in etcd's Secret also decide whether the etcd pods must restart.
+  // Apply StatefulSets only once the certificates exist. Pods need them to start, and the input hash of etcd's pods depends on
+  // the CAs.
   const isDue = ({ resource, object }: PlannedChild): boolean =>
     resource !== STATEFUL_SETS || (certificates.isInPlace && !isHeld(unbound, object));
   const children = [...forClients, ...planned.filter(isDue)];
@@ -179,9 +180,9 @@ export function planCluster(input: PlanInput): ClusterPlan {
 }
 
 /**
- * Whether a child is applied even while the spec is invalid or does not match the existing volumes. This is true only for
- * disruption budgets, which must follow the health of the slots. Certificates are maintained then too, but are planned
- * separately.
+ * Whether a child object is still applied while the spec is invalid or does not match the existing volumes.
+ * Of the planned children, only disruption budgets are, because they must track the health of the slots.
+ * Certificates have their own plan.
  */
 function isUpkeep({ resource }: PlannedChild): boolean {
   return resource === DISRUPTION_BUDGETS;
@@ -214,7 +215,8 @@ function resolve({ observation, settings }: PlanInput, clusterId: string): Clust
   const { live, spec, userSecrets } = observation;
   const { version, images } = releaseOf(observation, settings);
   const etcdTls = userSecrets.get(spec.etcd?.external?.tlsSecretRef?.name ?? "");
-  // etcd's quota is raised only after all its volumes have grown. It is never lowered, because the data may exceed a lower quota.
+  // Keep etcd's current quota while one of its volumes is smaller than the spec's size.
+  // Do not lower the quota to fit that volume, because the data may already exceed the lower quota.
   const [etcd] = hasSmallEtcdVolume(observation, clusterId) ? setsOf(observation, "etcd") : [];
   return {
     namespace: live.metadata.namespace ?? "",
@@ -440,8 +442,8 @@ function judgeScaleIn({ spread, removals }: Judged): TaskResult {
 
 /**
  * Returns a blocker until the managers count all nodes and tables as ready.
- * The findings normally report such problems first. They can miss one if the managers' replies are from different moments, or if
- * the managers have an older spec.
+ * This is a fallback for problems that produce no finding. That can happen if the managers' replies are from different moments,
+ * or if the managers have an older spec.
  */
 function judgeCounts(observation: ClusterObservation): TaskResult {
   const { manager } = observation;

@@ -1,10 +1,9 @@
 /**
  * Resolves the release that a cluster runs: its version and images. Pure.
- * A cluster's release is independent of the operator's. It is pinned in the status, and changes only with `spec.version`.
- * Nothing is pinned until a manager has led, so a wrong default image can still be fixed by reconfiguring or upgrading the
- * operator.
- * Refuses a change to a version newer than the operator, which cannot know that version's needs.
- * A cluster that already runs such a version keeps it, for example after a rollback of the operator.
+ * - The release is pinned in the status, and changes only with `spec.version`. Upgrading the operator does not change it.
+ * - Pinning begins when the cluster first has a leading manager. Until then, a wrong default image can be fixed in the operator.
+ * - `spec.version` cannot be raised above the operator's version, because the operator does not know what a newer version needs.
+ * - A cluster that already runs a newer version keeps it, for example after a rollback of the operator.
  */
 
 import { releaseOfLevel } from "../../../../node/meta/protocol-version.ts";
@@ -38,8 +37,8 @@ export function hasSince(observed: Observed, settings: OperatorSettings, since: 
 }
 
 /**
- * The default etcd image. etcd cannot start on the data of a newer version, so once a manager has led, the image is never
- * downgraded, even by an older operator.
+ * Returns the default etcd image. The image is never downgraded once etcd has data, because etcd cannot start on the data of a
+ * newer version. etcd is assumed to have data once the status has an epoch.
  */
 function etcdImageOf(status: LiveCluster["status"], { etcdImage }: OperatorSettings): string {
   const had = status?.epoch === undefined ? undefined : status.images?.etcd;
@@ -54,7 +53,8 @@ export function findVersionFault({ live, spec }: Observed, { programVersion }: O
   if (version === "" || version === live.status?.version) return undefined;
   const level = Number(live.status?.featureLevel ?? 1);
   const oldest = releaseOfLevel(level);
-  // A level that this operator does not know needs a version that is newer than the operator.
+  // Refuse a version that is too old for the cluster's feature level.
+  // If this operator does not know the level, every version up to the operator's own is too old.
   if (level > 1 && (oldest === undefined ? !isNewer(version, programVersion) : isNewer(oldest, version))) {
     return `spec.version: ${version} cannot run a cluster at feature level ${live.status?.featureLevel}, and the level cannot be lowered: remove this field`;
   }

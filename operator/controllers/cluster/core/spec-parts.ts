@@ -47,16 +47,17 @@ export interface Fallback {
 }
 
 /**
- * Reverts the first edited field in `suspects` to its accepted value. Returns undefined if none was edited, or if no spec was
- * accepted yet. Each call removes a difference from the accepted spec, so repeated calls terminate.
+ * Finds the first field in `suspects` that differs from the last accepted spec, and reverts it.
+ * Returns undefined if no field can be reverted.
+ * Each call removes a difference from the accepted spec, so a loop of calls terminates.
  */
 export function fallBack(live: LiveCluster, { blocker, suspects }: SpecFault): Fallback | undefined {
   const accepted = readAcceptedSpec(live);
   const acceptedAt = (field: string) => valueAt(accepted, field.split("."));
   const isEdited = (field: string) =>
     canonicalJson([valueAt(live.spec, field.split("."))]) !== canonicalJson([acceptedAt(field)]);
-  // If no spec was accepted yet, a field can revert only to its default.
-  // Allow that just for the backup schedule, whose default is always harmless.
+  // A new cluster has no accepted spec, so reverting a field would reset it to its default.
+  // Allow that only for the backup schedule, whose default is always harmless.
   const candidates = accepted === undefined ? suspects.filter((field) => field === SCHEDULE) : suspects;
   const cause = candidates.find((field) => (field === "version" ? RELEASE.some(isEdited) : isEdited(field)));
   if (cause === undefined) return undefined;

@@ -199,7 +199,7 @@ function findAdminSecretFault(observation: ClusterObservation): Blocker | undefi
   );
 }
 
-/** Validates the generated administrator's password, because a user may have edited its Secret. */
+/** Validates the admin password that the operator generated, because a user may have edited its Secret. */
 function findOwnPasswordFault(observation: ClusterObservation): Blocker | undefined {
   const { live, adminSecret } = observation;
   if (adminSecret === undefined) return undefined;

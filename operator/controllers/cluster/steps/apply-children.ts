@@ -12,12 +12,14 @@ import { recordEvent } from "../cluster-events.ts";
 import type { PlannedCluster } from "../context.ts";
 import { readUncached } from "../presence.ts";
 
-/** Stops the reconcile if the PikaCluster turns out to be deleted. */
+/** Applies the certificates and the planned child objects. Stops the reconcile if the PikaCluster turns out to be deleted. */
 export async function applyChildren(context: PlannedCluster): Promise<StepResult> {
   const { runtime, caches, settings, live, observation, plan, signal } = context;
   const ownerExists = async (): Promise<boolean> => (await readUncached(live, runtime, signal)) !== undefined;
-  // A missing child may mean that the PikaCluster was deleted, even if the cache still has the PikaCluster. Pending certificate
-  // work counts as a missing child, because the certificates' Secrets are not in `plan.children` and may be deleted first.
+  // Before recreating a missing child, ask the API server whether the PikaCluster still exists.
+  // The cache may not show its deletion yet.
+  // Do the same before writing certificates. Their Secrets are not in `plan.children`, and may be the first to be
+  // garbage-collected.
   const hasCertificateWork = plan.certificates?.ca !== undefined || (plan.certificates?.steps.length ?? 0) > 0;
   const isAnyMissing = plan.children.some(({ resource, object }) => !storeOf(caches, resource).byKey(keyOf(object)));
   if ((hasCertificateWork || isAnyMissing) && !(await ownerExists())) return stop(OWNER_GONE);

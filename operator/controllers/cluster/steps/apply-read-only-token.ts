@@ -1,6 +1,7 @@
 /**
- * Applies the Secret with a cluster's read-only token. An operator whose role lists Secrets by name may not be allowed to write
- * it. The cluster runs without this Secret, so a refusal only causes one event, and never makes the cluster unready.
+ * Applies the Secret with a cluster's read-only token.
+ * The write can be forbidden if the operator's RBAC role is limited to named Secrets.
+ * That causes one event and does not affect `Ready`, because the cluster does not need this Secret.
  */
 
 import { OperatingError } from "../../../../node/base/errors.ts";

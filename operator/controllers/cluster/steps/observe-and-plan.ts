@@ -37,8 +37,8 @@ export async function observeAndPlan(context: ClusterContext): Promise<StepResul
 
 /**
  * Observes the cluster. If an edit of the spec names an unusable Secret, reverts that edit and calls itself again.
- * @param issuing the observation from before the edit was reverted.
- * Its Certificate is kept, so that cert-manager can still issue the missing Secret.
+ * @param issuing in a recursive call, the observation from before the revert.
+ * It keeps the edit's cert-manager Certificate in place, so that cert-manager can still create the missing Secret.
  */
 async function observe(
   context: ClusterContext,

@@ -23,7 +23,8 @@ const REFUSED_RETRY_MS = 60_000;
 export async function updateRevisions(context: PlannedCluster): Promise<StepResult> {
   const { caches, clock, memory, observation, plan } = context;
   if (!plan.update || !context.areChildrenApplied || clock.monotonicMs() < memory.revisionsDueMs) return;
-  // If applyChildren has changed a template, for example to revert a manual edit, the observed revision is not the newest.
+  // Skip this step if a StatefulSet has changed since it was observed, because its observed revision may no longer be the newest.
+  // For example, `applyChildren` may just have reverted a manual edit.
   const isUnchanged = (set: StatefulSet): boolean =>
     storeOf(caches, STATEFUL_SETS).byKey(keyOf(set))?.metadata.generation === set.metadata.generation;
   if (!observation.sets.every(isUnchanged)) return;
@@ -36,14 +37,19 @@ export async function updateRevisions(context: PlannedCluster): Promise<StepResu
   }
 }
 
-/** Returns Kubernetes' refusal of the newest template or of a patch. @throws if the API server does not answer. */
+/**
+ * Labels the pods with the newest revision. Returns the error message if Kubernetes refuses a label patch, or would refuse a pod
+ * of that revision.
+ * @throws if the API server does not answer.
+ */
 async function relabelPods(
   { runtime, caches, signal }: PlannedCluster,
   { set, revision, pods }: RevisionChange,
 ): Promise<string | undefined> {
   const { client } = runtime;
   const [leaving] = pods;
-  // A deleted pod will be recreated from the newest template, so check that Kubernetes admits such a pod.
+  // After the relabelling, any pod that is deleted is recreated from the newest template.
+  // So first check that Kubernetes would admit such a pod.
   const refusal = await findRefusal({ set, name: leaving.metadata.name ?? "", leaving }, { client, signal });
   if (refusal !== undefined) return refusal;
   for (const pod of pods) {

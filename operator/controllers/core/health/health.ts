@@ -40,8 +40,8 @@ function route(findings: readonly Finding[], kind: ResourceKind): Health {
 }
 
 /**
- * Returns the findings in the previous status. Managers before 0.4.0 apply no hysteresis to findings, so the operator applies it
- * from this list.
+ * Returns the findings in the previous status. The operator needs them to keep a finding from flapping around its threshold,
+ * which managers before 0.4.0 do not do themselves.
  */
 function listPrevious(status: ReportedStatus | undefined, tables: string[]): PreviousFinding[] {
   return [

@@ -12,11 +12,14 @@ const MAX_CAUSES = 3;
 export interface Readiness {
   /** The problem that makes clients' commands fail now. It is reported before any other blocker. */
   readonly harm: Blocker | undefined;
-  /** Any other blocker that keeps the resource from being ready. */
+  /** A problem that keeps the resource from being ready, but does not make clients' commands fail. */
   readonly wait: Blocker | undefined;
 }
 
-/** @param isServing false while the resource starts for the first time, when slots without a leader harm nobody. */
+/**
+ * Derives the blockers of `Ready` from the findings.
+ * @param isServing false while the resource starts for the first time. Slots without a leader do not affect any client then.
+ */
 export function judgeReadiness(health: Health, isServing: boolean): Readiness {
   const unplaced = new Set(health.flatMap(({ reason, tables }) => (reason === "TableNotPlaced" ? tables : [])));
   const isHarm = ({ route, tables }: ShownFinding): boolean =>
@@ -36,12 +39,16 @@ function describeCauses(causes: Health, details: Health): Blocker | undefined {
   const describe = (finding: ShownFinding): string =>
     formatFinding(finding.route.condition === "ReplicationHealthy" ? { ...finding, remedy: "" } : finding);
   const message = [...causes.slice(0, MAX_CAUSES), ...details.slice(0, MAX_CAUSES)].map(describe).join("; ");
-  // Retry more slowly for a disk or network fault, which needs manual action. Slots usually recover within seconds.
+  // Retry slowly for a disk or network fault, which needs manual action.
+  // Retry quickly for unhealthy slots, which usually recover within seconds.
   const isLasting = worst.route.available !== undefined && worst.slots === undefined;
   return retry(reportedReason(worst.route.ready), message, isLasting ? BLOCKED_RETRY_MS : POLL_MS);
 }
 
-/** @param hasNodes false for a cluster without a ready node, which serves nothing even if it has no table. */
+/**
+ * Builds the `Available` condition.
+ * @param hasNodes whether the cluster has a ready node. A cluster without one is unavailable even if it has no tables.
+ */
 export function judgeAvailable(health: Health, { total, withLeader }: SlotCounts, hasNodes = true): Condition {
   const causes = health.filter(({ route }) => route.available !== undefined);
   const worst = causes[0]?.route.available;

@@ -1,8 +1,8 @@
 /**
  * Decides which conditions of a resource show a finding. Pure.
- * The finding's row in operator/diagnosis/reasons.ts decides, so a new reason needs no change here.
- * Every warning and error is shown somewhere. If it has no condition of its own, or its reason comes from a later version, it
- * goes into `Degraded`.
+ * The routing comes from the list of reasons in operator/diagnosis/reasons.ts, so a new reason needs no change here.
+ * No warning or error is dropped. `Degraded` shows those that have no condition of their own, including unknown reasons from
+ * later versions.
  */
 
 import type { Finding } from "../../../../node/meta/api/findings-api.ts";
@@ -23,7 +23,10 @@ interface Exception {
   readonly isDetail?: true;
 }
 
-/** Routing exceptions that preserve conditions released before findings existed, since scripts may match them. Do not add rows. */
+/**
+ * Exceptions to the normal routing of findings. They keep the conditions and reasons of earlier releases, which users' scripts
+ * may match. Do not add rows.
+ */
 const RELEASED: Readonly<Partial<Record<Reason, Exception>>> = {
   SlotsLost: { ready: "SlotsWithoutLeader", available: "SlotsWithoutLeader" },
   NoFailoverCandidate: { ready: "SlotsWithoutLeader" },
@@ -49,7 +52,7 @@ export interface Route {
   readonly ready?: string | undefined;
   /** The `Available` reason, if the finding makes clients' commands fail. */
   readonly available?: string | undefined;
-  /** The type of any other condition that shows the finding. */
+  /** The type of a condition besides `Ready` and `Available` that shows the finding. */
   readonly condition?: string | undefined;
   readonly isDetail?: true;
 }
@@ -60,7 +63,8 @@ export function routeFinding(finding: Routed, kind: ResourceKind): Route {
   const exception = (isReason(reason) && RELEASED[reason]) || {};
   if (exception.only !== undefined && exception.only !== kind) return {};
   if (exception.isDetail) return { isDetail: true };
-  // A diagnosis rule lowers the severity if no client is affected, for example if a node with a failing disk leads no slot.
+  // A finding does not affect `Available` if its severity was lowered from `error`.
+  // That means that no client is affected, as when a node with a failing disk leads no slot.
   const isLowered = row?.severity === "error" && severity !== "error";
   const available = isLowered ? undefined : row?.condition === "Available" ? reason : exception.available;
   const isAwaited = available !== undefined || row?.condition === "Ready" || row?.condition === "ReplicationHealthy";
@@ -77,7 +81,7 @@ export function routeFinding(finding: Routed, kind: ResourceKind): Route {
 
 /**
  * Whether a resource of this `kind` shows the finding in the condition `type`.
- * This keeps a node's fault off every PikaTable, and a table's fault off its PikaCluster.
+ * For example, PikaTables do not show a node's fault, and a PikaCluster does not show a table's fault.
  */
 function hasCondition(kind: ResourceKind, type: string, { reason, tables }: Routed): boolean {
   if (type !== DEGRADED && isConditionType(type)) return [kind, "both"].includes(CONDITIONS[type].on);

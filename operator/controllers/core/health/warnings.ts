@@ -32,7 +32,10 @@ export function warningsOfCluster(observation: ClusterObservation, health: Healt
   return reportWarnings(health, live.status, isDiskUnknown(observation, health) ? DISK_SPACE_LOW : undefined);
 }
 
-/** Whether a node that was short of space is restarting, and no other disk has become full meanwhile. */
+/**
+ * Whether `DiskSpaceLow` must keep its previous value, because a node that it lists is restarting and cannot report its disk.
+ * Returns false if a disk has newly become full, so that this is reported at once.
+ */
 function isDiskUnknown({ live, manager }: ClusterObservation, health: Health): boolean {
   const reported = live.status?.reported?.filter(({ condition }) => condition === DISK_SPACE_LOW) ?? [];
   const isFull = ({ reason }: { readonly reason: string }): boolean => reason === "DiskFull";
@@ -60,7 +63,10 @@ function keepWarnings(previous: ReportedStatus | undefined, isSuspended: boolean
   return keepConditions(previous, (type) => WARNING_TYPES.has(type) && !(isSuspended && OF_PROCESSES.includes(type)));
 }
 
-/** @param unknown the type of a condition that cannot be evaluated now, and so keeps its previous value. */
+/**
+ * Builds a condition for each type of warning that has findings.
+ * @param unknown the type of a condition that cannot be evaluated now. That condition keeps its previous value.
+ */
 function reportWarnings(health: Health, previous: ReportedStatus | undefined, unknown: string | undefined): Report {
   return joinReports(
     [...WARNING_TYPES].map((type): Report => {

@@ -1,6 +1,6 @@
 /**
- * The conditions other than `Ready`, `Reconciling` and `Stalled`, with the operator's own reasons.
- * The reasons that findings give a condition are in operator/diagnosis/reasons.ts.
+ * Lists all conditions except `Ready`, `Reconciling` and `Stalled`, each with the reasons that the operator sets on it.
+ * The reasons that come from findings are in operator/diagnosis/reasons.ts.
  */
 
 export type ResourceKind = "PikaCluster" | "PikaTable";
@@ -8,7 +8,7 @@ export type ResourceKind = "PikaCluster" | "PikaTable";
 export interface ConditionRow {
   readonly on: ResourceKind | "both";
   readonly meaning: string;
-  /** The condition is present, with status True, exactly while it has findings. */
+  /** Set for a condition that only shows findings. It is True while there are any, and absent otherwise. */
   readonly isOfFindings?: true;
   /** The meaning of each reason. */
   readonly reasons: Readonly<Record<string, string>>;

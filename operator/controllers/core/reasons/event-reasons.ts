@@ -1,4 +1,4 @@
-/** The reasons of events, except those that repeat the reason of a condition. */
+/** Lists the reasons of the operator's Kubernetes events. An event can also use a condition's reason, which is not listed here. */
 
 export const EVENT_REASONS = {
   CertificatesRenewed: "The operator issued internal certificates.",

@@ -1,6 +1,8 @@
 /**
- * The operator's own reasons of `Ready`, which `Reconciling` and `Stalled` repeat. Findings add theirs (operator/diagnosis/reasons.ts).
- * `make docs` generates docs/reference/conditions.md from the tables in this folder. A released name keeps its meaning.
+ * Lists the reasons that the operator sets on the conditions `Ready`, `Reconciling` and `Stalled`.
+ * The reasons that come from findings are in operator/diagnosis/reasons.ts.
+ * `make docs` generates docs/reference/conditions.md from the lists in this folder.
+ * Never change the meaning of a released reason.
  */
 
 export const READY_REASONS = {

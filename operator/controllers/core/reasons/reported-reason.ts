@@ -1,4 +1,7 @@
-/** The reasons that a condition or an event may have: those of the tables in this folder, or a name that another process reports. Pure. */
+/**
+ * Defines the type of a condition's or an event's reason. A reason is either listed in this folder or reported by another
+ * process. Pure.
+ */
 
 import type { Reason } from "../../../diagnosis/reasons.ts";
 import type { ConditionReason } from "./condition-types.ts";

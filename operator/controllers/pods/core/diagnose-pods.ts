@@ -106,9 +106,10 @@ export function isStuckEnding({ metadata }: Pod, nowMs: number): boolean {
 }
 
 /**
- * Detects a pod whose Kubernetes node is down or cut off, without needing the permission to read Nodes.
- * Such a pod is either stuck terminating, or has `Ready=False` without a reason while the kubelet's last report still says
- * `ContainersReady=True`.
+ * Detects a pod whose Kubernetes node is down or cut off. This needs no permission to read Nodes, because the pod shows one of
+ * two symptoms:
+ * - It is stuck terminating.
+ * - It has `Ready=False` without a reason, while the kubelet's last report still says `ContainersReady=True`.
  */
 export function findUnreachable(
   pod: Pod,
@@ -128,7 +129,7 @@ export function findUnreachable(
   return { reason: "PodUnreachable", message: `${metadata.name} ${what}; ${remedy}` };
 }
 
-/** The last line of a container's output. The kubelet keeps the end of its log. */
+/** Returns the last line of a container's output, cut to 500 characters. */
 export function lastLineOf(text: string): string {
   return text.trimEnd().split("\n").at(-1)?.slice(0, 500) ?? "";
 }
@@ -136,10 +137,7 @@ export function lastLineOf(text: string): string {
 /** A pod that has been missing for less than this is assumed to be in the process of creation. */
 export const MISSING_MS = 10_000;
 
-/**
- * Reports a StatefulSet whose controller has not created all its pods for a while.
- * Typically a quota or Pod Security refuses the pods.
- */
+/** Reports a StatefulSet that has been missing a pod for a while. Typically a quota or Pod Security refuses the pod. */
 function missingPods(observation: ClusterObservation, role: Role): Diagnosis | undefined {
   const sets = setsOf(observation, role);
   const wordsOf = ({ metadata }: StatefulSet) => observation.refusals?.get(metadata.name ?? "");
@@ -153,8 +151,8 @@ function missingPods(observation: ClusterObservation, role: Role): Diagnosis | u
 export function isRefused(observation: ClusterObservation, set: StatefulSet): boolean {
   const { live, nowMs } = observation;
   const find = (wanted: string) => live.status?.conditions?.find(({ type }) => type === wanted);
-  // Measure from when the cluster became unready: a cluster that is still Ready has only just lost the pod.
-  // An edit does not restart this timer, because the edit may be the fix.
+  // Estimate how long the pod has been missing from the time when the cluster became unready.
+  // A spec edit must not restart this timer, because that would delay an edit that fixes the refusal.
   const isWaiting = find("Reconciling") !== undefined || find("Stalled") !== undefined;
   const sinceMs = isWaiting ? Date.parse(find("Ready")?.lastTransitionTime ?? "") : Number.NaN;
   return nowMs - sinceMs >= MISSING_MS && isShort(observation, set);

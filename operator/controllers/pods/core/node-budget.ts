@@ -16,11 +16,14 @@ const DNS_CACHE_MS = 60_000;
 const MAX_LINK_WAIT_MS = 5 * 60_000;
 
 /**
- * Whether the disruption budget may allow an eviction: all slots are in sync, and every node is ready and reachable by its peers.
- * A new pod connects to its leaders, so it can be in sync before its peers' DNS has its address.
- * Until they can reach it, it cannot take over their slots.
- * The result is false as soon as a pod is unready, so that the budget is already 0 when that pod becomes ready.
- * This costs nothing, because the unready pod has used up the budget anyway.
+ * Whether the disruption budget may allow a node's eviction. All slots must be in sync, and every node must be ready and
+ * reachable by the other nodes.
+ *
+ * Being in sync does not imply being reachable. A new pod dials its leaders, so it can sync before DNS resolves its own name.
+ * It cannot take over slots until the other nodes reach it.
+ *
+ * An unready pod already uses up the budget. Returning false for it as well ensures that the budget is 0 at the moment when the
+ * pod becomes ready.
  */
 export function mayLoseNode(observation: ClusterObservation): boolean {
   return areSlotsInSync(observation) && podsOf(observation, "node").every((pod) => isReached(observation, pod));
@@ -39,8 +42,9 @@ function isReached(observation: ClusterObservation, pod: Pod): boolean {
   if (!isReady(pod)) return false;
   const { manager, nowMs } = observation;
   const readyForMs = nowMs - becameReadyMs(pod);
-  // No manager can confirm that the peers reach the pod. If the budget already allows an eviction, the managers confirmed that
-  // earlier. Otherwise wait for DNS caches to expire.
+  // Without a manager, the operator cannot check that the other nodes reach this pod. Assume that they do in two cases:
+  // - The disruption budget already allows an eviction, so an earlier check has passed.
+  // - The pod has been ready long enough for DNS caches to expire.
   if (manager.kind === "Unavailable") return observation.isNodeBudgetOpen === true || readyForMs >= DNS_CACHE_MS;
   if (readyForMs >= MAX_LINK_WAIT_MS) return true;
   const member = memberNamed(observation, pod.metadata.name ?? "");

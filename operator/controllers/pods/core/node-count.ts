@@ -1,9 +1,10 @@
 /**
  * Computes a cluster's desired node count: `spec.nodes.replicas` plus the nodes added automatically within `maxReplicas`. Pure.
  *
- * The count includes pending pods. It is stored both by the managers and in the status, and either copy restores the other.
- * So it survives a suspension, a restored metadata store and a recreated PikaCluster.
- * It cannot be derived from the pods, because a cluster has extra pods while its zones change.
+ * The count includes nodes whose pods are still pending. It has to be stored: counting the pods would be wrong, because a cluster
+ * has extra pods while its zones change.
+ * Both the managers and the status store it, and a lost copy is restored from the other.
+ * So the count survives a suspension, a restore of the metadata and a recreated PikaCluster.
  */
 
 import type { ClusterObservation, LiveCluster } from "../../core/cluster-observation.ts";
@@ -27,7 +28,7 @@ export function keptNodeCount({ status }: Pick<LiveCluster, "status">, replicas:
 function countExpected({ live, manager }: Observed): number {
   if (manager.kind === "Unavailable" || manager.cluster.clusterId !== live.status?.clusterID) return 0;
   if (manager.cluster.spec) return manager.cluster.spec.nodes;
-  // The managers have no spec, so their metadata were rebuilt. If the PikaCluster's status is new too, neither has the node
-  // count, so count the active nodes.
+  // The managers have no spec, which means that their metadata were rebuilt. The node count then normally comes from the status.
+  // If the PikaCluster was recreated too, no stored count is left, so count the active nodes.
   return live.status.epoch === undefined ? manager.nodes.filter(({ state }) => state === "active").length : 0;
 }

@@ -34,7 +34,10 @@ export function isReady(pod: Pod): boolean {
   return pod.status?.conditions?.some(({ type, status }) => type === "Ready" && status === "True") ?? false;
 }
 
-/** The StatefulSet revision from which the pod was created. Its label may name a later one (plan-revisions.ts). */
+/**
+ * Returns the StatefulSet revision from which the pod was created. This can differ from the pod's revision label, which the
+ * operator may have updated since (plan-revisions.ts).
+ */
 export function createdRevisionOf({ metadata }: Pod): string | undefined {
   return metadata.annotations?.[CREATED_REVISION] ?? metadata.labels?.[REVISION_LABEL];
 }
@@ -90,7 +93,7 @@ function restartOf(set: StatefulSet | undefined): string | undefined {
   return set?.spec?.template.metadata?.annotations?.[RESTARTED_AT];
 }
 
-/** Whether `kubectl rollout restart` was asked for since this pod was made from its set's template. */
+/** Whether someone has run `kubectl rollout restart` on the StatefulSet since this pod was created. */
 export function awaitsRestart(pod: Pod, set: StatefulSet | undefined): boolean {
   const since = set?.metadata.annotations?.[RESTARTS_SINCE];
   const wanted = restartOf(set);

@@ -31,8 +31,8 @@ export function planBatch(
 }
 
 /**
- * Whether a scale-in may be stopping nodes now. No batch may start then, because the managers would assume that those nodes stay
- * up.
+ * Whether a scale-in may be stopping nodes now. No batch restart may start then, because the managers' safety check would count
+ * those nodes as running.
  */
 function mayScaleInStop(observation: ClusterObservation, pods: readonly Pod[]): boolean {
   if (pods.length <= wantedNodeCount(observation)) return false;
@@ -47,7 +47,7 @@ function mayScaleInStop(observation: ClusterObservation, pods: readonly Pod[]): 
  */
 export function findChangedPod(first: Pod, { peers }: BatchPlan, pods: readonly Pod[]): string | undefined {
   const ready = pods.filter(isReady);
-  // If the first pod is ready again, the disruption budget may have allowed another eviction in the meantime.
+  // Do not continue the batch if its first pod is ready again. The disruption budget may then have allowed another eviction.
   if (ready.some(({ metadata }) => metadata.name === first.metadata.name)) return "it is already back";
   const uids = new Set(ready.map(({ metadata }) => metadata.uid));
   const changed = peers.find(({ metadata }) => !uids.has(metadata.uid));

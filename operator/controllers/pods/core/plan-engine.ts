@@ -20,9 +20,10 @@ export const ENGINE_APPLIED = "EngineApplied";
 const FAILING_RESTART_COUNT = 3;
 
 /**
- * Returns the value of the nodes' engine flag, or undefined for no flag. RocksDB is set only once the feature level allows it and
- * a node has to convert. A new cluster gets RocksDB without the flag, and is therefore not restarted.
- * The pod template records the choice, so the flag stays after the conversion and while no manager answers.
+ * Returns the value of the nodes' `--engine` flag, or undefined to omit the flag.
+ * For RocksDB, the flag is added only once the feature level allows it and some node still uses LevelDB.
+ * A new cluster uses RocksDB by default, so adding the flag would restart it needlessly.
+ * Once the flag is in the pod template, it stays there, even after the conversion and while no manager answers.
  */
 export function chooseEngine(observation: ClusterObservation): StorageEngine | undefined {
   const { spec, manager } = observation;
@@ -45,8 +46,9 @@ function renderedEngineOf(observation: ClusterObservation): StorageEngine | unde
 }
 
 /**
- * The names of the pods that are converting. A node converts before it registers, so this is inferred: its pod runs with
- * one engine's flag and is not ready, and the node last reported the other engine.
+ * Returns the names of the pods that are converting their data to another storage engine.
+ * A node cannot report its conversion, because it registers only afterwards. So a pod counts as converting if it is running but
+ * unready, and its `--engine` differs from the engine that its node last reported.
  */
 export function findConverting(observation: ClusterObservation): string[] {
   return podsOf(observation, "node")

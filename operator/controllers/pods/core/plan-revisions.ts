@@ -1,9 +1,12 @@
 /**
- * Finds the pods that can join their StatefulSet's newest revision without a restart (docs/operator.md, "Revisions"). Pure.
+ * Finds the pods that can be labelled with their StatefulSet's newest revision without a restart (docs/operator.md, "Revisions").
+ * Pure.
  *
- * A template can change in ways that restart nothing, such as inherited labels or the image of etcd's init container.
- * Kubernetes reports an unfinished rollout until every pod has the newest revision's label. From then on it creates pods from
- * that revision. So pods are relabelled only if the whole cluster is updated and ready, which shows that the image works.
+ * Some template changes need no restart, such as inherited labels or the image of etcd's init container.
+ * Kubernetes still reports an unfinished rollout until every pod has the newest revision's label.
+ *
+ * After the relabelling, Kubernetes creates new pods from that revision, so its image must work.
+ * The operator therefore waits until the whole cluster is updated and ready.
  */
 
 import { controllerUidOf } from "../../../kube/core/api-object.ts";
@@ -19,7 +22,10 @@ export interface RevisionChange {
   readonly pods: readonly [Pod, ...Pod[]];
 }
 
-/** @param outdatedCount the number of pods in the cluster that still need a restart. */
+/**
+ * Lists, for each StatefulSet, the pods that are up to date but lack the label of its newest revision.
+ * @param outdatedCount the number of pods in the cluster that still need a restart. Nothing is listed until it is 0.
+ */
 export function planRevisions(
   { sets, pods }: Pick<ClusterObservation, "sets" | "pods">,
   outdatedCount: number,
@@ -34,7 +40,7 @@ export function planRevisions(
   });
 }
 
-/** Whether the status describes the current template, and all pods are ready and have that template's inputs. */
+/** Whether the StatefulSet's status is up to date, and all its pods are ready and have the same `INPUT_HASH` as its template. */
 function isSettled({ metadata, spec, status }: StatefulSet, pods: readonly Pod[]): boolean {
   const hash = spec?.template.metadata?.annotations?.[INPUT_HASH];
   return (

@@ -172,7 +172,7 @@ function planGoing(observation: ClusterObservation, grown: NodeSpread, places: r
   const waiting = progress ?? leaves ?? gone.progress;
   return {
     spread,
-    // Cancel drains first, so that the nodes that stay after all can receive the replicas of the draining nodes.
+    // Cancel drains first. The nodes that are no longer drained can then receive replicas from the nodes that still are.
     steps: [...gone.steps, ...steps],
     leaving,
     ...(blocked ? { blocked } : {}),
@@ -181,9 +181,10 @@ function planGoing(observation: ClusterObservation, grown: NodeSpread, places: r
 }
 
 /**
- * Returns how many more nodes a scale-in may stop now. A stopped node still counts as a lease voter until it is retired.
- * Enough voters must keep running to replace a leader that dies meanwhile. The same number lets the running nodes keep their
- * leases without a manager. One node may always stop, because otherwise a small cluster could never shrink.
+ * Returns how many more nodes a scale-in may stop now.
+ * A stopped node still counts as a lease voter until it is retired, so stopping too many would leave too few votes.
+ * A dead leader could then not be replaced, and nodes could not keep their leases without a manager.
+ * The limit is at least one stopped node, because otherwise a small cluster could never shrink.
  */
 function countAllowedStops(observation: ClusterObservation, spread: NodeSpread): number {
   const { manager } = observation;
@@ -208,7 +209,10 @@ function countRestarting(observation: ClusterObservation, spread: NodeSpread): n
   return down.length > 1 ? down.length : 0;
 }
 
-/** Drains and retires members whose ordinal is beyond their StatefulSet's size, and undrains members whose removal was cancelled. */
+/**
+ * Plans to drain and retire the nodes whose ordinal is beyond their StatefulSet's size.
+ * Also cancels the drain of a node that is no longer to be removed.
+ */
 function planGone(
   observation: ClusterObservation,
   going: ReadonlySet<string>,
@@ -231,8 +235,8 @@ function planGone(
 }
 
 /**
- * Whether a scale-in deletes this claim. It leaves alone a claim that is already being deleted, and a claim without the cluster's
- * id, which a user may have restored.
+ * Whether a scale-in should delete this claim. False if the claim is already being deleted.
+ * Also false if the claim lacks the cluster's id, because a user may have restored it manually.
  */
 function isToBeDeleted({ live, spec, claims }: ClusterObservation, claim: string): boolean {
   if (spec.nodes.storage.onScaleIn !== "Delete") return false;
@@ -254,8 +258,8 @@ function findBlocker({ manager }: ClusterObservation, node: NodeReply, total: nu
     return describeHoldings(node, total);
   const { obstacles = [] } = manager.status.moves ?? {};
   const blocking = obstacles.filter(({ nodes }) => nodes.includes(node.name));
-  // A failed move alone blocks nothing, since another node can take the replica.
-  // It is added to other blockers because it may explain them.
+  // Report failed moves only together with other blockers, which they may explain.
+  // A failed move alone blocks nothing, because another node can take the replica.
   const failures = blocking.length > 0 ? obstacles.filter(({ reason }) => reason === "MoveFailed") : [];
   return judgeBlockers([...new Set([...blocking, ...failures])])?.message;
 }

@@ -1,10 +1,11 @@
 /**
- * Chooses the next pod of a rolling update (docs/operator.md, "Rolling updates").
- * Pure: the progress is read from the pods and StatefulSets.
- * The roles restart in order: etcd, then managers, then nodes. Within a role, a broken pod restarts first.
- * A healthy pod restarts only while all pods of its role and of the earlier roles are ready.
- * Only the chosen pod's StatefulSet creates pods from the newest revision, and only until the replacements exist.
- * So all pods of a batch belong to that StatefulSet.
+ * Chooses the next pod of a rolling update (docs/operator.md, "Rolling updates"). Pure.
+ * The progress of the update is read from the pods and StatefulSets. The rules are:
+ * - The roles restart in order: etcd, then managers, then nodes.
+ * - Within a role, a broken pod restarts first.
+ * - A healthy pod restarts only while all pods of its role and of the earlier roles are ready.
+ * - A restart switches only the chosen pod's StatefulSet to the newest revision, and only until the evicted pods are replaced.
+ * - Pods that restart together in a batch therefore all belong to one StatefulSet.
  */
 
 import { INPUT_HASH, type Role } from "../../../resources/child-names.ts";
@@ -50,8 +51,8 @@ export interface UpdatePlan {
 
 /**
  * Plans the next step of the rolling update.
- * @param restartBlocker why the next pod must not restart. If set, the pod's StatefulSet is not added to `openSets`.
- * The blocker may last long, and any pod that was recreated meanwhile would get the newest revision.
+ * @param restartBlocker why the next pod must not restart. If set, the pod's StatefulSet is not switched to the newest revision.
+ * Otherwise any pod that was recreated during a long wait would be updated out of turn.
  */
 export function planUpdate(
   observation: ClusterObservation,
@@ -75,7 +76,7 @@ export function planUpdate(
     ? findRepairBlocker(observation, { ...turn, hash, broken })
     : findInstability(observation, turn.role);
   if (blocker) return { result: retry("Updating", wait(blocker).message), openSets, outdatedCount };
-  // A draining node restarts last, because it may have been removed by then.
+  // Restart draining nodes last. They may be removed before their turn, which saves a restart.
   const isStaying = ({ metadata }: Pod) => memberNamed(observation, metadata.name ?? "")?.state !== "draining";
   const pod = broken ?? turn.pods.findLast(isStaying) ?? turn.pods.at(-1);
   const dying = pod && findDyingVolume(observation, pod);
@@ -170,7 +171,10 @@ function isLeftBehind(observation: ClusterObservation, role: Role, pod: Pod): bo
   return status?.updateRevision !== undefined && revision !== undefined && revision !== status.updateRevision;
 }
 
-/** The StatefulSets that have a newer template while Kubernetes refuses to create pods from their old one. */
+/**
+ * Returns the names of the StatefulSets whose pods Kubernetes refuses to create, and that have a newer template which may fix
+ * this.
+ */
 function findRefused(observation: ClusterObservation, blueprint: ClusterBlueprint, roles: readonly Role[]): string[] {
   return roles.flatMap((role) => {
     const hash = inputHash(blueprint, role);
@@ -185,9 +189,12 @@ function findRefused(observation: ClusterObservation, blueprint: ClusterBlueprin
 
 /**
  * Returns the reason why the `broken` pod must not be restarted now, or undefined.
- * If an already updated pod is unready too, the rollout pauses. Pods that are recreated meanwhile keep their revision.
- * There is one exception: the updated pod is still starting, and no pod of the old revision is ready.
- * The updated pod may then be waiting for the broken pod, as an etcd member waits for its quorum.
+ *
+ * An updated pod that is unready pauses the rollout, because the new revision may be bad.
+ * During the pause, recreated pods keep their revision.
+ *
+ * The rollout continues, however, if the updated pod shows no error and no pod of the old revision is ready either.
+ * The updated pod may just be waiting for `broken`, as an etcd member waits for its quorum.
  */
 function findRepairBlocker(
   observation: ClusterObservation,
@@ -195,7 +202,8 @@ function findRepairBlocker(
 ): string | undefined {
   const gap = setsOf(observation, role).find((set) => hasGap(observation, set));
   if (gap) return `a pod of ${nameOfSet(gap)} is being re-created`;
-  // Wait while another node converts its data. After a restart the broken node would convert too, and be down just as long.
+  // Do not restart the broken node while another node converts its data to a new storage engine.
+  // The restart would start a second conversion, and the broken node would stay down for all of it.
   const converting = role === "node" ? findConverting(observation) : [];
   const other = converting.includes(broken.metadata.name ?? "") ? undefined : converting[0];
   if (other !== undefined) return describeConverting(other);
@@ -233,8 +241,9 @@ function findDyingVolume({ claims }: ClusterObservation, { metadata }: Pod): str
 }
 
 /**
- * Returns the reason why no healthy pod of `role` may be restarted now. Roles later in the update order are ignored: their pods
- * may be broken until this update reaches them, and they can run without the earlier roles for a while.
+ * Returns the reason why the healthy pods of `role` must not restart now, or undefined.
+ * Only `role` and the roles that update before it are checked. Pods of later roles may need this very update to recover, and they
+ * can run without the earlier roles for a while.
  */
 function findInstability(observation: ClusterObservation, role: Role): string | undefined {
   const roles = ROLES.slice(0, ROLES.indexOf(role) + 1);

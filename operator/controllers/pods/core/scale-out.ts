@@ -1,10 +1,10 @@
 /**
  * Decides when to add nodes within `spec.nodes.maxReplicas` (docs/operations/automatic.md). Pure.
- * A scale-out step is one status write with the new node count and the measurements. The next reconcile creates the pods.
+ * A scale-out step writes the new node count and the measurements to the status. The next reconcile creates the pods.
  * Invariants:
- * - A step needs a fresh report from every node and a balanced cluster.
+ * - A step needs a balanced cluster and a fresh report from every node.
  * - A step adds at most one node per zone, and never lowers the count.
- * - A refused volume expansion that is known only from the claim's record adds no node, because its cause may be gone.
+ * - A refused volume expansion causes a step only if this reconcile saw the refusal. The cause of an earlier refusal may be gone.
  */
 
 import { listSome } from "../../../../node/base/text/list-some.ts";
@@ -60,7 +60,10 @@ interface Need {
   readonly isUnconfirmed?: boolean;
 }
 
-/** @param plan undefined if the spec is not applied. */
+/**
+ * Decides whether to add nodes. Returns the node count and the scale-out conditions.
+ * @param plan the planned spread of nodes over zones. Undefined if the spec is not applied.
+ */
 export function planScaleOut(
   observation: ClusterObservation,
   plan: SpreadPlan | undefined,
@@ -114,8 +117,9 @@ export function planScaleOut(
 }
 
 /**
- * Returns the scale-out conditions while the cluster is still changing. The previous conditions are kept.
- * If a disk is full and they do not explain why no node is added, the reason is `NotSettled`.
+ * Returns the scale-out conditions while the cluster is still changing. These are normally the previous conditions.
+ * If a disk is full, the user must see why no node is added. Unless a previous condition explains that, this returns
+ * `ScaleOutBlocked` with the reason `NotSettled`.
  */
 function reportWait(
   observation: ClusterObservation,
@@ -166,8 +170,9 @@ function listDiskNeeds(observation: ClusterObservation, manager: LeadingManager,
     const need = findVolumeNeed(observation, node);
     return need && need.usedBytes >= FORECAST_FROM_SHARE * need.usableBytes ? { node, need } : [];
   });
-  // After moves, a scale-out normally waits for compaction to free space on the old nodes.
-  // Skip that wait if even the new nodes are filling, because the old nodes will end up just as full.
+  // After replicas have moved, a scale-out normally waits for compaction to free space on the nodes that they left.
+  // Skip that wait if every node's disk is filling, including the new nodes'.
+  // Compaction would leave the old nodes as full as the new ones.
   const movedAgoMs =
     filling.length < holders.length ? measureSinceMoves(observation, manager) : Number.POSITIVE_INFINITY;
   return filling.flatMap(({ node, need }) => {

@@ -1,9 +1,13 @@
 /**
- * Gives a zone that is added to a running cluster its share of the nodes. Pure.
- * The new nodes are created on top of the desired count. Once they have joined, an ordinary scale-in removes the same number from
- * the largest zones.
- * A zone counts as added if it has neither a StatefulSet nor nodes, or if its StatefulSet is marked as unfilled.
- * An empty zone without that mark is left alone, so upgrading the operator moves nothing.
+ * Plans the nodes for a zone that is added to a running cluster. Pure.
+ * The zone's new nodes temporarily exceed the desired count. Once they have joined, an ordinary scale-in removes the same number
+ * from the largest zones.
+ *
+ * A zone counts as added in two cases:
+ * - It has neither a StatefulSet nor nodes.
+ * - Its StatefulSet has the `UNFILLED` annotation.
+ *
+ * An empty StatefulSet without that annotation stays empty, so that upgrading the operator moves no data.
  */
 
 import { UNFILLED, ZONE_LABEL } from "../../../resources/child-names.ts";
@@ -19,13 +23,16 @@ export interface ZoneFill {
   /** The added zones whose new nodes have not all joined yet. */
   readonly lacking: readonly string[];
   /**
-   * The zones whose StatefulSets get the mark that they lack their share of the nodes.
-   * Besides `lacking`, this includes zones that were removed from the spec, because they may be added again.
+   * The zones whose StatefulSets get the `UNFILLED` annotation, because they do not have their share of the nodes.
+   * These are the zones in `lacking`, and the zones that were removed from the spec and may be added again.
    */
   readonly unfilled: ReadonlySet<string>;
 }
 
-/** @param grown the node count per zone. The spec's zones together must have at least the desired count. */
+/**
+ * Plans how newly added zones get their share of the nodes.
+ * @param grown the node count per zone. The counts of the spec's zones must add up to at least the desired node count.
+ */
 export function planZoneFill(observation: ClusterObservation, grown: NodeSpread): ZoneFill {
   const { nodes } = observation.spec;
   const zones = nodes.zones.map(({ name }) => name);
@@ -41,8 +48,7 @@ export function planZoneFill(observation: ClusterObservation, grown: NodeSpread)
   const lacking: string[] = [];
   for (const zone of added) {
     const [count = 0, share = 0] = [grown.get(zone), shares.get(zone)];
-    // Skip a zone that already gets its share because the node count grows, as in a new cluster.
-    // No nodes have to shift to it from other zones.
+    // Skip a zone that already has its share in `grown`, as in a new cluster. It needs no nodes from other zones.
     if (share <= count && !marked.includes(zone)) continue;
     spread.set(zone, Math.max(count, share));
     if (Array.from({ length: share }, (_, ordinal) => hasJoined(zone, ordinal)).includes(false)) lacking.push(zone);

@@ -1,7 +1,8 @@
 /**
  * Validates `spec.replicaOf` of a PikaTable, and derives the table spec to send to the managers. Pure.
- * Invariant: a PikaTable never opens a standby for writes, and never fills a table that has data.
- * Only the managers open a standby, after a promotion.
+ * Invariants:
+ * - The operator never makes a standby writable. Only the managers do, after a promotion.
+ * - The operator never turns a table that has data into a standby.
  */
 
 import type { TableReply, TableSpec } from "../../../../node/meta/api/manager-api.ts";
@@ -26,8 +27,8 @@ export function isStandbyDue(observation: TableObservation, known: TableReply | 
 
 /**
  * Applies `replicaOf` to the table spec `wanted`.
- * If the status records a promotion that the managers lost with their metadata, the table is declared as an ordinary table.
- * Filling it again would bring back the old source's data.
+ * Managers that have lost their metadata no longer know that a standby was promoted. If the status records the promotion, the
+ * table is sent as an ordinary table. Sending it as a standby would refill it with the old source's data.
  */
 export function withStandby(
   { live, spec }: TableObservation,

@@ -48,7 +48,10 @@ export function standbyPartOf(
   return { standby: dropAbsent({ phase, reachedTime, lagSeconds, updateTime }) };
 }
 
-/** Whether the status was updated a moment ago, and only figures can have changed since. */
+/**
+ * Whether `status.standby` was updated within `UPDATE_INTERVAL_MS`, and neither the standby's phase nor the spec has changed
+ * since.
+ */
 function isRecent({ live, nowMs }: TableObservation, standby: StandbyStatus): boolean {
   const { standby: before, observedGeneration } = live.status ?? {};
   const ageMs = nowMs - Date.parse(before?.updateTime ?? "");
@@ -106,7 +109,8 @@ function judgeReplicating(observation: TableObservation, { known, blocker, repli
   }
   const why = describeStandby(standby);
   const status = standby.problem ? "False" : standby.state === "Waiting" ? "Unknown" : "True";
-  // Keep a recent condition with the same reason, because a problem's message may contain the ever-changing lag.
+  // Reuse the previous condition if it is recent and has the same reason.
+  // The message may contain the current lag, and would otherwise cause a status write at every poll.
   return before?.reason === why.reason && isRecent(observation, standby) ? before : condition(status, why);
 }
 
@@ -131,7 +135,7 @@ function describeStandby({ state, problem, copy }: StandbyStatus): Why {
   }
 }
 
-/** Whether the managers report a standby that refuses reads. */
+/** Whether the table is a standby that has not finished its first copy of the source. Such a standby refuses reads. */
 export function isUnfilled(known: TableReply | undefined): boolean {
   const { state, reachedMs, copy } = known?.standby ?? {};
   if (state === "Promoting") return reachedMs === undefined && copy?.cause === "Fill";

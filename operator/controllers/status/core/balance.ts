@@ -63,7 +63,7 @@ function findSkewAtFirstLevel({ nodes, status }: LeadingManager): Why | undefine
   }
   const [least, ...others] = active.toSorted((a, b) => a.leads - b.leads);
   const most = others.at(-1);
-  // In a table that is spread evenly, one node leads at most one slot more than another.
+  // Tolerate a difference of one leader per table, because a table's slots may not divide evenly among the nodes.
   if (!least || !most || most.leads - least.leads <= status.tables.total) return undefined;
   const counts = `${least.name} leads ${least.leads} slots, ${most.name} ${most.leads}`;
   return { reason: "LeadersUneven", message: `${counts}; leaders are spread from feature level ${FAILOVER_LEVEL} on` };

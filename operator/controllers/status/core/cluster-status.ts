@@ -58,8 +58,8 @@ export interface StatusInput {
 }
 
 /**
- * Builds the cluster's status. Every move changes `epoch` and `slots.migrating`, so during moves these two fields are updated
- * only when another field changes too.
+ * Builds the cluster's status. Every replica move changes `epoch` and `slots.migrating`.
+ * To save status writes during moves, a change of only these two fields is ignored.
  */
 export function reportCluster(input: StatusInput): StatusReport<ClusterStatus> {
   const previous = input.observation.live.status;
@@ -125,7 +125,10 @@ function describeCluster(input: StatusInput, report: Report, nodeCount: number):
   };
 }
 
-/** The target release. It does not change while the spec is refused, so that reverting the edit restores the old state. */
+/**
+ * Returns `status.version` and `status.images`, the release that the cluster should run.
+ * They keep their values while the spec is refused, so that reverting the edit restores the old state.
+ */
 function releasePart({ observation, plan, settings }: StatusInput): Pick<ClusterStatus, "version" | "images"> {
   if (plan.blueprint) return releaseOf(observation, settings);
   const { version, images } = observation.live.status ?? {};
@@ -175,7 +178,7 @@ function usageOf({
   const { storageBytes, usageTime } = live.status ?? {};
   const isKnown = storageBytes !== undefined && usageTime !== undefined;
   const before = isKnown ? { values: { storageBytes }, time: usageTime } : undefined;
-  // Do not report a size for the first time until all nodes have registered.
+  // Delay the first report of the cluster's storage size until all nodes have registered.
   const mayReport =
     manager.kind === "Leads" && (isKnown || manager.status.nodes.registered >= manager.status.nodes.desired);
   const bytes = mayReport ? diskBytesOf(manager.nodes) : undefined;
@@ -255,7 +258,7 @@ export function progressOf({ observation, blocker }: StatusInput): ProgressInput
     done: spec.suspend
       ? { reason: SUSPENDED, message: "no pods run; the data is kept" }
       : { reason: "Ready", message: "all nodes, tables and slots are ready" },
-    // An external etcd should already be running, so it is a failure if it is unavailable during the first start.
+    // An external etcd should already be running. So `EtcdUnavailable` counts as a failure even during the cluster's first start.
     failures: spec.etcd?.external ? ["EtcdUnavailable"] : [],
     isUnstarted: live.status?.epoch === undefined,
   };
@@ -365,7 +368,10 @@ function judgeCredentials(observation: ClusterObservation, { desired }: ClusterP
   return condition("True", "Applied", "every node uses the current passwords and the current cluster secret");
 }
 
-/** Names the nodes, and the leading manager, whose cluster secret ids differ from `wanted` in content or order. */
+/**
+ * Lists the processes that do not use the current cluster secrets yet. It checks the nodes and the leading manager.
+ * @param wanted the ids of the current secrets. Their order matters.
+ */
 function processesWithOtherSecrets({ status, nodes }: LeadingManager, wanted: readonly string[]): string[] {
   const isOther = (ids: readonly string[] | undefined) => ids !== undefined && ids.join() !== wanted.join();
   const others = nodes.filter(({ state, secretIds }) => state !== "retired" && isOther(secretIds));

@@ -35,9 +35,9 @@ export function findEngineWait({ spec, manager }: ClusterObservation): Blocker |
 }
 
 /**
- * Returns when a node was last converting its data, in ms since 1970, or 0. Tables lack that node's replicas during a conversion,
- * so their progress deadline counts from this time. It is read from the cluster's `Reconciling` condition, whose transition time
- * is reset when a conversion ends.
+ * Returns when a node was last converting its data to another storage engine, in ms since 1970, or 0.
+ * A table's progress deadline counts from this time, because the table lacks that node's replicas during the conversion.
+ * The time comes from the cluster's `Reconciling` condition, whose `lastTransitionTime` is reset when a conversion ends.
  */
 export function lastConvertedMs(cluster: LiveCluster | undefined, nowMs: number): number {
   const conditions = cluster?.status?.conditions ?? [];

@@ -1,4 +1,7 @@
-/** What a PikaCluster's status says about `spec.service.announce`: addresses, what is pending, and what is exposed. Pure. */
+/**
+ * Builds a PikaCluster's status for `spec.service.announce`: the nodes' external addresses, the addresses that are still pending,
+ * and the `AccessAtRisk` warning. Pure.
+ */
 
 import { listSome } from "../../../../node/base/text/list-some.ts";
 import { EXTERNAL_ACCESS_LEVEL } from "../../../../node/meta/topology/external-access.ts";

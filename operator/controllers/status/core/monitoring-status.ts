@@ -7,7 +7,10 @@ import { makeCondition, type Why } from "../../core/conditions.ts";
 export const MONITORING_APPLIED = "MonitoringApplied";
 
 export interface MonitoringFacts {
-  /** The names of uncached monitoring objects that may exist. They are needed to delete an object when its field is switched off. */
+  /**
+   * The names of the ServiceMonitor and PrometheusRule that may exist.
+   * The operator does not watch these kinds, so it needs the names to delete the objects later.
+   */
   readonly names: MonitoringStatus;
   /** The monitoring objects that match the spec, each as `Kind name`. */
   readonly applied: readonly string[];

@@ -31,7 +31,10 @@ export function reportOrphans({ live, orphanedTables }: ClusterObservation): Rep
   };
 }
 
-/** Longer split keys are not printed, because all orphaned tables share one condition message of limited length. */
+/**
+ * A table's `splitKeys` are printed only if their JSON is at most this long.
+ * All orphaned tables must fit into one condition message.
+ */
 const MAX_SPLIT_KEYS_LENGTH = 120;
 
 function listLayoutFields(name: string, { slots, splitKeys, orderedKeys }: TableReply["spec"]): string[] {

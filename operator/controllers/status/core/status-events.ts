@@ -39,8 +39,8 @@ interface ReportedCluster extends ReportedStatus {
 }
 
 /**
- * The operator's own conditions that emit an event when they become true or change their reason.
- * Events for findings come from notices instead.
+ * Maps a condition to the type of event to emit when the condition becomes True or changes its reason.
+ * Conditions that show findings are not listed, because core/health/notices.ts decides on their events.
  */
 const BEGINS: Readonly<Partial<Record<ConditionType, StatusEvent["type"]>>> = {
   Updating: "Normal",
@@ -107,7 +107,7 @@ function eventsOfNotices(
   }));
 }
 
-/** The events for a spec that the managers have just accepted in place of `before`. */
+/** Returns the events for a change of a table's spec that the managers have just accepted. */
 export function eventsOfSpec(before: RequestedSpec, after: RequestedSpec): StatusEvent[] {
   const [quota, users] = [describeQuotaChange(before.quota, after.quota), describeLoginChange(before, after)];
   const priority = describePriorityChange(before.priority, after.priority);
@@ -168,7 +168,8 @@ function eventsOfIndex(before: ReportedStatus | undefined, after: ReportedStatus
   const [was, is] = [find(before, ORDERED_KEYS_READY), find(after, ORDERED_KEYS_READY)];
   const common = { type: "Normal", action: "Index" } as const;
   if (is === undefined) {
-    // The condition is also absent while the table's cluster is gone, which must not count as a removed index.
+    // A missing `OrderedKeysReady` normally means that the index was removed.
+    // If `Available` is missing too, the table's cluster may be gone instead, so emit no event.
     const isKnown = find(after, "Available") !== undefined;
     return was && isKnown ? [{ ...common, reason: "IndexRemoved", message: "the ordered index is switched off" }] : [];
   }
@@ -208,14 +209,14 @@ function eventsOfMajority(before: ReportedStatus | undefined, after: ReportedSta
     : [{ ...common, type: "Warning", reason: MAJORITY_LOST, message: is.message }];
 }
 
-/** The event for a new reason of `Ready`, on any resource. */
+/** Returns the event to record when the reason of a resource's `Ready` condition changes. */
 export function eventsOfProgress(before: ReportedStatus | undefined, after: ReportedStatus): StatusEvent[] {
   const was = find(before, "Ready");
   const is = find(after, "Ready");
   if (is === undefined || was?.reason === is.reason) return [];
   const isStalled = find(after, "Stalled") !== undefined;
-  // `SlotsWithoutLeader` is not alarming, because every new table has such slots for a moment.
-  // The first wait of a new object gets an event only if it is alarming.
+  // A new object is normally not ready at first, so it gets an event only if the reason is alarming.
+  // `SlotsWithoutLeader` does not count as an error here, because every new table briefly has slots without a leader.
   const isError = rowOf(is.reason)?.severity === "error" && is.reason !== "SlotsWithoutLeader";
   const isAlarming = isStalled || isError || is.reason === "RestoreFailed";
   if (was === undefined && is.status !== "True" && !isAlarming) return [];
@@ -260,7 +261,8 @@ export function eventsOfCluster(
       add(reportedReason(is.reason), is.message, "Warning");
   }
   const level = find(after, "FailoverEnabled");
-  // Emit no event when a new cluster leaves feature level 1. That rise is recognized by happening before any slot has a leader.
+  // Emit an event when the feature level rises. Skip it if no slot had a leader before, because that is just a new cluster
+  // leaving level 1.
   const hasRisen = Number(after.featureLevel) > Number(before?.featureLevel || Number.NaN);
   if (level?.status === "True" && hasRisen && before?.slots?.withLeader) add("FeatureLevelRaised", level.message);
   const updated = find(before, "Updating");

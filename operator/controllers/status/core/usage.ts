@@ -1,14 +1,19 @@
 /**
- * Computes the storage usage that a status reports: rounded to two significant digits, and updated at most every 20 seconds.
- * The first data of an empty table are reported at once. An idle table causes no writes.
- * Under load a status is written at most three times a minute, or six times for a table that is sometimes empty.
- * The status holds the time of the last change, so the operator needs no state of its own. Metrics have the exact figures. Pure.
+ * Computes the storage usage that a status reports. Metrics have the exact figures. Pure.
+ * To limit status writes, the figures are rounded to two significant digits and updated at most every 20 seconds.
+ * As an exception, an empty table that gets data is updated at once.
+ * So an idle table causes no status writes, and a busy table up to three a minute.
+ * A table that is repeatedly emptied can cause six.
+ * The time of the last update is stored in the status, so the operator needs no state of its own.
  */
 
 import { formatBytes } from "../../../../node/base/text/format-bytes.ts";
 import type { NodeReply, TableReply } from "../../../../node/meta/api/manager-api.ts";
 
-/** The minimum time between updates. Including the delay of heartbeats and polls, a change shows within half a minute. */
+/**
+ * The minimum time between two updates of the usage figures. Heartbeats and polls add some delay, so a change can take 30 s to
+ * appear.
+ */
 const MIN_INTERVAL_MS = 20_000;
 /**
  * The smallest change that is reported, as a fraction of one rounding step.

@@ -1,6 +1,6 @@
 /**
- * Plans a quota change of a PikaTable that waits for confirmation: the blocker for its status, and the request to the managers.
- * Pure.
+ * Handles a PikaTable's quota change that the user has yet to confirm.
+ * Plans the blocker for the status and the request to the managers. Pure.
  */
 
 import type { PutTableRequest, TableReply } from "../../../../node/meta/api/manager-api.ts";
@@ -19,8 +19,8 @@ import type { TableObservation } from "./table-observation.ts";
 export interface HeldQuotaPlan extends QuotaHold {
   readonly fault: Blocker;
   /**
-   * A request that changes no setting, but lets the managers show the pending quota.
-   * Undefined until they have the rest of the spec.
+   * A request that reports the unconfirmed quota to the managers for display, without applying it.
+   * Undefined until the managers have the rest of the spec.
    */
   readonly report: PutTableRequest | undefined;
 }

@@ -25,8 +25,8 @@ export function orderedKeysPartOf(
 }
 
 /**
- * Builds the `OrderedKeysReady` condition, present while the table has ordered keys.
- * The percentage is only in `status.orderedKeys`.
+ * Builds the `OrderedKeysReady` condition, which is present while the table has ordered keys.
+ * The condition does not show the progress of the index build, which is in `status.orderedKeys.percent`.
  */
 export function judgeOrderedKeys({ live, manager }: TableObservation, known: TableReply | undefined): Condition[] {
   const before = live.status?.conditions?.find(({ type }) => type === ORDERED_KEYS_READY);

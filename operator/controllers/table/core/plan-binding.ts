@@ -69,16 +69,17 @@ export function listBindings(observation: TableObservation, plan: TablePlan): Bi
 }
 
 /**
- * Returns a check that refuses a connection Secret which would copy a cluster credential, or take the name of a cluster Secret.
- * The permission to edit one PikaTable must not give access to all tables.
+ * Returns a function that validates a connection Secret. The Secret must not copy one of the cluster's credentials, or have the
+ * name of one of the cluster's Secrets.
+ * Otherwise a user who may edit one PikaTable could gain access to all tables.
  */
 function guardOf({
   spec,
   cluster,
 }: TableObservation): (name: string, ref: SecretKeyRef | undefined) => string | undefined {
   const own = listOwnSecrets(spec.clusterRef.name);
-  // Read the raw specs, so that a validation error hides no Secret. Include the accepted spec, whose Secrets stay in use after a
-  // refused edit.
+  // Collect the cluster's Secret names from its raw spec, so that they are found even if the spec is invalid.
+  // Also read the last accepted spec, whose Secrets stay in use after a refused edit.
   const specs = (cluster ? [cluster.spec, readAcceptedSpec(cluster)] : []).map(
     (each) => (each ?? {}) as Partial<ClusterSpec>,
   );
@@ -150,8 +151,8 @@ export function planBinding(
 }
 
 /**
- * The password for the connection Secret. The previous password is kept until all nodes have the new one, unless it has been
- * revoked.
+ * Chooses the password for the connection Secret. During a rotation, the Secret keeps the previous password until all nodes have
+ * the new one. A revoked password is replaced at once.
  */
 function choosePassword({ login, passwords = [], isSpreading }: Binding, before: SecretTexts | undefined): string {
   const [current = "", previous] = passwords;

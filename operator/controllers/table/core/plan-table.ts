@@ -27,7 +27,7 @@ import { isOwn, planCredentialsOnly, planUsers, readTablePasswords, type UsersPl
 import { findConflict } from "./successor.ts";
 import { awaitsRestore, type TableObservation, type TablesView, tableNameOf } from "./table-observation.ts";
 
-/** The finalizer that a PikaTable carries while deleting it requires deleting its table from the cluster. */
+/** The finalizer that delays a PikaTable's deletion until the operator has deleted its table from the cluster. */
 export const TABLE_FINALIZER = "pika.io/table";
 
 export interface TablePlan {
@@ -87,8 +87,9 @@ type DeclaredSpec = TableDeclaration["spec"];
 const REPLICATION_FIELDS = ["replicas", "consistency", "minInSyncReplicas"];
 
 /**
- * Resets the fields that cannot be applied to the managers' stored values, so that the rest of the spec can be applied.
- * `fault` says why the first such field was reset. `spec` is undefined if there are no usable stored values.
+ * Replaces each field of `wanted` that cannot be applied with its value in `stored`, so that the other fields can still be
+ * applied.
+ * The returned `fault` explains the first replacement. The returned `spec` is undefined if `stored` has no usable values.
  */
 function holdBack(
   observation: TableObservation,
@@ -132,8 +133,8 @@ function planSpec(observation: TableObservation, known: TableReply | undefined, 
     );
     return { blocker, desired: undefined, known };
   }
-  // Wait for the cluster's spec. Otherwise the first table would be placed before all nodes have joined, and the new cluster
-  // would start at feature level 1.
+  // Do not create the first table until the managers have the cluster's spec.
+  // They would otherwise place the table before all nodes have joined, and start the new cluster at feature level 1.
   if (manager.isUndeclared && manager.tables.length === 0) {
     return {
       blocker: retry("Applying", "waiting for the managers to receive the cluster's spec"),
@@ -157,8 +158,8 @@ function planSpec(observation: TableObservation, known: TableReply | undefined, 
     if (fault) return { blocker: fault, desired: undefined, known };
     const unplaced = findUnplaced(known, manager.status.moves);
     const { harm, wait } = readinessOf(observation, known);
-    // Report a lack of nodes before unhealthy slots, because it explains them.
-    // Report a pending move after them, because it does not.
+    // Choose the blocker to report. A lack of nodes comes first, because it also explains unhealthy slots.
+    // Unhealthy slots take precedence over a pending move.
     const waiting =
       unplaced?.reason === "InsufficientCapacity"
         ? unplaced
@@ -177,8 +178,9 @@ function planSpec(observation: TableObservation, known: TableReply | undefined, 
 }
 
 /**
- * Validates the table's key distribution. If the PikaTable adopts an existing table, this also compares their distributions,
- * which the API server cannot do. For a standby, the managers make that comparison.
+ * Validates the table's key distribution. If the table already exists, the spec's distribution must match it, which the API
+ * server cannot check.
+ * That comparison is skipped for a standby, because the managers make it.
  */
 function judgeDistribution(
   { spec }: TableObservation,
@@ -196,7 +198,10 @@ function levelTwoFields(spec: TableObservation["spec"]) {
   return { ...minInSyncOf(spec), ...tablePlacementOf(spec) };
 }
 
-/** The spec field that needs the highest feature level, if the managers do not accept that level. */
+/**
+ * Finds the spec field that needs the highest feature level. Returns it with a blocker if the cluster cannot use that level yet.
+ * Otherwise returns undefined.
+ */
 function findLaterField(
   { live, cluster, manager }: TableObservation,
   spec: DeclaredSpec,
@@ -318,8 +323,8 @@ function awaitReadOnly({ readOnly, restore }: TableReply): Blocker | undefined {
 
 /**
  * Returns a blocker until the table is ready and all nodes have its credentials.
- * The findings normally report such problems first. They can miss one if the managers' replies are from different moments, or if
- * a node with old credentials is down.
+ * This is a fallback for problems that produce no finding. That can happen if the managers' replies are from different moments,
+ * or if a node with old credentials is down.
  */
 function judgeCounts({ isReady, slots, behind = [], spec }: TableReply): Blocker | undefined {
   if (!isReady)

@@ -24,17 +24,17 @@ export interface UsersPlan {
   readonly faults: readonly (Blocker & { readonly field: string })[];
   /** The error in `spec.quota`, if any. It blocks the creation of a new table, which must not start without its limit. */
   readonly quotaFault: Blocker | undefined;
-  /** A change of the quota that waits for a confirmation. `features` and `faults` reflect it. */
+  /** A quota change that the user has yet to confirm. The change is left out of `features`, and listed in `faults`. */
   readonly heldQuota: HeldQuotaPlan | undefined;
   /** The passwords by user name. A user is included only once the managers have its current passwords. */
   readonly storedPasswords: ReadonlyMap<string, Passwords>;
   /** The hashes of the table's own passwords. Undefined while its Secret cannot be used. */
   readonly passwordHashes: string[] | undefined;
-  /** The table's own passwords, once the managers have them. */
+  /** The passwords from the table's `passwordSecretRef`. Undefined until the managers have stored them. */
   readonly storedTablePasswords: readonly string[] | undefined;
 }
 
-/** The table's own passwords: none if it has no Secret. */
+/** Reads the passwords from the table's `passwordSecretRef`. The list is empty if that field is not set. */
 export function readTablePasswords({ spec, password, unreadable }: TableObservation): {
   readonly passwords: readonly string[];
   readonly fault?: Blocker;
@@ -80,10 +80,13 @@ export function planUsers(
 }
 
 /**
- * Plans the requests that change only credentials, for use when the rest of the spec cannot be applied.
- * They are tried in order, and both have the table's new password.
- * The first request sets the desired users. The second only removes users, in case the managers refuse the desired list as too
- * large. Returns no request if the users and the password are up to date.
+ * Plans an update of only the credentials, for when the rest of the spec cannot be applied.
+ * Returns up to two requests, to be tried in order:
+ * 1. Set the table's password and the desired users.
+ * 2. Set the table's password, and only remove the deleted users. This works even if the managers refuse the desired users as too
+ *    large.
+ *
+ * Returns no request if the users and the password are up to date.
  */
 export function planCredentialsOnly(
   observation: TableObservation,
@@ -97,8 +100,8 @@ export function planCredentialsOnly(
   const remaining = stored.filter(({ name }) => wanted.some((user) => user.name === name));
   const specs = [wanted, remaining].map((users) => ({
     ...rest,
-    // Never remove the table's password here. That revokes nothing, and the setting meant to replace the password may have been
-    // refused.
+    // Change the table's password here, but never remove it. A removal is not urgent, because it revokes no access.
+    // It could also leave the table unprotected, if the setting that replaces the password was refused.
     ...(passwordHashes?.length && { passwordHashes }),
     ...(users.length > 0 && { users }),
   }));

@@ -21,8 +21,8 @@ export function judgeReadOnly(observation: TableObservation, plan: TablePlan): C
 function describeCondition(observation: TableObservation, { known, blocker }: TablePlan): Condition {
   const { live, manager } = observation;
   const before = live.status?.conditions?.find(({ type }) => type === READ_ONLY);
-  // A true condition stays valid without a manager: nodes enforce readOnly themselves, and the operator removes the condition
-  // before it lifts readOnly.
+  // Keep `ReadOnly=True` while no manager answers. It is still correct, because the nodes enforce `readOnly` themselves.
+  // The operator always removes the condition before it makes the table writable again.
   if (manager.kind === "Unavailable" && before?.status === "True") return before;
   // Wait until the managers have this generation. Until then, a delayed request from an earlier generation could still switch
   // readOnly off.

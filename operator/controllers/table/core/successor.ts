@@ -1,6 +1,7 @@
 /**
- * The rules for two PikaTables that name the same table. Pure.
- * A rename in Git creates the new object before it deletes the old one, so a brief conflict is normal and must lose no data.
+ * The rules for two PikaTables that declare the same table. Pure.
+ * When a PikaTable is renamed, GitOps tools create the new object before they delete the old one.
+ * So a brief conflict is normal and must lose no data.
  */
 
 import type { TableReply } from "../../../../node/meta/api/manager-api.ts";
@@ -9,10 +10,13 @@ import { declareStandby, standbyPlanOf } from "../../../api/v1alpha1/table/stand
 import { type Blocker, waitFor } from "../../core/task.ts";
 import { clusterNameOf, type LiveTable, type TableSpec, tableNameOf } from "./table-observation.ts";
 
-/** A conflict becomes `Stalled` after this time. Flux and Helm delete the old object of a rename within seconds. */
+/**
+ * How long two PikaTables may declare the same table before the newer one becomes `Stalled`.
+ * A brief conflict is normal when a PikaTable is renamed, because Flux and Helm delete the old object a few seconds later.
+ */
 export const CONFLICT_DEADLINE_MS = 60_000;
 
-/** Returns a blocker while an older PikaTable among `siblings` has the table of `live`. */
+/** Returns a blocker while an older PikaTable in `siblings` declares the same table as `live`. */
 export function findConflict(live: LiveTable, siblings: readonly LiveTable[]): Blocker | undefined {
   const name = tableNameOf(live);
   const older = siblings.filter((other) => tableNameOf(other) === name && isOlder(other, live));
@@ -28,7 +32,7 @@ export function findConflict(live: LiveTable, siblings: readonly LiveTable[]): B
 }
 
 /**
- * Returns a PikaTable that waits for the table of `deleted`, and can adopt it with its data.
+ * Finds another PikaTable that declares the same table as the PikaTable `deleted`, and can adopt that table with its data.
  * @param tables all PikaTables of the namespace.
  */
 export function findSuccessor(
@@ -45,7 +49,10 @@ export function findSuccessor(
   );
 }
 
-/** Reads the raw spec and ignores faults that can be fixed later, such as a missing Secret. They must not cost the data. */
+/**
+ * Whether the PikaTable `table` can adopt the existing table `known` with its data.
+ * Fixable errors such as a missing Secret are ignored, because returning false would let the data be deleted.
+ */
 function canAdopt(table: LiveTable, known: TableReply): boolean {
   const spec = { slots: DEFAULT_SLOTS, ...(table.spec as Partial<TableSpec>) };
   if (spec.restore || spec.replicaOf) return false;

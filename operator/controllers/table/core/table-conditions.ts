@@ -1,4 +1,7 @@
-/** What a PikaTable's status says about its users and its quota. Each condition is present only while it holds. Pure. */
+/**
+ * Builds the parts of a PikaTable's status that describe its users and its quota.
+ * The conditions are omitted unless they are True. Pure.
+ */
 
 import { andMore } from "../../../../node/base/text/list-some.ts";
 import type { TableReply } from "../../../../node/meta/api/manager-api.ts";
@@ -62,8 +65,8 @@ function findEvictionStart(
   previous: string | undefined,
   nowMs: number,
 ): string | undefined {
-  // Managers before 0.4.0, recognized by their lack of findings, report only a count of evicted keys.
-  // So only the first eviction can be dated.
+  // Managers before 0.4.0 send neither `findings` nor `evictionStartMs`, only a count of evicted keys.
+  // For them, use the time at which that count is first seen above zero.
   const isFirstAtOlder = findings === undefined && previous === undefined && (quota?.evictedKeys ?? 0) > 0;
   const startMs = isFirstAtOlder ? nowMs : quota?.evictionStartMs;
   return startMs === undefined ? previous : `${new Date(startMs).toISOString().slice(0, 19)}Z`;

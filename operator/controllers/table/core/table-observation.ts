@@ -37,8 +37,8 @@ export type TablesView =
       /** The managers do not have the cluster's spec yet. */
       readonly isUndeclared?: boolean;
       /**
-       * The highest feature level that the managers accept in a table's spec.
-       * In an empty cluster it can exceed the current level, because the managers raise the level for such a table.
+       * The highest feature level that a table's spec may require. In an empty cluster this can exceed the current level, because
+       * the managers then raise the level as soon as a table needs it.
        */
       readonly acceptedLevel?: number;
       readonly status: StatusReply;

@@ -40,7 +40,7 @@ export function tableDeadlineMs(cluster: LiveCluster | undefined): number {
   return spec.suspend ? Number.POSITIVE_INFINITY : spec.progressDeadlineSeconds * 1000;
 }
 
-/** Builds the table's status. While slots move, `slots.migrating` is updated only when another field changes too. */
+/** Builds the table's status. While slots move, a change of `slots.migrating` alone is ignored, so that it causes no status write. */
 export function reportTable(observation: TableObservation, plan: TablePlan): StatusReport<TableStatus> {
   const previous = observation.live.status;
   const report = reportConditions(observation, plan);
@@ -59,7 +59,7 @@ function reportConditions(observation: TableObservation, plan: TablePlan): Requi
     ...(known
       ? [isUnfilled(known) ? UNFILLED : judgeAvailable(health, known.slots), judgeReplication(health, known.slots)]
       : []),
-    // Omit `Placed` until the managers have the current spec, because their report would describe an earlier one.
+    // Omit `Placed` until the managers have the current spec. Until then, their report refers to an earlier spec.
     ...(known && isApplied ? judgePlaced(known, movesOf(observation.manager)) : []),
     ...judgeTablePasswords(observation),
     ...judgeOrderedKeys(observation, known),
@@ -76,7 +76,8 @@ function describeTable(observation: TableObservation, plan: TablePlan, report: R
   const replicas = known?.replicas ?? previous.replicas;
   const slots = known ? slotsOf(known) : slotsUnheard(observation);
   const heard = manager.kind === "Leads" ? tableUsageOf(known, manager.nodes) : undefined;
-  // Report no usage during a restore or a fill. The partial count would stay in the status for 20 s after the table has opened.
+  // Report no usage during a restore or a standby's first fill. Usage is updated at most every 20 s, so a partial count would
+  // stay in the status after the table has opened.
   const isClosed = known?.restore?.state === "restoring" || isUnfilled(known);
   const usage = isClosed ? undefined : settleUsage(usageBefore(previous), heard, nowMs);
   const host = `${spec.clusterRef.name}.${live.metadata.namespace}.svc.${clusterDomain}`;
@@ -141,7 +142,7 @@ export function tableProgressOf(observation: TableObservation, { blocker, known 
     failures: ["EtcdUnavailable"],
   };
   if (blocker?.reason !== "Conflict") return progress;
-  // Progress in the cluster does not resolve a conflict, so it must not extend the deadline.
+  // Reset `progressedMs`, which would extend the deadline. Progress elsewhere in the cluster cannot resolve a `Conflict`.
   return { ...progress, deadlineMs: Math.min(progress.deadlineMs, CONFLICT_DEADLINE_MS), progressedMs: 0 };
 }
 

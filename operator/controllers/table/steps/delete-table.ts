@@ -19,8 +19,8 @@ import { callManagers, pollManagers } from "../manager-calls.ts";
 export async function deleteTable(context: ParsedTable): Promise<StepResult> {
   const { live, caches, outcome } = context;
   const cluster = caches.clusters.byKey(clusterKeyOf(live));
-  // If the PikaCluster is missing, `releaseFinalizer` has normally ended the reconcile already.
-  // It has not if this operator may not list PikaClusters or has lost its Lease.
+  // `releaseFinalizer` normally handles a missing PikaCluster before this step.
+  // So `cluster` is undefined here only if this operator may not list PikaClusters, or has lost its Lease.
   const blocker = cluster ? await deleteData(context, cluster) : (findForbiddenClusters(caches) ?? "postponed");
   if (blocker === "postponed") outcome.requeue(POLL_MS);
   else if (blocker) return stop(blocker);
@@ -41,7 +41,7 @@ async function deleteData(context: ParsedTable, cluster: LiveCluster): Promise<B
   const { namespace = "", name = "", uid = "", generation } = live.metadata;
   const known = view.tables.find((table) => table.name === tableNameOf(live));
   if (known?.owner !== uid) return undefined;
-  // The cache may lack a PikaTable that was created a moment ago.
+  // List the PikaTables from the API server, because the cache may lack a successor that was created a moment ago.
   const { items } = await runtime.client.listPage(PIKA_TABLES, { namespace, parameters: {}, signal });
   const successor = findSuccessor(live, items as readonly LiveTable[], known);
   if (successor) {
@@ -50,7 +50,8 @@ async function deleteData(context: ParsedTable, cluster: LiveCluster): Promise<B
     runtime.events.record({ resource: PIKA_TABLES, object: live, ...event });
     return undefined;
   }
-  // Bypass the cache: the user may have switched to Retain during the poll, or while the watch was silent.
+  // Reread the PikaTable from the API server before deleting its data.
+  // The user may have set `deletionPolicy: Retain` during the poll, or the cache may be stale.
   const current = await runtime.client.get<LiveTable>(PIKA_TABLES, { namespace, name }, { signal });
   if (current) caches.tables.put(current);
   if (current?.metadata.uid !== uid || current.metadata.generation !== generation) return "postponed";

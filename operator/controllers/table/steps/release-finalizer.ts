@@ -1,6 +1,9 @@
 /**
- * Removes the finalizer if the table's PikaCluster is deleted, or if the table is being deleted without its data.
- * The deletion then completes even if no operator runs. Stops the reconcile of a deleted table that has no finalizer.
+ * Removes a PikaTable's finalizer when the operator has no data to delete. That is so in two cases:
+ * - The PikaCluster is deleted. The PikaTable can then be deleted even if no operator runs.
+ * - The PikaTable is being deleted, and its `deletionPolicy` is not `Delete`.
+ *
+ * If the PikaTable is being deleted and has no finalizer left, this step stops the reconcile.
  */
 
 import { findForbiddenClusters } from "../../forbidden.ts";

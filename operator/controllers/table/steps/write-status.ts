@@ -35,7 +35,8 @@ export async function publishPlan(context: PlannedTable, plan: TablePlan): Promi
 async function writePlanned(context: PlannedTable): Promise<void> {
   const { live, observation, runtime, poller, outcome } = context;
   const plan = { ...context.plan, blocker: outcome.blocker ?? context.plan.blocker };
-  // If a planned spec was not sent, the status stays as `sendSpec` left it.
+  // Skip the status write if the spec should have been sent to the managers but was not.
+  // The status then stays as `sendSpec` left it.
   if (!plan.desired || context.isSent) outcome.requeue(await publishPlan(context, plan));
   // Report a quota that awaits confirmation to the managers too, for `kubectl pika status` and the console.
   // A refusal is ignored, because the next reconcile repeats the report.

@@ -24,7 +24,11 @@ export type CaFacts =
 export interface KnownCa {
   readonly kind: "Known";
   readonly version: string;
-  /** The issuing CA. It has no key if its Secret was lost and rebuilt from the roles' CA bundles. In that case `next` is set. */
+  /**
+   * The CA that issues certificates. `hasKey` is false if the CA's Secret was lost, and only its certificate could be recovered
+   * from a CA bundle.
+   * `next` then holds the CA that will replace it.
+   */
   readonly current: CertificateFacts & { readonly hasKey: boolean };
   readonly next: CertificateFacts | undefined;
   readonly previous: CertificateFacts | undefined;

@@ -24,11 +24,11 @@ export interface GoodCertificate {
 
 export type ClientCertificate = GoodCertificate | { readonly kind: "Bad"; readonly fault: string };
 
-/** The CAs of client certificates as PEM, or why the Secret that the spec names has none. */
+/** The CAs that verify client certificates, as PEM. If their Secret is missing or invalid, this is the error instead. */
 export type ClientCas = string | SecretFault;
 
 export interface ClientTlsObservation {
-  /** Undefined without `spec.tls.clientCertificates`. */
+  /** The CAs that verify client certificates. Undefined if `spec.tls.clientCertificates` is not set. */
   readonly caBundle?: ClientCas | undefined;
   /** The certificate in the Secret that the spec names, or undefined if there is none. */
   readonly given: ClientCertificate | undefined;

@@ -167,7 +167,10 @@ export function clientsStatusOf(observation: ClusterObservation): ClientsStatus 
   };
 }
 
-/** The condition `CertificateAtRisk`, present only while it holds. */
+/**
+ * Builds the condition `CertificateAtRisk`, for example for a certificate that expires soon.
+ * Returns an empty list if there is no risk.
+ */
 export function judgeClientCertificate(observation: ClusterObservation): Condition[] {
   const { spec, live, nowMs } = observation;
   const { certificate } = chooseClientCertificate(observation);

@@ -11,7 +11,8 @@ const BLOCK = /-----BEGIN ([A-Z0-9 ]+)-----([\s\S]*?)-----END \1-----/g;
 const SEQUENCE = 0x30;
 
 /**
- * Returns an error phrase that follows the name of the Secret's key, such as "is encrypted: …". Undefined if the PEM is valid.
+ * Returns an error phrase such as "is encrypted: …", or undefined if the PEM is valid.
+ * The caller prefixes the phrase with the Secret's key.
  * @param text the decoded value from the Secret.
  */
 export function findPemFault(text: string, kind: PemKind): string | undefined {

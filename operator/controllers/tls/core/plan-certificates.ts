@@ -1,11 +1,13 @@
 /**
  * Plans the issuance and rotation of a cluster's internal certificates (docs/operator.md, "Internal certificates"). Pure.
  * Invariants:
- * - A process that verifies a certificate has had the issuing CA in `ca.crt` for a day, or was started with it.
- * - A CA is removed only when no certificate that it issued can still be valid.
- * - A CA rotation takes one step at a time, and each write is conditional on the Secret's observed resourceVersion.
+ * - Processes trust a CA before they meet its certificates. They were started with the CA, or have had it in `ca.crt` for a day.
+ *   That day is cut short only if the old CA has expired or has lost its key.
+ * - A CA is removed only after all its certificates have expired.
+ * - A CA rotation takes one step at a time. Each write is conditional on the Secret's observed resourceVersion.
  *
- * A CA that is malformed, has expired, or did not issue the certificates in use is refused, and never replaced automatically.
+ * An unusable CA is refused, and never replaced automatically. A CA is unusable if it is malformed, has expired, or did not issue
+ * the certificates in use.
  */
 
 import { formatTime } from "../../../../node/base/text/format-time.ts";
@@ -26,8 +28,8 @@ export const CERTIFICATE_LIFE_MS = 90 * DAY_MS;
 /** Certificates are backdated by this much to tolerate clock skew. */
 export const BACKDATED_MS = HOUR_MS;
 /**
- * If the issuing CA has lost its key, it cannot renew certificates. Its replacement then takes over this long before a
- * certificate expires, even if some processes do not trust the replacement yet.
+ * The deadline for replacing a CA that has lost its private key and so cannot renew certificates.
+ * Once a certificate has only this long left, the operator switches to the new CA, even if some processes do not trust it yet.
  */
 const LAST_MS = 10 * DAY_MS;
 /**
@@ -70,7 +72,7 @@ export interface CertificatePlan {
 }
 
 export interface CertificateInput extends CertificateObservation {
-  /** The names that each role's certificate shall have (`joinNames`). */
+  /** Returns the host names that a role's certificate must cover, joined by `joinNames`. */
   readonly namesOf: (role: CertificateRole) => string;
   /** Whether every etcd pod was started with the CA bundle that is now in its Secret. etcd does not reload CAs. */
   readonly isBundleLoaded: boolean;
@@ -104,8 +106,9 @@ export function planCertificates(input: CertificateInput): CertificatePlan {
 }
 
 /**
- * Plans the step for a missing CA. If certificates of a lost CA are still in use, that CA is adopted so that a new one can follow
- * without an outage.
+ * Plans the step to take when the cluster has no CA, which is normally to create one.
+ * If the CA was lost and its certificates are still in use, the step recovers its certificate from a CA bundle instead.
+ * The CA can then be rotated without an outage.
  */
 function planBirth(roles: readonly RoleFacts[], version: string | undefined, nowMs: number): CaStep {
   const [youngest] = roles
@@ -115,8 +118,8 @@ function planBirth(roles: readonly RoleFacts[], version: string | undefined, now
 }
 
 /**
- * Returns the CA that issued a role's certificate, taken from the role's own bundle.
- * Returns undefined unless both are currently valid.
+ * Finds the CA that issued a role's certificate in that role's CA bundle.
+ * Returns undefined if the certificate or the CA is outside its validity period.
  */
 function issuerInUse(facts: RoleFacts, nowMs: number): CertificateFacts | undefined {
   if (facts.kind !== "Known" || facts.certificate === undefined || !isAlive(facts.certificate, nowMs)) return undefined;
@@ -196,8 +199,8 @@ function planRole(facts: RoleFacts, ca: KnownCa, input: CertificateInput): RoleS
   const known = facts.kind === "Known" ? facts : undefined;
   const why = whyIssued(known, ca, { names: input.namesOf(facts.role), nowMs });
   const { current, next } = ca;
-  // If the current CA has lost its key, issue only urgent certificates.
-  // They must be signed by its replacement, which peers may not trust yet.
+  // If the current CA has lost its private key, the next CA must sign new certificates.
+  // Peers may not trust the next CA yet, so issue a certificate only if it is urgent.
   const mayIssue = current.hasKey || why?.isUrgent === true;
   const isBundled = known !== undefined && hasCaBundle(known, ca);
   if (isBundled && (why === undefined || !mayIssue)) return undefined;

@@ -53,8 +53,8 @@ export function measureOwnData(node: NodeReply): DiskMeasure | undefined {
 }
 
 /**
- * Returns the node's disk figures if it has used `share` of its usable space, or is forecast to within a day.
- * Otherwise returns undefined.
+ * Returns the node's disk usage if the node needs more space, and otherwise undefined.
+ * A node needs more space if its usage has reached `share` of its usable space, or is forecast to reach that within a day.
  */
 export function findDiskNeed(
   node: NodeReply,

@@ -1,7 +1,8 @@
 /**
- * Which pods may be waiting for a volume that was lost with its machine (docs/decisions/0064-replacing-nodes.md). Pure.
- * Invariant: a volume counts as local only if every term of its node affinity names single machines. A volume that can be attached
- * anywhere in a zone is never given up.
+ * Finds the pods that may be waiting for a local volume that was lost with its machine (docs/decisions/0064-replacing-nodes.md).
+ * Pure.
+ * Invariant: only local volumes are replaced. A volume is local if every term of its node affinity names specific machines,
+ * instead of a whole zone, for example.
  */
 
 import type { V1NodeSelectorTerm } from "@kubernetes/client-node";
@@ -95,8 +96,9 @@ export function findVolumeNeed(observation: ClusterObservation, { pod, role }: S
 }
 
 /**
- * Returns the machines that can mount the volume, or undefined if it is not local.
- * CSI drivers of local disks use a label of their own, which is recognized by having the machine's name as its value.
+ * Returns the machines that can mount the volume, or undefined if the volume is not local.
+ * A CSI driver for local disks selects the machine by a driver-specific label.
+ * So any label whose value is the machine's name is treated like the hostname label.
  */
 export function findMachinePins(volume: Volume, claim: Claim): MachinePin[] | undefined {
   const selected = claim.metadata.annotations?.[SELECTED_NODE];

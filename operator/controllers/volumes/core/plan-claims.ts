@@ -1,11 +1,11 @@
 /**
  * Plans the changes to volume claims: their size, their owner, and their deletion after a scale-in. Pure.
  * Invariant: a claim is deleted only if all of these hold:
- * - It was marked with its node's id before the StatefulSet shrank.
- * - The manager has retired that id, and has no member of that name.
- * - The pod neither exists nor can be created.
+ * - The claim was annotated with its node's id (`RETIRING_NODE`) before the StatefulSet shrank.
+ * - The manager has retired that node, and no other node has taken its name.
+ * - The claim's pod does not exist, and the StatefulSet cannot create it.
  *
- * Switching to `onScaleIn: Delete` does not mark the claims of nodes that were removed earlier.
+ * So switching to `onScaleIn: Delete` does not delete the claims of nodes that were removed earlier.
  */
 
 import { DEFAULT_ETCD_SIZE } from "../../../api/v1alpha1/pika-cluster.ts";
@@ -79,8 +79,9 @@ function isRefusalOver(observation: ClusterObservation, claim: Claim): boolean {
 }
 
 /**
- * Removes the PikaCluster's ownership of its claims, unless `deletionPolicy` is `Delete`. The user may delete the cluster
- * next, so this follows the spec as it was written, even if other parts of it are refused.
+ * Plans the removal of the PikaCluster's owner reference from its claims, unless `deletionPolicy` is `Delete`.
+ * The policy is read from the raw spec, even if other fields are invalid.
+ * The user may delete the cluster next, and expects the volumes to stay.
  */
 export function planRelease(live: LiveCluster, claims: readonly Claim[]): ClaimChange[] {
   const { deletionPolicy } = (live.spec ?? {}) as { readonly deletionPolicy?: unknown };

@@ -49,7 +49,10 @@ function mayHoldData({ spec, status }: Claim): boolean {
   return hasSource || status?.phase !== "Pending";
 }
 
-/** Whether a volume of the role holds data, or ever did. Until the cluster has its id, only the claims that exist count. */
+/**
+ * Whether a volume of the role holds data, or ever did. The evidence comes from the claims, the status and the pods.
+ * For a new cluster without an id, only the claims are checked.
+ */
 export function wasBound(observation: ClusterObservation, role: VolumeRole): boolean {
   if (claimsOf(observation, role).some(mayHoldData)) return true;
   if (observation.live.status?.clusterID === undefined) return false;
@@ -62,8 +65,9 @@ function wantedClass({ spec }: ClusterObservation, role: VolumeRole): string | u
 }
 
 /**
- * The StatefulSets that still have an earlier StorageClass. The class in the status must differ from the spec too, because an
- * admission webhook may have changed a template's class.
+ * Returns the StatefulSets whose claim template still has the StorageClass of an earlier spec.
+ * Returns none if the class in the status matches the spec. The spec was not edited then, and a template can differ because an
+ * admission webhook changed it.
  */
 function outdatedSets(observation: ClusterObservation, role: VolumeRole): StatefulSet[] {
   const wanted = wantedClass(observation, role);
@@ -93,7 +97,8 @@ function planRole(observation: ClusterObservation, role: VolumeRole): UnboundPla
   const heldRoles = [role];
   if (wasBound(observation, role)) {
     if (sets.length === 0) return undefined;
-    // A claim was bound between the last status write and the edit of the class. The CRD's rules allow reverting that edit.
+    // The StorageClass was edited after a claim was bound, but before the status showed the binding.
+    // Ask the user to revert the edit, which the CRD's validation rules allow.
     const before = statusOf(observation, role)?.storageClassName;
     const remedy = before === undefined ? "remove the field again" : `set it back to "${before}"`;
     const message = `${CLASS_FIELDS[role]} was changed, but a volume is already bound: ${remedy}`;
@@ -106,7 +111,7 @@ function planRole(observation: ClusterObservation, role: VolumeRole): UnboundPla
     `${role} claims that were never bound are being replaced to match the spec`,
   );
   const isThere = ({ metadata }: Claim | StatefulSet): boolean => metadata.deletionTimestamp === undefined;
-  // Delete the claims only after the old StatefulSets are gone, which would otherwise recreate them.
+  // Delete the old StatefulSets before their claims. Otherwise the StatefulSets would recreate the claims.
   return { result, heldRoles, sets: sets.filter(isThere), claims: sets.length > 0 ? [] : claims.filter(isThere) };
 }
 
@@ -119,8 +124,8 @@ function isOutdated(observation: ClusterObservation, { metadata, spec }: Claim, 
   if (role === "node" && hasZone !== observation.spec.nodes.zones.length > 0) return true;
   const wanted = wantedClass(observation, role);
   if (spec?.storageClassName === wanted) return false;
-  // Compare creation times to see whether the claim comes from an earlier spec.
-  // Its StorageClass does not show that, because Kubernetes fills in the default class.
+  // A different StorageClass does not prove that the claim is outdated, because Kubernetes fills in the default class.
+  // So also require the claim to be older than the StatefulSets, which shows that it comes from an earlier spec.
   const createdMs = Date.parse(metadata.creationTimestamp ?? "") - (wanted === undefined ? 0 : LATE_CLAIM_MS);
   return setsOf(observation, role).every((set) => Date.parse(set.metadata.creationTimestamp ?? "") > createdMs);
 }
@@ -136,7 +141,8 @@ export function volumesStatusOf(observation: ClusterObservation): NonNullable<Cl
 
 function classInUse(observation: ClusterObservation, role: VolumeRole): string | undefined {
   if (outdatedSets(observation, role).length > 0) return statusOf(observation, role)?.storageClassName;
-  // A new cluster reports the class of its existing volumes, so that the CRD allows correcting a mismatched spec to that class.
+  // If a new PikaCluster adopts existing volumes, report their StorageClass in the status.
+  // The CRD always allows changing the spec to the class in the status, so the user can correct a mismatch.
   const isNew = observation.live.status?.clusterID === undefined;
   const adopted = isNew ? claimsOf(observation, role).find(mayHoldData) : undefined;
   const wanted = wantedClass(observation, role);

@@ -1,8 +1,9 @@
 /**
  * Decides when a node's volume is expanded automatically, and to which size (`spec.nodes.storage.maxSize`). Pure.
  * Invariants:
- * - A volume is never expanded without `maxSize` or beyond it, or before its previous expansion has reached the node.
- * - A volume that has a node is expanded only on a fresh report from that node.
+ * - A volume is expanded only if `maxSize` is set, and never beyond it.
+ * - An expansion starts only after the node has seen the previous one.
+ * - If a node uses the volume, an expansion needs a fresh report from that node.
  * - A claim never shrinks.
  */
 
@@ -33,11 +34,14 @@ const WHOLE_GIB_FROM = 4 * GIB;
 /** An expansion goes straight to `maxSize` if it would otherwise end within this factor of `maxSize`. */
 const LEAST_FACTOR = 1.1;
 /**
- * A file system counts as resized once it has this share of its volume's size.
- * Before the resize, it has only two thirds of the expanded volume.
+ * A file system counts as resized once its size is at least this share of its volume's size.
+ * An expansion grows the volume by half, so the share is about 0.67 before the resize and close to 1 after it.
  */
 const FILE_SYSTEM_SHARE = 0.75;
-/** A file system more than this many times the claim's size is taken to be shared, rather than the claim's own. */
+/**
+ * If a node's file system is larger than its claim by more than this factor, the operator assumes that other volumes share that
+ * file system.
+ */
 const SHARED_FACTOR = 2;
 export const EXPANSION_DEADLINE_MINUTES = 10;
 const EXPANSION_DEADLINE_MS = EXPANSION_DEADLINE_MINUTES * 60_000;
@@ -65,7 +69,7 @@ function nextSizeBytes(bytes: number, maxBytes: number): number {
 export interface ClaimFacts {
   /** The claims whose expansion the API server has refused in this reconcile. */
   readonly refused: ReadonlySet<string>;
-  /** For how long neither the request nor the capacity has changed. */
+  /** For each claim, how long its requested size and its capacity have been unchanged. */
   readonly unchangedMs: ReadonlyMap<string, number>;
 }
 
@@ -98,7 +102,10 @@ export function findNodeClaim({ claims }: ClusterObservation, nodeName: string):
   return claims.find((claim) => claim.metadata.name === claimNameOf(nodeName) && isNodeClaim(claim));
 }
 
-/** Whether a node needs more space. On a shared file system, other programs' files count only once the node is short of space. */
+/**
+ * Returns the node's disk usage if the node needs more space, and otherwise undefined.
+ * On a shared file system, only the node's own data are measured, until the free space actually runs low.
+ */
 export function findVolumeNeed(
   observation: ClusterObservation,
   node: NodeReply,
@@ -114,7 +121,7 @@ export function findGrowthBlocker(
   observation: ClusterObservation,
   claim: Claim | undefined,
 ): GrowthBlocker | undefined {
-  // The operator does not change a claim that lacks its labels or the cluster's id, such as one that a person has restored.
+  // Never change a claim that lacks the operator's labels or the cluster's id, such as a manually restored claim.
   if (claim === undefined || claim.metadata.annotations?.[CLUSTER_ID] !== observation.live.status?.clusterID)
     return { reason: "ClaimNotManaged" };
   const node = nodeOf(observation, claim);
@@ -171,9 +178,10 @@ export function nodeOf(observation: ClusterObservation, { metadata }: Claim): No
 }
 
 /**
- * Returns the size to which a new claim must grow to match the other nodes' claims, or 0 if the claim is not new.
- * A claim is new if its node has not joined yet. A claim that has never grown is also new if it was created after another claim's
- * first expansion.
+ * Returns the size to which a new claim must grow to match the other nodes' claims. Returns 0 if the claim is not new.
+ * A claim counts as new in two cases:
+ * - Its node has not joined yet.
+ * - It was created after another claim had been expanded, and has never been expanded itself.
  */
 function inheritedBytes(claim: Claim, peers: readonly Claim[], node: NodeReply | undefined): number {
   if (node !== undefined && (lastGrowthOf(claim) !== undefined || measureDisk(node) === undefined)) return 0;
@@ -182,7 +190,7 @@ function inheritedBytes(claim: Claim, peers: readonly Claim[], node: NodeReply |
   return Math.max(0, ...peers.filter((peer) => node === undefined || isOlder(peer)).map(requestOf));
 }
 
-/** Whether the claim's requested size has yet to reach the volume, or the node's file system. */
+/** Whether an expansion is in progress: the volume or its file system has not grown to the claim's requested size yet. */
 function isExpanding(claim: Claim, node: NodeReply | undefined): boolean {
   if (capacityOf(claim) < requestOf(claim)) return true;
   const reportedBytes = node && measureDisk(node)?.sizeBytes;
