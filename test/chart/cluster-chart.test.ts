@@ -98,7 +98,7 @@ describe.runIf(hasHelm())("the chart for a cluster", () => {
     expect(policyFor({ enabled: false, clients: [] })).toBeUndefined();
     expect(policyFor({ clients: [] })).toMatchObject({
       podSelector: { matchLabels: selectorOf("demo", "node") },
-      ingress: [{ ports: [{ port: PORTS.client }, { port: PORTS.external }] }],
+      ingress: [{ ports: [{ port: PORTS.client }, { port: PORTS.external }, { port: 15008 }] }],
     });
   });
 

@@ -25,6 +25,6 @@ spec:
               app.kubernetes.io/name: pika
               app.kubernetes.io/instance: {{ .Release.Name | quote }}
               app.kubernetes.io/component: test
-      # With spec.service.announce, the Service can lead to the port for external clients.
-      ports: [{port: 6379, protocol: TCP}, {port: 9224, protocol: TCP}]
+      # With spec.service.announce, the Service can lead to the port for external clients. Istio's ambient mode tunnels to 15008.
+      ports: [{port: 6379, protocol: TCP}, {port: 9224, protocol: TCP}, {port: 15008, protocol: TCP}]
 {{- end }}
