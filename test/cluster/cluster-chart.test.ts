@@ -53,7 +53,7 @@ describe.runIf(hasCluster("the chart for a cluster"))("the chart for a cluster o
         lines.find((line) => line.includes(text)),
         text,
       ).trim();
-    expect.soft(await shell.paste(lineWith("pikaclusters,pikatables"))).toContain("demo-default");
+    expect(await shell.paste(lineWith("pikaclusters,pikatables"))).toContain("demo-default");
     const forward = shell.start(lineWith("port-forward").replace("16379", "").split(" ").slice(1));
     const port = await place.wait("the port-forward", async () => /127\.0\.0\.1:(\d+) /.exec(forward.stdout())?.[1]);
     const printed = await shell.paste(lineWith("redis-cli").replace("16379", port));
@@ -87,21 +87,21 @@ describe.runIf(hasCluster("the chart for a cluster"))("the chart for a cluster o
   });
 
   test("after `helm install --wait` the cluster is ready, and `helm test` and the commands in the install notes work", async () => {
-    expect.soft(await install()).toContain("WARNING: the table default has no password");
-    expect.soft(await listReadiness()).toBe("True True");
+    expect(await install()).toContain("WARNING: the table default has no password");
+    expect(await listReadiness()).toBe("True True");
     await place.reachable("demo");
-    expect.soft(await place.redis("demo", "set", "hello", "world")).toBe("OK");
-    expect.soft(await helm("test", "demo", "--logs")).toContain("table default: ok");
-    expect.soft(await followNotes()).toEqual(["1\n", "1\n"]);
+    expect(await place.redis("demo", "set", "hello", "world")).toBe("OK");
+    expect(await helm("test", "demo", "--logs")).toContain("table default: ok");
+    expect(await followNotes()).toEqual(["1\n", "1\n"]);
   });
 
   test("helm upgrade refuses a misspelt field, and adds a table without a restart", async () => {
     const listNodes = async () => (await place.pods("node")).map(({ metadata }) => metadata.uid);
     const before = await listNodes();
-    await expect.soft(upgrade({ "cluster.spec.nodes.replica": 4 })).rejects.toThrow("spec.nodes.replica");
+    await expect(upgrade({ "cluster.spec.nodes.replica": 4 })).rejects.toThrow("spec.nodes.replica");
     await upgrade({ "tables.orders.spec.slots": 4 });
-    expect.soft(await listReadiness()).toBe("True True True");
-    expect.soft(await listNodes()).toEqual(before);
+    expect(await listReadiness()).toBe("True True True");
+    expect(await listNodes()).toEqual(before);
   });
 
   test("reinstalling with passwords, TLS and a NetworkPolicy keeps the data of the uninstalled release", async () => {
@@ -109,19 +109,19 @@ describe.runIf(hasCluster("the chart for a cluster"))("the chart for a cluster o
     await place.podsGone("pika.io/cluster=demo");
     await createSecrets();
     await install(SECURED);
-    expect.soft(await listReadiness()).toBe("True True True True");
-    expect.soft(await followNotes()).toEqual(["1\n", "1\n"]);
+    expect(await listReadiness()).toBe("True True True True");
+    expect(await followNotes()).toEqual(["1\n", "1\n"]);
   });
 
   test("`helm test` logs in to every table of the release, and then removes the test's NetworkPolicy", async () => {
-    expect.soft(await helm("test", "demo", "--logs")).toContain("table default: ok\ntable open: ok\ntable orders: ok");
-    expect.soft(await listPolicies()).not.toContain("pika-test");
+    expect(await helm("test", "demo", "--logs")).toContain("table default: ok\ntable open: ok\ntable orders: ok");
+    expect(await listPolicies()).not.toContain("pika-test");
   });
 
   test("a failed helm test says why, and removes its NetworkPolicy too", async () => {
     await upgrade({ "test.clientCertificateSecret": "" });
-    await expect.soft(helm("test", "demo")).rejects.toThrow("demo-pika-test");
-    expect.soft(await place.kubectl(["logs", "demo-pika-test"])).toContain("test.clientCertificateSecret");
-    expect.soft(await listPolicies()).not.toContain("pika-test");
+    await expect(helm("test", "demo")).rejects.toThrow("demo-pika-test");
+    expect(await place.kubectl(["logs", "demo-pika-test"])).toContain("test.clientCertificateSecret");
+    expect(await listPolicies()).not.toContain("pika-test");
   });
 });
