@@ -16,6 +16,7 @@ import { findNewNotices, type Notice, type ReportedStatus } from "../../core/hea
 import type { ConditionType } from "../../core/reasons/condition-types.ts";
 import type { EventReason } from "../../core/reasons/event-reasons.ts";
 import { type ReportedName, reportedReason } from "../../core/reasons/reported-reason.ts";
+import { isFinal } from "../../core/task.ts";
 import { SCALE_OUT_BLOCKED, SCALE_OUT_WAITS, SCALING_OUT } from "../../pods/core/scale-out.ts";
 import { PROMOTED, PROMOTED_WITH_SHORTFALL, REPLICATING } from "../../standby/core/standby-status.ts";
 import { INDEX_BUILDING, ORDERED_KEYS_READY } from "../../table/core/ordered-keys-status.ts";
@@ -209,12 +210,15 @@ function eventsOfMajority(before: ReportedStatus | undefined, after: ReportedSta
     : [{ ...common, type: "Warning", reason: MAJORITY_LOST, message: is.message }];
 }
 
-/** Returns the event to record when the reason of a resource's `Ready` condition changes. */
+/** Returns the event to record when the reason of a resource's `Ready` condition changes, or a wait becomes a failure. */
 export function eventsOfProgress(before: ReportedStatus | undefined, after: ReportedStatus): StatusEvent[] {
   const was = find(before, "Ready");
   const is = find(after, "Ready");
-  if (is === undefined || was?.reason === is.reason) return [];
+  if (is === undefined) return [];
   const isStalled = find(after, "Stalled") !== undefined;
+  // A `Conflict` begins as a wait, and keeps its reason when it becomes a failure.
+  const hasJustFailed = isStalled && isFinal(is.reason) && find(before, "Stalled") === undefined;
+  if (was?.reason === is.reason && !hasJustFailed) return [];
   // A new object is normally not ready at first, so it gets an event only if the reason is alarming.
   // `SlotsWithoutLeader` does not count as an error here, because every new table briefly has slots without a leader.
   const isError = rowOf(is.reason)?.severity === "error" && is.reason !== "SlotsWithoutLeader";

@@ -25,6 +25,14 @@ describe("a table's status change", () => {
       ["Warning NotSupported: NotSupported, in words"],
     ],
     ["emits no event if the reason is unchanged", starts("Creating"), starts("Creating"), []],
+    ["emits no event for the brief conflict of a rename", undefined, starts("Conflict"), []],
+    [
+      "emits a warning when a conflict lasts",
+      starts("Conflict"),
+      waits("Conflict", "Stalled"),
+      ["Warning Conflict: Conflict, in words"],
+    ],
+    ["does not repeat the warning of a conflict", waits("Conflict", "Stalled"), waits("Conflict", "Stalled"), []],
     [
       "emits an event when the reason for waiting changes",
       starts("Creating"),
