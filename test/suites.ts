@@ -32,7 +32,7 @@ const SLOW = [
 const PROJECTS = {
   long: matches(
     "test/{sweep,stops,prometheus,image,flux}/**",
-    "test/{migration/migration,standby/standby,releases/older-releases}.test.ts",
+    "test/{migration/migration,programs/logins,standby/standby,releases/older-releases}.test.ts",
     "test/packaging/{installed-from-git,whole-release}.test.ts",
   ),
   cluster: matches("test/cluster/**"),

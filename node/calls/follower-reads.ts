@@ -1,6 +1,6 @@
 /**
- * Reads that a follower answers from its own data, for a client that has sent READONLY in a table whose slots lead together.
- * Whatever it cannot answer here is a call like any other, which goes to the leader.
+ * Reads that a follower answers from its own data. The dispatcher offers it the reads of users with `readFrom: Local` in any table,
+ * and reads after READONLY in a Together table. A read that the follower cannot answer goes to the leader like any other call.
  */
 
 import type { TableId } from "../meta/ids.ts";
@@ -45,7 +45,7 @@ export class FollowerReads {
     if (!isPlainRead || call.weightBytes > LARGE_BYTES || missCount >= MAX_FOLLOWER_MISSES) return undefined;
     if (table.isRedis74 && command.traits.includes("showsPolls")) return undefined;
     const executor = this.#executors.find(table.id, slot);
-    if (executor === undefined || !this.#isFresh(table, slot)) return undefined;
+    if (executor === undefined || !this.isFresh(table, slot)) return undefined;
     // WAIT counts the writes that a follower has logged, also before it has executed them.
     if (session.hasWaited && !this.freshness?.hasExecutedAll(table.id, slot)) return undefined;
     if (!command.isQuick && !backlog.admits(table.id, false)) {
@@ -63,17 +63,17 @@ export class FollowerReads {
     return "retry";
   }
 
-  /** Whether all slots of the table answer reads here, and how many entries of their logs are executed. */
+  /** Whether all slots of the table answer reads after READONLY here, and how many entries of their logs are executed. */
   describe(table: TableView): { readonly isFresh: boolean; readonly offset: number } {
     const slots = Array.from({ length: table.slots }, (_, slot) => slot);
     return {
-      isFresh: slots.every((slot) => this.#isFresh(table, slot)),
+      isFresh: table.isTogether && slots.every((slot) => this.isFresh(table, slot)),
       offset: slots.reduce((sum, slot) => sum + (this.#executors.find(table.id, slot)?.state.index ?? 0), 0),
     };
   }
 
-  /** A node without a lease may be cut off together with a leader that was replaced. */
-  #isFresh(table: TableView, slot: number): boolean {
-    return table.isTogether && this.freshness?.isFresh(table.id, slot) === true && this.#executors.lease.isHeld;
+  /** Whether the slot's follower may answer reads. A node without a lease may be cut off together with a leader that was replaced. */
+  isFresh(table: TableView, slot: number): boolean {
+    return this.freshness?.isFresh(table.id, slot) === true && this.#executors.lease.isHeld;
   }
 }

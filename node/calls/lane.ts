@@ -28,6 +28,8 @@ import { LARGE_BYTES, needsFollowers, type SlotCall } from "./slot-call.ts";
 const NO_WRITE = Number.POSITIVE_INFINITY;
 /** Reads of one lane that wait for the disk at once. */
 const MAX_WORKING = 64;
+/** `mayWriteTo` inspects at most this many calls, so that a deep pipeline does not take quadratic time. */
+const MAX_INSPECTED = 128;
 
 /** Whose calls a lane has. */
 export interface Caller {
@@ -80,6 +82,8 @@ export class Lane implements CallLane, Pace {
   #parked: Set<OpenCall> | undefined;
   #waitingCount = 0;
   #workingCount = 0;
+  /** The writes that are not done yet. */
+  #writeCount = 0;
   /** The call that is at work lets no other begin. */
   #isTaken = false;
   /** Only a lane of the kind `peer` keeps these. */
@@ -137,6 +141,19 @@ export class Lane implements CallLane, Pace {
     }
     if (attempt === "elsewhere" && !this.mayForward && !this.holds(call)) return undefined;
     return this.#append(new OpenCall(call, this, attempt));
+  }
+
+  /** Whether an unfinished call may still write to the slot. A read that bypasses the lane would overtake that write. */
+  mayWriteTo(slot: number): boolean {
+    let leftCount = this.#writeCount;
+    for (let open = this.#head, count = 0; open !== undefined && leftCount > 0; open = open.next) {
+      const { call, state } = open;
+      if (++count > MAX_INSPECTED) return true;
+      if (!call.isWrite || state === "done") continue;
+      if (call.kind !== "command" || call.isAcross || call.slot === slot) return true;
+      leftCount--;
+    }
+    return false;
   }
 
   holds(call: SlotCall): boolean {
@@ -240,6 +257,7 @@ export class Lane implements CallLane, Pace {
       this.#sentBy = this.world.routes.table;
       this.#mustDrain = call.weightBytes > LARGE_BYTES;
     } else if (before === "sent") this.#mustDrain = this.window.count > 0 && (this.#mustDrain || state === "waiting");
+    if (state === "done" && call.isWrite) this.#writeCount--;
     if (state === "done") this.heldBytes -= call.weightBytes;
     // A blocking command of a client is alone in its lane, and left the list when it was parked.
     else if (before === "parked") this.#link(open);
@@ -280,6 +298,7 @@ export class Lane implements CallLane, Pace {
   #append(open: OpenCall): OpenCall {
     this.#link(open);
     this.#waitingCount++;
+    if (open.call.isWrite) this.#writeCount++;
     this.heldBytes += open.call.weightBytes;
     return open;
   }

@@ -101,6 +101,7 @@ const specUserSchema = z.object({
   name: userNameSchema,
   rules: z.string().max(MAX_RULES_LENGTH),
   passwordHashes: z.array(passwordHashSchema).max(MAX_PASSWORDS_OF_USER).readonly(),
+  readFrom: z.literal("Local").optional(),
   isDeclared: z.literal(true).optional(),
 });
 export const specUsersSchema = z.array(specUserSchema).max(MAX_USERS_OF_TABLE).readonly();

@@ -107,7 +107,7 @@ export interface SlotExecutor {
    */
   beginLong(command: DataCommand, argv: Argv, reach?: TableReach): LongRun;
   /** Begins to read the record of a key into the cache. False if that is not needed, or this replica does not serve. */
-  readAhead(argv: Argv, position: number): boolean;
+  readAhead(argv: Argv, position: number, isFreshFollower?: boolean): boolean;
   /** Resolves when what the last `miss` needed has been read. */
   loaded(): Promise<void>;
   /**

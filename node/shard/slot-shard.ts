@@ -188,9 +188,9 @@ export class SlotShard extends ShardState implements SlotExecutor, RunHost {
     return this.#refuseWith(`ERR internal error: ${messageOf(thrown)}`);
   }
 
-  readAhead(argv: Argv, position: number): boolean {
+  readAhead(argv: Argv, position: number, isFreshFollower = false): boolean {
     const key = { buf: argv.buf, start: argv.start(position), end: argv.end(position) };
-    return this.isServing && this.data.readAhead?.(argv.database, key) === true;
+    return (this.isServing || isFreshFollower) && this.data.readAhead?.(argv.database, key) === true;
   }
 
   loaded(): Promise<void> {

@@ -1,6 +1,7 @@
 /** Queries a server for its product and version, the nodes and databases that hold its keys, and its key counts. */
 
 import { OperatingError } from "../../node/base/errors.ts";
+import { splitPassword } from "../../node/meta/tables/combined-password.ts";
 import { parseAnnounced } from "./address.ts";
 import { countKvrocksDatabases } from "./kvrocks.ts";
 import { type ClusterNode, interrupted } from "./link.ts";
@@ -52,6 +53,14 @@ export async function identify(server: Server): Promise<ServerFacts> {
   if (mode === "sentinel") {
     throw new OperatingError("Unfit", `the ${server.address.side} is a Sentinel: give the address of its master`);
   }
+  // A key that is read right after its change was announced could still have its old value, and the copy would keep that.
+  if (info.get("user_read_from") === "local") {
+    const remedy = "log in as the table, or as a user without that field";
+    throw new OperatingError(
+      "Unfit",
+      `the ${server.address.side}'s user has readFrom: Local, so its reads can be stale: ${remedy}`,
+    );
+  }
   const product = productOf(info);
   const version = VERSION_FIELDS.map((field) => info.get(field)).find(Boolean) ?? "";
   if (product === "Pika cluster") {
@@ -61,6 +70,16 @@ export async function identify(server: Server): Promise<ServerFacts> {
   const isSharded = mode === "cluster" || (product !== "Pika" && (await isClusterEnabled(server)));
   if (isSharded) await learnNodes(server);
   return { product, version, isSharded, info };
+}
+
+/** The table or user that the address logs in as at a Pika cluster. The administrator begins in the table `default`. */
+export async function findLogin(server: Server): Promise<string> {
+  const { user, password } = server.address;
+  if (user !== "" && user !== "default") return user === "admin" ? "default" : user;
+  const combined = splitPassword(Buffer.from(password));
+  if (combined === undefined) return "default";
+  // The text may also be the real password of `default`. Only a user can be denied ACL WHOAMI, so a refusal rules that out.
+  return String((await unlessRefused(server.call(["ACL", "WHOAMI"]))) ?? combined.user);
 }
 
 async function isClusterEnabled(server: Server): Promise<boolean> {

@@ -1,4 +1,10 @@
-import { afterAll, beforeAll, expect, it } from "vitest";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { afterAll, beforeAll, expect, it, onTestFinished } from "vitest";
+import { SystemClock } from "../../node/base/clock.ts";
+import { readAddress } from "../../operator/redis/address.ts";
+import { Server } from "../../operator/redis/server.ts";
+import { findLogin, identify } from "../../operator/redis/survey.ts";
 import { RespClient } from "../support/clients/resp-client.ts";
 import { LocalClusterProcess } from "../support/processes/local-cluster.ts";
 import { waitFor } from "../support/wait-for.ts";
@@ -18,6 +24,8 @@ spec:
   leaders: Together
   consistency: Consistent
   passwordSecretRef: {name: passwords, key: shop}
+  users:
+    - {name: near, rules: "+@all -acl ~*", readFrom: Local, passwordSecretRef: {name: passwords, key: shop}, connectionSecret: near}
 ---
 apiVersion: v1
 kind: Secret
@@ -46,6 +54,33 @@ async function logIn(node: number, login: string): Promise<RespClient> {
   expect(await client.call(`AUTH ${login}`)).toBe("OK");
   return client;
 }
+
+it("the connection Secret's combined password logs in a user whose reads each node answers itself", async () => {
+  const password = readFileSync(join(cluster.dataDir, "users/bindings/near/combined-password"), "utf8");
+  for (const node of NODES) {
+    const client = cluster.client(node, { password });
+    await client.set("k", node);
+    const countHits = async () => Number(/keyspace_hits:(\d+)/.exec(await client.info("stats"))?.[1]);
+    const isReadHere = async () => {
+      const before = await countHits();
+      return (await client.get("k")) === `${node}` && (await countHits()) === before + 1;
+    };
+    await waitFor(isReadHere, { what: `a read that node ${node} answers` });
+  }
+});
+
+it("the copying tools find the login in a combined password, and refuse a user whose reads can be stale", async () => {
+  const connect = (login: string) => {
+    const url = `redis://:pika~${login}~secret@127.0.0.1:${cluster.clientPort(0)}`;
+    const server = new Server(readAddress("source", { url }), new SystemClock());
+    onTestFinished(() => server.close(new Error("the test has ended")));
+    return server;
+  };
+  const [table, user] = [connect("shop"), connect("shop_near")];
+  expect([await findLogin(table), await findLogin(user)]).toEqual(["shop", "shop_near"]);
+  expect(await identify(table)).toMatchObject({ product: "Pika cluster" });
+  await expect(identify(user)).rejects.toThrow("the source's user has readFrom: Local");
+});
 
 it("a user's rules hold at every node of a consistent table, through a restart, until the user is deleted", async () => {
   const owner = await logIn(0, "shop secret");

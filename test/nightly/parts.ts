@@ -67,6 +67,7 @@ export const PARTS: Readonly<Record<string, Part>> = {
   "apps-modules": long("module-suites", "ARGS=redis-py redis-om"),
   shapes: long("shapes"),
   programs: long("programs"),
+  logins: long("logins"),
   image: long("image"),
   release: long("release"),
 };

@@ -43,6 +43,7 @@ const TEST_LONG: Readonly<Record<string, Part>> = {
     packages: ["sidekiq:ruby-sidekiq"],
   },
   programs: script("programs/run.ts", 'ordinary programs beside redis-server: ARGS="--setting 640Mi short"'),
+  logins: tests(["programs/logins.test.ts"], "real clients log in with only a password"),
   shapes: script("shapes/run.ts", 'data beyond the cache, through a failover and a scale-out: ARGS="--megabytes 400"'),
   "ordered-keys": script("swarm/ordered-keys.ts", 'ordered keys beside their model, under faults: ARGS="--minutes 5"'),
   migration: tests(["migration/migration.test.ts"], 'live imports under load and faults: ARGS="-t SWAPDB"'),

@@ -33,7 +33,7 @@ export type Client = keyof typeof CLIENTS;
 const DEADLINE_MS = 180_000;
 const SHOWN_CHARACTERS = 1500;
 
-const folderOf = (language: Language) => join(cacheFolder(), "programs", language);
+export const folderOf = (language: Language) => join(cacheFolder(), "programs", language);
 
 /** @throws Error that says what to install, or which command failed. */
 export function installClient(client: Client, say: (text: string) => void): void {

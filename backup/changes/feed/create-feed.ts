@@ -6,6 +6,7 @@ import { OperatingError } from "../../../node/base/errors.ts";
 import type { Address } from "../../../operator/redis/address.ts";
 import type { Printer } from "../../../operator/redis/patience.ts";
 import { Server, unlessRefused } from "../../../operator/redis/server.ts";
+import { findLogin } from "../../../operator/redis/survey.ts";
 import type { StoreLocation } from "../../store/object-store.ts";
 import { openStore } from "../../store/open-store.ts";
 import { ArchiveFeed, type ArchiveFeedDeps, type SourceIdentity } from "./archive-feed.ts";
@@ -36,8 +37,7 @@ async function identifySource(source: Address, clock: Clock): Promise<SourceIden
       const problem = "--changes needs a table of a Pika cluster as the source, and a user that may run PKCLUSTER MYID";
       throw new OperatingError("Unfit", problem);
     }
-    // The administrator begins in the table `default`.
-    return { nodeName: String(id), login: source.user === "" || source.user === "admin" ? "default" : source.user };
+    return { nodeName: String(id), login: await findLogin(server) };
   } finally {
     server.close(new OperatingError("Stopped", "the source was identified"));
   }

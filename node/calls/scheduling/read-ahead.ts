@@ -13,6 +13,11 @@ import type { SlotCall } from "../slot-call.ts";
 /** Keys that are read ahead at one time. They must stay in the cache until their commands run. */
 export const READ_AHEAD_KEYS = 64;
 
+interface ComingCommand extends BatchStep {
+  /** Whether a follower on this node would answer the command for a slot. Absent: only leaders answer it. */
+  readonly isFollowerRead?: ((slot: number) => boolean) | undefined;
+}
+
 export class ReadAhead {
   readonly #executors: Pick<Executors, "find" | "diskReadCount">;
   #seenReadCount = 0;
@@ -42,12 +47,21 @@ export class ReadAhead {
     }
   }
 
-  /** Starts up to `limit` reads for the command's keys that this node leads, and returns their number. */
-  start(table: SlotLayout & { readonly id: TableId }, { command, argv }: BatchStep, limit: number): number {
+  /** Starts up to `limit` reads for the command's keys that this node serves, and returns their number. */
+  start(
+    table: SlotLayout & { readonly id: TableId },
+    { command, argv, isFollowerRead }: ComingCommand,
+    limit: number,
+  ): number {
     let count = 0;
     for (const position of findKeyPositions(command.keys, argv) ?? []) {
       const slot = slotOfKey(argv, position, table);
-      if (slot >= 0 && this.#executors.find(table.id, slot)?.readAhead(argv, position) && ++count === limit) break;
+      if (
+        slot >= 0 &&
+        this.#executors.find(table.id, slot)?.readAhead(argv, position, isFollowerRead?.(slot)) &&
+        ++count === limit
+      )
+        break;
     }
     return count;
   }

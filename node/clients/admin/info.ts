@@ -86,6 +86,8 @@ interface InfoAsker {
   readonly countKeys: () => Promise<readonly KeyCounts[]>;
   /** Makes the section `replication` that of this connection. */
   readonly replication: (lines: InfoLines) => InfoLines;
+  /** Whether the connection's user has `readFrom: Local`. */
+  readonly readsLocally?: boolean | undefined;
 }
 
 export class InfoText {
@@ -97,11 +99,12 @@ export class InfoText {
     this.#startedMs = sources.clock.monotonicMs();
   }
 
-  async write(asked: readonly string[], { table, countKeys, replication }: InfoAsker): Promise<string> {
+  async write(asked: readonly string[], { table, countKeys, replication, readsLocally }: InfoAsker): Promise<string> {
     const parts: string[] = [];
     for (const section of wantedSections(asked)) {
       const all = section === "keyspace" ? keyspace(await countKeys(), table) : this.lines(section, table);
-      parts.push(sectionText(section, section === "replication" ? replication(all) : all, table));
+      const own = section === "server" && readsLocally ? { ...all, user_read_from: "local" } : all;
+      parts.push(sectionText(section, section === "replication" ? replication(all) : own, table));
     }
     return parts.join("\r\n");
   }

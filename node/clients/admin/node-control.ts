@@ -52,6 +52,7 @@ export function createNodeControl(session: ClientSession, deps: NodeControlDeps)
     info: (sections) =>
       info.write(sections, {
         table: session.access.table,
+        readsLocally: session.access.user?.readsLocally,
         countKeys: () => countKeys(session, deps),
         replication: (lines) => ({ ...readdressFollowers(session, lines), ...replicaLines(session) }),
       }),

@@ -7,6 +7,8 @@
  * - Where no administrator's password is set, users of `default` may change the node's options, as in a Redis without a
  *   password. That gives them no rights over tables that have one.
  * - A user of a table enters no other table, not even an open one. What it may do in its own is up to user-gate.ts.
+ * - A wrong combined password locks out a connection that has not logged in, until it logs in. Some clients ignore the error
+ *   of AUTH, and would otherwise write to an open `default`.
  */
 
 import { Argv, type ScriptCaller } from "../../base/argv.ts";
@@ -14,6 +16,7 @@ import { ADMIN_USER, DEFAULT_TABLE, matchesAny, type Tables, type TableView } fr
 import { readDatabase } from "../../commands/keys/databases.ts";
 import type { Command } from "../../commands/table/command.ts";
 import { levelTooLowText, NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
+import { hasCombinedMarker, splitPassword } from "../../meta/tables/combined-password.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
 import type { Login } from "../commands/connection/connection.ts";
 import type { LoginCommand, Session, SessionAccess } from "../commands/session.ts";
@@ -29,12 +32,28 @@ export function isRefusal(error: string): boolean {
 /** In place of a name in the records of a login whose password is the name of a user. */
 const SWAPPED = "(the password in place of the name)";
 
+/** Recorded for a combined password that names no existing login. Any part of its text may be the secret. */
+const UNKNOWN_COMBINED = "(a combined password without a valid login)";
+
+/** Whether the password is to be read as `pika~<login>~<password>`. A real password of `default` is taken literally. */
+function isCombined(tables: Tables, { user, password }: Login): boolean {
+  // For a URL without a user, go-redis sends the name `default`, and redis-cli 7.0 sends an empty name.
+  const isUnnamed = user === undefined || user === "" || user === DEFAULT_TABLE;
+  return isUnnamed && hasCombinedMarker(password) && !matchesAny(tables.default.passwordHashes, password);
+}
+
 /** What may be recorded about a login with a wrong name or password. */
 export function describeRefusedLogin(tables: Tables, command: LoginCommand, { user, password }: Login): RefusedLogin {
+  if (isCombined(tables, { user, password })) {
+    const userName = splitPassword(password)?.user ?? "";
+    const target = userName === ADMIN_USER ? "unknown" : tables.findUser(userName);
+    return { target, userName: target === "unknown" ? UNKNOWN_COMBINED : userName, command };
+  }
   const name = user ?? DEFAULT_TABLE;
   const target = tables.findUser(name);
   // A client that mixed the two up gave its password as the name, which must not be recorded.
-  const isSwapped = target === "unknown" && tables.findUser(password.toString()) !== "unknown";
+  const isSwapped =
+    target === "unknown" && (hasCombinedMarker(name) || tables.findUser(password.toString()) !== "unknown");
   return { target, userName: isSwapped ? SWAPPED : name, command };
 }
 
@@ -65,6 +84,8 @@ export class Access implements SessionAccess {
   #hasBegun = false;
   /** The table whose own password the connection gave. */
   #proven: TableView | undefined;
+  /** The outcome of the connection's logins. RESET ends a login, but not a lockout. */
+  #standing: "anonymous" | "loggedIn" | "lockedOut" = "anonymous";
 
   constructor(tables: Tables) {
     this.#tables = tables;
@@ -74,7 +95,12 @@ export class Access implements SessionAccess {
 
   get isAuthenticated(): boolean {
     // Who sees no table at all has entered none, whatever it would want.
-    return this.#isInside || (this.table.exists && this.table.isOpen) || this.isAdmin;
+    return this.#isInside || (this.table.exists && this.table.isOpen && !this.isLockedOut) || this.isAdmin;
+  }
+
+  /** Whether the connection has given a wrong combined password, and has not logged in before or since. */
+  get isLockedOut(): boolean {
+    return this.#standing === "lockedOut";
   }
 
   get isAdmin(): boolean {
@@ -163,8 +189,26 @@ export class Access implements SessionAccess {
     this.#enterOpen();
   }
 
-  /** Undefined when the password is right, else the error. `user` undefined: the table `default`. */
+  /** Undefined when the password is right, else the error. Without `user`, the password is a combined one, or that of `default`. */
   authenticate(user: string | undefined, password: Buffer): string | undefined {
+    const hasCombined = isCombined(this.#tables, { user, password });
+    const error = hasCombined ? this.#authenticateCombined(password) : this.#authenticateAs(user, password);
+    if (error === undefined) this.#standing = "loggedIn";
+    // A URL that lacks the colon before its combined password makes some clients send that as the user name.
+    else if (this.#standing === "anonymous" && (hasCombined || hasCombinedMarker(user ?? ""))) {
+      this.#standing = "lockedOut";
+      this.#leaveAll();
+    }
+    return error;
+  }
+
+  #authenticateCombined(combined: Buffer): string | undefined {
+    const login = splitPassword(combined);
+    if (login === undefined || login.user === ADMIN_USER) return ERRORS.wrongPassword;
+    return this.#authenticateAs(login.user, login.password);
+  }
+
+  #authenticateAs(user: string | undefined, password: Buffer): string | undefined {
     if (user === ADMIN_USER) {
       if (!this.#tables.isAdminPassword(password)) return ERRORS.wrongPassword;
       // A user's hold on its table must not outlast its rules.
@@ -228,6 +272,7 @@ export class Access implements SessionAccess {
   reset(): void {
     const wasAdmin = this.isAdmin;
     this.#leaveAll();
+    if (!this.isLockedOut) this.#standing = "anonymous";
     this.#hasBegun = false;
     this.database = 0;
     this.userName = DEFAULT_TABLE;
@@ -271,7 +316,7 @@ export class Access implements SessionAccess {
   }
 
   #mayEnter(table: TableView): boolean {
-    return this.#entered.has(table) || (table.isOpen && this.user === undefined);
+    return this.#entered.has(table) || (table.isOpen && this.user === undefined && !this.isLockedOut);
   }
 
   #enter(table: TableView): void {
@@ -281,6 +326,6 @@ export class Access implements SessionAccess {
   }
 
   #enterOpen(): void {
-    if (this.table.exists && this.table.isOpen) this.#enter(this.table);
+    if (this.table.exists && this.table.isOpen && !this.isLockedOut) this.#enter(this.table);
   }
 }

@@ -13,21 +13,25 @@ export class UserLogin implements Caller {
   readonly table: TableView;
   readonly login: string;
   permissions: Permissions;
+  /** Whether the user has `readFrom: Local`. */
+  readsLocally: boolean;
   readonly #tables: Tables;
   readonly #user: Pick<TableUser, "name" | "id">;
 
-  constructor(tables: Tables, table: TableView, user: Pick<TableUser, "name" | "id" | "rules">) {
+  constructor(tables: Tables, table: TableView, user: Pick<TableUser, "name" | "id" | "rules" | "readFrom">) {
     this.table = table;
     this.login = loginOf(table.name, user.name);
     this.permissions = tables.permissions.of(user.rules);
+    this.readsLocally = user.readFrom === "Local";
     this.#tables = tables;
     this.#user = user;
   }
 
-  /** Takes over the rules of the newest topology. A later user of the same name is another user. */
+  /** Follows the newest topology, and returns what became of the rules. A later user of the same name is another user. */
   refresh(): "same" | "changed" | "deleted" {
     const found = this.table.exists ? this.table.findUser(this.#user.name) : undefined;
     const user = found?.id === this.#user.id ? found : undefined;
+    this.readsLocally = user?.readFrom === "Local";
     if (user?.rules === this.permissions.text) return "same";
     this.permissions = this.#tables.permissions.of(user?.rules ?? NO_RULES);
     return user === undefined ? "deleted" : "changed";

@@ -522,7 +522,8 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser, 
     }
     if (verdict === "later") return;
     if (verdict === "stall") this.#ending.stalledPlace = this.queue.last;
-    if (verdict === "stall" && this.session.lane.isWorking) this.#source.readAhead();
+    const waitsForDisk = verdict === "stall" ? this.session.lane.isWorking : this.session.missCount > 0;
+    if (waitsForDisk) this.#source.readAhead();
     this.#source.isDeferred = !hasPlace;
     this.#state = verdict === "retry" ? "untilWoken" : "untilEmpty";
   }

@@ -187,6 +187,7 @@ export class Dispatcher {
     return peekPipeline(decoder, client.session, {
       registry: this.#registry,
       readAhead: client.session.lane.world.local.readAhead,
+      followerReads: this.#deps.calls.followerReads,
     });
   }
 
@@ -221,7 +222,7 @@ export class Dispatcher {
 
   #runData(client: Client, command: DataCommand, argv: Argv): Verdict {
     const { session, queue } = client;
-    const { table } = session.access;
+    const { table, user } = session.access;
     let slot = slotOfCommand(command, argv, table);
     if (!table.exists) return this.#refuse(client, noTableText(table.name));
     let isAcross = false;
@@ -249,7 +250,11 @@ export class Dispatcher {
     const call = isAcross
       ? acrossCall({ table, slot, protocol }, command, argv)
       : commandCall({ table, slot, protocol }, command, argv);
-    if (session.isReadOnly && queue.isEmpty && this.#mayBeStale(session, call)) {
+    // A client that multiplexes one connection always has a reply pending, so `readFrom: Local` must not need an empty queue.
+    const asksFollower = user?.readsLocally
+      ? !lane.mayWriteTo(slot)
+      : session.isReadOnly && table.isTogether && queue.isEmpty;
+    if (asksFollower && this.#mayBeStale(session, call)) {
       const verdict = this.#deps.calls.followerReads.attempt(call, client, this.#turn.reply);
       if (verdict !== undefined) return verdict;
     }
@@ -261,7 +266,7 @@ export class Dispatcher {
   }
 
   /**
-   * Whether a read after READONLY may lag behind the leader. EXEC would not notice a change from before its WATCH, and a
+   * Whether a read that a follower could answer may lag behind the leader. EXEC would not notice a change from before its WATCH, and a
    * cache would keep a value whose invalidation has come already. With BCAST, another connection may fill that cache.
    */
   #mayBeStale(session: Client["session"], call: CommandCall): boolean {
@@ -369,8 +374,8 @@ export class Dispatcher {
   }
 }
 
-function refusalOfStranger({ table }: Client["session"]["access"], plan: CommandPlan): string | undefined {
-  return !table.exists && plan.command.traits.includes("withoutTable") ? undefined : ERRORS.noAuth;
+function refusalOfStranger({ table, isLockedOut }: Client["session"]["access"], plan: CommandPlan): string | undefined {
+  return !table.exists && !isLockedOut && plan.command.traits.includes("withoutTable") ? undefined : ERRORS.noAuth;
 }
 
 /** The error for a command, or an option of it, that some node of the cluster may not know yet. */

@@ -1,5 +1,6 @@
 /** Looks at the commands that a client has sent behind one that waits for the disk, and has their keys read meanwhile. */
 
+import type { FollowerReads } from "../../calls/follower-reads.ts";
 import { READ_AHEAD_KEYS, type ReadAhead } from "../../calls/scheduling/read-ahead.ts";
 import type { CommandRegistry } from "../../commands/registry.ts";
 import { Decoder } from "../../resp/decoder.ts";
@@ -14,12 +15,18 @@ const PROBED_COMMANDS = 3;
 export interface PeekDeps {
   readonly registry: CommandRegistry<Session>;
   readonly readAhead: ReadAhead;
+  readonly followerReads: Pick<FollowerReads, "isFresh">;
 }
 
 /** Returns for how many commands it need not be called again. Errors are left to the connection's own decoder. */
-export function peekPipeline(source: Decoder, session: ClientSession, { registry, readAhead }: PeekDeps): number {
-  const { table, database, isAuthenticated } = session.access;
+export function peekPipeline(
+  source: Decoder,
+  session: ClientSession,
+  { registry, readAhead, followerReads }: PeekDeps,
+): number {
+  const { table, database, isAuthenticated, user } = session.access;
   if (!isAuthenticated) return READ_AHEAD_KEYS;
+  const isFresh = user?.readsLocally ? (slot: number) => followerReads.isFresh(table, slot) : undefined;
   const decoder = new Decoder(session.limits);
   decoder.feed(source.undecoded(PEEK_BYTES));
   let count = 0;
@@ -32,7 +39,11 @@ export function peekPipeline(source: Decoder, session: ClientSession, { registry
     const command = registry.resolve(argv);
     argv.database = database;
     if (typeof command !== "string" && command.scope === "data")
-      leftCount -= readAhead.start(table, { command, argv }, leftCount);
+      leftCount -= readAhead.start(
+        table,
+        { command, argv, isFollowerRead: command.isWrite ? undefined : isFresh },
+        leftCount,
+      );
     // The keys are cached, or the disk is fast. Looking on would cost more than it can gain.
     if (count === PROBED_COMMANDS && leftCount === READ_AHEAD_KEYS) return READ_AHEAD_KEYS;
   }

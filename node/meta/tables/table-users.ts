@@ -2,6 +2,8 @@
 
 /** The feature level that brought users. */
 export const USERS_LEVEL = 3;
+/** The feature level that introduced a user's `readFrom`. */
+export const READ_FROM_LEVEL = 6;
 
 /** Declared and dynamic users each have their own limit, so that ACL SETUSER cannot block a change of the spec. */
 export const MAX_USERS_OF_KIND = 128;
@@ -17,6 +19,8 @@ export interface TableUser {
   readonly rules: string;
   /** SHA-256 (hex) of each accepted password. */
   readonly passwordHashes: readonly string[];
+  /** A fresh follower on the connection's node answers the user's reads. Absent: leaders do. Only a declared user can have it. */
+  readonly readFrom?: "Local" | undefined;
   /** It comes from the table's spec, so ACL SETUSER and DELUSER cannot change it. */
   readonly isDeclared?: true | undefined;
   /** Set when the user is created, so it differs from that of an earlier user of the same name. A spec has none. */
@@ -40,6 +44,11 @@ export function listDeclared(users: readonly TableUser[] = []): TableUser[] {
 
 export function listDynamic(users: readonly TableUser[] = []): TableUser[] {
   return users.filter(({ isDeclared }) => !isDeclared);
+}
+
+/** The users as a cluster below `READ_FROM_LEVEL` can store them. */
+export function withoutReadFrom(users: readonly TableUser[]): TableUser[] {
+  return users.map(({ readFrom: _readFrom, ...user }) => user);
 }
 
 /** As a topology holds them: by name, and undefined instead of an empty list. */

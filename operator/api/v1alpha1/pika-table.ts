@@ -62,6 +62,12 @@ const user = z
       .describe(
         "Redis ACL rules without passwords, such as +@read ~app:*. The user starts with no rights, and is on unless the rules say off.",
       ),
+    readFrom: z
+      .enum(["Leader", "Local"])
+      .optional()
+      .describe(
+        "With Local, the node that the user is connected to answers its reads if that node has a fresh replica. Such a read can be a second old, so do not use it for locks or queues. Local needs feature level 6. Defaults to Leader.",
+      ),
     connectionSecret: connectionSecret.describe(
       "Name of a Secret that the operator maintains with this user's login, like the table's connectionSecret.",
     ),
@@ -189,7 +195,7 @@ export const tableSpec = z
         "Password of the table. A password under <key>-previous in the same Secret is accepted too. If unset, anybody who can connect can use the table.",
       ),
     connectionSecret: connectionSecret.describe(
-      "Name of a Secret that the operator maintains for applications, with host, port, username, password, uri, url and ca.crt. If unset or empty, there is no such Secret.",
+      "Name of a Secret that the operator maintains for applications, with host, port, username, password, combined-password, uri, url and ca.crt. If unset or empty, there is no such Secret.",
     ),
     connectionSecretOmitsSsl: z
       .boolean()

@@ -37,10 +37,14 @@ export async function writeCertificate(plan: LocalPlan, state: StateDirectory, n
  * Writes each connection Secret as a directory of files. Call it only after the nodes have applied the plan's passwords and TLS
  * mode, so that the written credentials work.
  */
-export function writeBindings({ host, tables, nodes, tls }: LocalPlan, state: StateDirectory): void {
+export function writeBindings(
+  { host, tables, nodes, tls }: LocalPlan,
+  state: StateDirectory,
+  featureLevel: number,
+): void {
   const caFile = join(state.tlsDirectory, "ca.crt");
   const secure = tls && { ca: existsSync(caFile) ? readFileSync(caFile, "utf8") : "" };
-  const place = { host, port: nodes[0]?.clientPort ?? 0, tls: secure };
+  const place = { host, port: nodes[0]?.clientPort ?? 0, tls: secure, featureLevel };
   const logins = tables.flatMap((table) =>
     [table, ...(table.logins ?? [])].map((login) => ({ ...login, omitsSsl: table.connectionSecretOmitsSsl })),
   );

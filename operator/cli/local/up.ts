@@ -145,6 +145,8 @@ class UpRun {
   readonly #http: HttpClient;
   #moves: ClusterRecord["moves"];
   #deferred: readonly DeferredField[] = [];
+  /** The inputs from which the connection Secrets were last written. A higher feature level can add keys to them. */
+  #bound: { readonly plan: LocalPlan; readonly featureLevel: number } | undefined;
   #holds: QuotaHolds = new Map();
   #unpromoted: readonly string[] = [];
   /** The most recent exit of each process, by process name. */
@@ -307,7 +309,7 @@ class UpRun {
       await this.#standbys.reconcile().catch(() => undefined);
       signal.throwIfAborted();
       this.#unpromoted = status.unpromoted;
-      writeBindings(withoutDeferredTables(plan, status.deferred), this.#state);
+      this.#writeBindings(withoutDeferredTables(plan, status.deferred), status.featureLevel);
       output.status("");
       for (const note of status.notes) output.line(`note: ${note}`);
       for (const line of describeReady(plan, this.#state, this.#currentRecord())) output.line(line);
@@ -375,6 +377,8 @@ class UpRun {
       const wait = (this.#restoring.length > 0 || this.#standbys.isBusy) && this.#moves ? ` · ${this.#moves.text}` : "";
       const backup = status.backup ? ` · backup ${status.backup.health}` : "";
       this.#deps.output.status(`${describeProgress(status)}${backup}${wait}`);
+      if (this.#bound && this.#bound.featureLevel < status.featureLevel)
+        this.#writeBindings(this.#bound.plan, status.featureLevel);
       // Resend the list of held backups in case a new manager was elected.
       // The archive is not pruned until the leading manager has that list.
       // Errors are ignored here, because they show in the backup status.
@@ -389,6 +393,11 @@ class UpRun {
     } catch (error) {
       this.#deps.output.status(`manager: ${messageOf(error)} (nodes keep serving clients)`);
     }
+  }
+
+  #writeBindings(plan: LocalPlan, featureLevel: number): void {
+    writeBindings(plan, this.#state, featureLevel);
+    this.#bound = { plan, featureLevel };
   }
 
   async #hasReleasedHold(): Promise<boolean> {

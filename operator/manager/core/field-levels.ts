@@ -16,7 +16,7 @@ import { ORDERED_KEYS_LEVEL } from "../../../node/meta/tables/split-keys.ts";
 import { STANDBY_LEVEL } from "../../../node/meta/tables/standby.ts";
 import { PRIORITY_LEVEL } from "../../../node/meta/tables/table-priority.ts";
 import { CONNECTION_LIMIT_LEVEL, QUOTA_LEVEL } from "../../../node/meta/tables/table-quota.ts";
-import { USERS_LEVEL } from "../../../node/meta/tables/table-users.ts";
+import { READ_FROM_LEVEL, USERS_LEVEL, withoutReadFrom } from "../../../node/meta/tables/table-users.ts";
 import { CONSISTENT_LEVEL } from "../../api/v1alpha1/table/consistency.ts";
 import type { ClusterState } from "./cluster-state.ts";
 
@@ -31,6 +31,8 @@ type FieldRow = FieldLevel & { readonly isUsed: (spec: Partial<RequestedSpec>) =
 const SPEC_PATH = "spec.";
 /** Not a real spec field: this name stands for users' ACL rules that mention JSON or Bloom filter commands. */
 const USER_RULES = "users.rules";
+/** This name stands for the `readFrom` of all users. */
+const USER_READ_FROM = "users.readFrom";
 
 /**
  * The feature level that `promote.expiries` needs. Below that level, a promotion with this field waits.
@@ -46,6 +48,11 @@ const IDENTITY_LEVEL = 3;
  * Older processes would erase them, or refuse the whole record and topology. Sorted with the highest level first.
  */
 const UNSTORABLE_FIELDS: readonly FieldRow[] = [
+  {
+    field: USER_READ_FROM,
+    level: READ_FROM_LEVEL,
+    isUsed: (spec) => spec.users?.some(({ readFrom }) => readFrom !== undefined) === true,
+  },
   { ...EXPIRIES_FIELD, isUsed: (spec) => spec.replicaOf?.promote?.expiries !== undefined },
   { field: "replicaOf", level: STANDBY_LEVEL, isUsed: (spec) => spec.replicaOf !== undefined },
   { field: "readOnly", level: READ_ONLY_LEVEL, isUsed: (spec) => spec.readOnly === true },
@@ -105,6 +112,7 @@ export function listUnstorableFields(spec: Partial<RequestedSpec>): FieldLevel[]
  */
 export function withStoredField<Spec extends object>(spec: Spec, stored: Spec | undefined, field: string): Spec {
   if (field === USER_RULES) return withStoredRules(spec, stored);
+  if (field === USER_READ_FROM) return withLeaderReads(spec);
   if (field === EXPIRIES_FIELD.field) return withStoredField(spec, stored, "replicaOf.promote");
   const [name, ...rest] = field.split(".") as [keyof Spec & string, ...string[]];
   if (rest.length === 0) return dropAbsent({ ...spec, [name]: stored?.[name] }) as Spec;
@@ -124,6 +132,11 @@ function withStoredRules<Spec extends Pick<RequestedSpec, "users">>(spec: Spec, 
     return rules === undefined ? [] : [{ ...user, rules }];
   });
   return dropAbsent({ ...spec, users: users.length > 0 ? users : undefined }) as Spec;
+}
+
+/** While `readFrom` waits for its level, no stored user has it. All users are kept, and read from the leaders meanwhile. */
+function withLeaderReads<Spec extends Pick<RequestedSpec, "users">>(spec: Spec): Spec {
+  return spec.users === undefined ? spec : { ...spec, users: withoutReadFrom(spec.users) };
 }
 
 /** Builds the details of the `NotSupported` error for a field that needs a higher feature level. */

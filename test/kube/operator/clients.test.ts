@@ -71,6 +71,7 @@ describe.runIf(hasControlPlane())("for applications", () => {
       port: "6379",
       username: "orders",
       password: "p@ss/1",
+      "combined-password": "pika~orders~p@ss/1",
       ssl: "true",
       uri: `rediss://orders:p%40ss%2F1@${host}:6379`,
       "ca.crt": ca,

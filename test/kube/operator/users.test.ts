@@ -98,7 +98,7 @@ describe.runIf(hasControlPlane())("users and certificates", () => {
       ours("PikaCluster", "demo", SMALL),
       ours("PikaTable", "orders", {
         ...spec,
-        users: [user("ann"), user("bob")],
+        users: [user("ann"), { ...user("bob"), readFrom: "Local" }],
         quota: { maxBytes: "1G" },
         clientRouting: "Standalone",
       }),
@@ -119,6 +119,8 @@ describe.runIf(hasControlPlane())("users and certificates", () => {
       secret("orders", { k: "t2", "k-previous": "t" }),
     ]);
     await becomes(() => login("ann-app"), "redis://orders_ann:a2");
+    expect((await readSecret(place, "ann-app"))?.["combined-password"]).toBe("pika~orders_ann~a2");
+    expect(table()?.users?.map(({ readFrom }) => readFrom)).toEqual([undefined, "Local"]);
     expect(hashes().ann).toEqual([sha256("a2"), sha256("a")]);
     await becomes(() => login("app"), "redis://orders:t2");
     expect(table()?.passwordHashes).toEqual([sha256("t2"), sha256("t")]);

@@ -4,7 +4,7 @@ import { Cluster, Redis } from "ioredis";
 import { afterEach, beforeEach, expect, it, vi } from "vitest";
 import { type Clock, SystemClock } from "../../../node/base/clock.ts";
 import { FRESH_MS } from "../../../node/replication/streams/freshness.ts";
-import { LinkedNodes } from "../../support/nodes/linked-nodes.ts";
+import { LinkedNodes, type LinkedOptions } from "../../support/nodes/linked-nodes.ts";
 import { waitFor } from "../../support/wait-for.ts";
 
 const system = new SystemClock();
@@ -212,4 +212,109 @@ it("reads what is not cached while entries are replayed, and leaves long replies
   await nodes.caughtUp();
   expect(await client.lrange("long", 0, -1)).toHaveLength(20_000);
   expect(lookupsAt(0)).toBe(1);
+});
+
+const PLAIN_USER = { name: "app", rules: "on nopass ~* &* +@all", passwordHashes: [], id: 1 };
+const LOCAL_USER = { ...PLAIN_USER, readFrom: "Local" } as const;
+
+/** Replaces the nodes with others whose table has a user with `readFrom: Local`. */
+async function startWithLocalUser(options: LinkedOptions): Promise<void> {
+  await nodes.stop();
+  nodes = await new LinkedNodes({ clock, ...options, table: { ...options.table, users: [LOCAL_USER] } }).start();
+}
+
+async function connectAsUser(node: number): Promise<Redis> {
+  const client = await connect(node);
+  await client.auth("pika~default_app~any");
+  return client;
+}
+
+it.each<[string, LinkedOptions]>([
+  ["Together", {}],
+  ["Spread", { isSpread: true }],
+  ["Range", { isSpread: true, firstKeys: ["", "~1", "~2"] }],
+  ["Standalone", { table: { clientRouting: "Standalone" } }],
+  ["Redirect", { isSpread: true, table: { clientRouting: "Redirect" } }],
+])(
+  "in a %s table, a follower answers a user with readFrom: Local, and still reports the role master",
+  async (_, options) => {
+    await startWithLocalUser(options);
+    const key = nodes.tagOf(0);
+    const [leader, follower] = [await connectAsUser(0), await connectAsUser(1)];
+    await leader.set(key, "v");
+    await nodes.caughtUp();
+    expect([await leader.get(key), await follower.get(key)]).toEqual(["v", "v"]);
+    expect([0, 1, 2].map(lookupsAt)).toEqual([1, 1, 0]);
+    expect((await follower.role())[0]).toBe("master");
+  },
+);
+
+/** In a Spread table, node 1 follows the slots of both keys. It has the value `old`, while their leader has `new`. */
+async function startWithStaleKeys(): Promise<[string, string]> {
+  await startWithLocalUser({ isSpread: true });
+  const [key, other] = [nodes.tagOf(0), nodes.tagOf(3)];
+  const writer = await connect(0);
+  await writer.mset(key, "old", other, "old");
+  await nodes.caughtUp();
+  stopReplay();
+  await writer.mset(key, "new", other, "new");
+  return [key, other];
+}
+
+it("readFrom: Local leaves scripts, transactions, several slots, WATCH and tracking to the leader", async () => {
+  const [key, other] = await startWithStaleKeys();
+  const client = await connectAsUser(1);
+  expect(await client.call("eval_ro", "return redis.call('get', KEYS[1])", 1, key)).toBe("new");
+  expect(await client.multi().get(key).exec()).toEqual([[null, "new"]]);
+  expect(await client.mget(key, other)).toEqual(["new", "new"]);
+  await client.xadd(`${key}s`, "1-1", "f", "v");
+  expect(await client.xread("BLOCK", 1, "STREAMS", `${key}s`, 0)).toHaveLength(1);
+  await client.watch(key);
+  expect(await client.get(key)).toBe("new");
+  await client.unwatch();
+  await (await connect(2)).call("client", "tracking", "on", "bcast", "prefix", other);
+  expect([await client.get(key), await client.get(other)]).toEqual(["old", "new"]);
+  await client.call("client", "tracking", "on");
+  expect(await client.get(key)).toBe("new");
+});
+
+it("readFrom: Local affects no other login, follows edits, and needs a fresh replica", async () => {
+  const [key] = await startWithStaleKeys();
+  const client = await connectAsUser(1);
+  expect(await (await connect(1, true)).get(key)).toBe("new");
+  expect(await (await connectAsUser(2)).get(key)).toBe("new");
+  nodes.publish({ users: [PLAIN_USER] });
+  expect(await client.get(key)).toBe("new");
+  nodes.publish({});
+  expect(await client.get(key)).toBe("old");
+  vi.spyOn(nodes.node(1).peering.replication.grants, "watch").mockReturnValue(nowMs - FRESH_MS - 1);
+  expect(await client.get(key)).toBe("new");
+});
+
+it("in a pipeline, a read stays local behind forwarded commands, unless one of them writes to its slot", async () => {
+  const [key, other] = await startWithStaleKeys();
+  const client = await connectAsUser(1);
+  const replies = await client.pipeline().get(nodes.tagOf(2)).get(key).set(key, "own").get(other).get(key).exec();
+  expect(replies?.map(([, reply]) => reply)).toEqual([null, "old", "OK", "old", "own"]);
+  expect(await client.get(key)).toBe("old");
+});
+
+it("local reads from the disk are read ahead, and keep their places among forwarded reads", async () => {
+  let readMs = 0;
+  await startWithLocalUser({ isSpread: true, cacheBytes: 128 * 1024, onReadSync: () => (nowMs += readMs) });
+  const client = await connectAsUser(1);
+  const keys = Array.from({ length: 300 }, (_, i) => `key:${i}`);
+  const followed = keys.map((key) => `${nodes.tagOf(0)}${key}`);
+  await Promise.all([...followed, ...keys].map((key) => client.set(key, key.repeat(300))));
+  await nodes.caughtUp();
+  await nodes.flush();
+  readMs = 1;
+  vi.spyOn(nodes.node(1).peering.replication.grants, "watch").mockImplementation(() => nowMs);
+  const readAhead = vi.spyOn(nodes.node(1).plane.engine, "readAhead");
+  await Promise.all(followed.map((key) => client.get(key)));
+  expect(readAhead).toHaveReturnedWith(true);
+  const { misses } = nodes.node(1).plane.engine.stats;
+  expect(await Promise.all(keys.map((key) => client.get(key)))).toEqual(keys.map((key) => key.repeat(300)));
+  expect(nodes.node(1).plane.engine.stats.misses).toBeGreaterThan(misses);
+  expect(lookupsAt(0)).toBe(0);
 });

@@ -1,15 +1,17 @@
 /** What a connection can be, one row each. A client has any subset of them. WATCH and blocking commands are workloads. */
 
 import { RespClient, type Words } from "../../support/clients/resp-client.ts";
-import { type ClusterSettings, type TableSettings, USER } from "../plan/setup.ts";
+import { type ClusterSettings, LOCAL_USER, type TableSettings, USER } from "../plan/setup.ts";
 
 export interface ConnectionKind {
-  /** What is sent after the login as the table. */
+  /** What is sent after the logins. */
   commands(table: TableSettings): readonly Words[];
   /** The manual allows its reads to be stale. */
   readonly mayReadStale?: true;
   /** The client repeats a read only after an invalidation. */
   readonly caches?: true;
+  /** The first release that supports it. */
+  readonly since?: string;
 }
 
 export const CONNECTION_KINDS = {
@@ -24,7 +26,10 @@ export const CONNECTION_KINDS = {
   },
   /** Where TLS is required, every connection has it. */
   tls: { commands: () => [] },
-  user: { commands: ({ name, userPassword }) => (userPassword ? [["AUTH", `${name}_${USER}`, userPassword]] : []) },
+  // The remaining kinds choose the logins, in `listLogins`.
+  user: { commands: () => [] },
+  "local-reads": { commands: () => [], mayReadStale: true, since: "0.6.0" },
+  "combined-password": { commands: () => [], since: "0.6.0" },
 } as const satisfies Record<string, ConnectionKind>;
 
 export type ConnectionKindName = keyof typeof CONNECTION_KINDS;
@@ -50,15 +55,24 @@ export function urlOf({ name, password = "any", tlsMode }: TableSettings, port: 
   return `${tlsMode === "Required" ? "rediss" : "redis"}://${name}:${password}@127.0.0.1:${port}`;
 }
 
+/** A connection logs in as the table, and then as each user that its kinds name and the table has. The last login counts. */
+export function listLogins({ table, kinds }: Pick<Login, "table" | "kinds">): Words[] {
+  const { name, password = "any", userPassword, localUserPassword } = table;
+  const logins: [login: string, password: string][] = [[name, password]];
+  if (kinds.includes("user") && userPassword) logins.push([`${name}_${USER}`, userPassword]);
+  if (kinds.includes("local-reads") && localUserPassword) logins.push([`${name}_${LOCAL_USER}`, localUserPassword]);
+  if (!kinds.includes("combined-password")) return logins.map((login) => ["AUTH", ...login]);
+  const command = kinds.includes("resp3") ? ["HELLO", 3, "AUTH", "default"] : ["AUTH"];
+  return logins.map((login) => [...command, `pika~${login.join("~")}`]);
+}
+
 /** @throws Error if the node is down or refuses the login. */
 export async function logIn(port: number, { table, database, kinds }: Login): Promise<RespClient> {
   const connection = await connect(port, table, kinds);
-  // A login resets the connection, so the user's comes before the other kinds.
-  const ordered = kinds.toSorted((a, b) => Number(b === "user") - Number(a === "user"));
   try {
     await connection.askAll([
-      ["AUTH", table.name, table.password ?? "any"],
-      ...ordered.flatMap((kind): readonly Words[] => CONNECTION_KINDS[kind].commands(table)),
+      ...listLogins({ table, kinds }),
+      ...kinds.flatMap((kind): readonly Words[] => CONNECTION_KINDS[kind].commands(table)),
       ...(database === 0 ? [] : [["SELECT", database]]),
     ]);
     return connection;

@@ -8,7 +8,7 @@ import type { Fault, Scene } from "./fault.ts";
 
 /** A table of up to twice this size gets such a limit without a confirmation. */
 const SLIPPED_BYTES = 20;
-/** The manual's bound for the age of a read after READONLY, with a margin. */
+/** The manual's bound for the age of a read from a follower, with a margin. */
 const FOLLOWER_LAG_MS = 1500;
 
 const onlyTarget = ({ isTarget }: Situation): TablePromise => (isTarget ? INTERRUPTED : UNDISTURBED);

@@ -5,7 +5,20 @@
 
 import { TABLE_MODULES } from "../../../node/meta/tables/table-modules.ts";
 import type { Dice } from "./dice.ts";
-import { applyEdit, CLUSTER, nodeName, PASSWORDS, type Setup, type Spec, USER, valueAt, ZONES } from "./setup.ts";
+import {
+  applyEdit,
+  CLUSTER,
+  type Edit,
+  LOCAL_USER,
+  nodeName,
+  PASSWORDS,
+  type Setup,
+  type Spec,
+  USER,
+  valueAt,
+  withField,
+  ZONES,
+} from "./setup.ts";
 
 export interface FieldContext {
   /** The name of the PikaTable or the PikaCluster. */
@@ -159,7 +172,11 @@ export const TABLE_FIELDS: readonly Field[] = [
         passwordSecretRef: password(dice),
         rules: dice.pick(["+@all ~* &*", "+@all -flushall ~?:* &?:*"]),
         ...dice.maybe({ connectionSecret: `${name}-${USER}` }),
+        ...dice.maybe({ readFrom: "Leader" }, 0.3),
       },
+      ...(dice.chance(0.7)
+        ? [{ name: LOCAL_USER, passwordSecretRef: password(dice), rules: "+@all ~* &*", readFrom: "Local" }]
+        : []),
     ],
   },
   { path: "clientRouting", share: 0.4, draw: oneOf("Forward", "Redirect", "Standalone") },
@@ -187,13 +204,23 @@ export const TABLE_FIELDS: readonly Field[] = [
 
 /** The setup without the fields that a program of this version does not know. */
 export function forVersion(setup: Setup, version: string): Setup {
-  const isNewer = ({ since }: Field) =>
+  const isNewer = ({ since }: Pick<Field, "since">) =>
     since !== undefined && since.localeCompare(version, "en", { numeric: true }) > 0;
   const removals = [
     ...CLUSTER_FIELDS.filter(isNewer).map(({ path }) => ({ path })),
     ...TABLE_FIELDS.filter(isNewer).flatMap(({ path }) => Object.keys(setup.tables).map((table) => ({ table, path }))),
+    ...(isNewer({ since: "0.6.0" }) ? listReadFromRemovals(setup) : []),
   ];
   return removals.reduce<Setup>(applyEdit, setup);
+}
+
+/** These edits keep the users, so that their clients can still log in. */
+function listReadFromRemovals({ tables }: Setup): Edit[] {
+  return Object.entries(tables).flatMap(([table, { users }]) =>
+    Array.isArray(users)
+      ? { table, path: "users", value: users.map((user: Spec) => withField(user, "readFrom", undefined)) }
+      : [],
+  );
 }
 
 /** The spec of the table that evicts. With three replicas, no fault of a disk needs a person. */

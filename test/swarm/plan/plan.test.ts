@@ -1,12 +1,13 @@
 import { expect, test } from "vitest";
-import { CONNECTION_KINDS } from "../clients/connection-kinds.ts";
+import { CONNECTION_KINDS, listLogins } from "../clients/connection-kinds.ts";
 import { ERRANDS } from "../clients/errands.ts";
 import { WORKLOADS } from "../clients/workloads.ts";
 import type { Fault } from "../faults/fault.ts";
 import { FAULTS } from "../faults/faults.ts";
+import { forVersion } from "./fields.ts";
 import { parseForced } from "./forced.ts";
 import { describePlan, drawPlan, type Plan, planForVersion, setupsOf } from "./plan.ts";
-import { CLUSTER, isValid, nodeName, valueAt, ZONES } from "./setup.ts";
+import { CLUSTER, isValid, nodeName, tableSettings, valueAt, ZONES } from "./setup.ts";
 
 const PLANS = Array.from({ length: 100 }, (_, seed) => drawPlan(seed));
 
@@ -89,4 +90,25 @@ test("JSON and Bloom workloads run only at feature level 4, and WITH forces them
 test("WITH refuses an unknown word, and choices that exclude each other", () => {
   expect(() => parseForced("kill explode")).toThrow(/unknown word "explode". Use kill, /);
   expect(() => drawPlan(1, parseForced("accept-loss nodes.replicas=4"))).toThrow("exclude each other");
+});
+
+test("only the clients of a table with a local user are excused for local reads, and a held cluster has no such user", () => {
+  for (const plan of PLANS) {
+    for (const { sequence } of plan.clients.filter(({ kinds }) => kinds.includes("local-reads"))) {
+      const table = plan.sequences[sequence]?.table ?? "";
+      expect(setupsOf(plan).some((setup) => tableSettings(setup, table).localUserPassword)).toBe(true);
+    }
+    if (plan.setup.cluster.featureLevel !== undefined) expect(JSON.stringify(plan)).not.toContain('"readFrom":"Local"');
+  }
+});
+
+test("WITH forces local reads and combined passwords, and release 0.5.0 gets neither", () => {
+  const plan = drawPlan(1, parseForced("local-reads combined-password"));
+  const table = tableSettings(plan.setup, "one");
+  const login = listLogins({ table, kinds: plan.clients[0]?.kinds ?? [] }).at(-1);
+  expect(login?.at(-1)).toBe(`pika~${table.name}_nearby~${table.localUserPassword}`);
+  const textFor = (version: string) =>
+    JSON.stringify([planForVersion(plan, version).clients, forVersion(plan.setup, version)]);
+  expect(textFor("0.6.0")).toBe(JSON.stringify([plan.clients, plan.setup]));
+  expect(textFor("0.5.0")).not.toMatch(/readFrom|local-reads|combined-password/);
 });

@@ -2,7 +2,7 @@
 
 import { isDeepStrictEqual } from "node:util";
 import { present } from "../../../node/base/assert.ts";
-import { CONNECTION_KINDS, type ConnectionKindName } from "../clients/connection-kinds.ts";
+import { CONNECTION_KINDS, type ConnectionKind, type ConnectionKindName } from "../clients/connection-kinds.ts";
 import { ERRANDS, type ErrandName, type ErrandPlace } from "../clients/errands.ts";
 import { WORKLOADS, type WorkloadName } from "../clients/workloads.ts";
 import type { Fault } from "../faults/fault.ts";
@@ -17,6 +17,7 @@ import {
   clusterSettings,
   type Edit,
   isValid,
+  LOCAL_USER,
   type Setup,
   type Spec,
   specOf,
@@ -116,6 +117,7 @@ export function drawPlan(seed: number, forced: Forced = NOTHING_FORCED): Plan {
     const setup = drawSetup(dice, forced);
     const steps = setup && drawSteps(dice, setup, { ...forced, faults });
     if (!setup || !steps || !forced.workloads.every((workload) => canRun(workload, setup))) return undefined;
+    if (forced.kinds.includes("local-reads") && !hasLocalUser(setup, TABLES[0])) return undefined;
     // It has its own dice, so that the rest of a plan is the same with and without it.
     const wantsStandby = forced.hasStandby || seed % 2 === 0;
     const standby = wantsStandby ? drawStandby(new Dice(seed), setupsOf({ setup, steps }), steps) : undefined;
@@ -129,7 +131,7 @@ export function drawPlan(seed: number, forced: Forced = NOTHING_FORCED): Plan {
       seed,
       setup,
       sequences,
-      clients: drawClients(dice, sequences, forced),
+      clients: drawClients(dice, { setup, steps, sequences }, forced),
       steps: withErrands,
       hasRest: dice.chance(REST_SHARE) || forced.hasRest,
       ...(hasCache && { cache: drawCache(dice) }),
@@ -268,13 +270,18 @@ function canRun(workload: WorkloadName, setup: Setup): boolean {
   return !(needsLevel4 && isLevelHeld) && !(needsMemory && memoryBytes !== undefined);
 }
 
-/** The plan for a program of this version. Lists replace the workloads that it cannot run. */
+/** The plan for a program of this version. Lists replace the workloads that it cannot run, and clients lose the kinds that it lacks. */
 export function planForVersion(plan: Plan, version: string): Plan {
   const replace = (one: Sequence): Sequence => {
     const { needsLevel4, since = needsLevel4 ? "0.4.0" : version } = WORKLOADS[one.workload];
     return version.localeCompare(since, "en", { numeric: true }) < 0 ? { ...one, workload: "list" } : one;
   };
-  return { ...plan, sequences: plan.sequences.map(replace) };
+  const isKnown = ({ since = version }: ConnectionKind) => version.localeCompare(since, "en", { numeric: true }) >= 0;
+  const clients = plan.clients.map((one) => ({
+    ...one,
+    kinds: one.kinds.filter((kind) => isKnown(CONNECTION_KINDS[kind])),
+  }));
+  return { ...plan, sequences: plan.sequences.map(replace), clients };
 }
 
 function drawSequences(dice: Dice, setups: readonly Setup[], forced: Forced): Sequence[] {
@@ -302,17 +309,28 @@ function drawSequences(dice: Dice, setups: readonly Setup[], forced: Forced): Se
   });
 }
 
+function hasLocalUser(setup: Setup, table: string): boolean {
+  const users = (specOf(setup, table).users ?? []) as readonly Spec[];
+  return users.some(({ name }) => name === LOCAL_USER);
+}
+
 /** Each sequence has a client that writes and reads, and one or two more at other nodes. */
-function drawClients(dice: Dice, sequences: readonly Sequence[], forced: Forced): ClientPlan[] {
+function drawClients(dice: Dice, plan: Pick<Plan, "setup" | "steps" | "sequences">, forced: Forced): ClientPlan[] {
   const enabled = dice.subset(Object.keys(CONNECTION_KINDS) as ConnectionKindName[], 2);
-  return sequences.flatMap(({ isBusy }, sequence) =>
+  const setups = setupsOf(plan);
+  // In a table that never has the user, `local-reads` would only exempt the client's reads from the checks.
+  const isUseful = (kind: ConnectionKindName, table: string) =>
+    kind !== "local-reads" || setups.some((setup) => hasLocalUser(setup, table));
+  return plan.sequences.flatMap(({ table, isBusy }, sequence) =>
     dice
       .shuffle([0, 1, 2, 3])
       .slice(0, isBusy ? 2 : dice.between(2, 3))
       .map((node, index) => ({
         sequence,
         node,
-        kinds: [...new Set([...enabled.filter(() => dice.chance(0.5)), ...forced.kinds])],
+        kinds: [...new Set([...enabled.filter(() => dice.chance(0.5)), ...forced.kinds])].filter((kind) =>
+          isUseful(kind, table),
+        ),
         role: index === 0 || isBusy ? "both" : dice.pick(["writer", "reader", "both"]),
         ...(isBusy && { pace: { depth: dice.pick([16, 32, 64]), longestPauseMs: 200 } }),
       })),

@@ -9,6 +9,8 @@ export const ZONES = ["a", "b", "c"] as const;
 export const PASSWORDS = { name: "passwords", keys: ["first", "second"] } as const;
 /** The user that clients log in as. */
 export const USER = "app";
+/** The user with `readFrom: Local`. `USER` never has that, so its reads are still checked for staleness. */
+export const LOCAL_USER = "nearby";
 
 export type Spec = Readonly<Record<string, unknown>>;
 
@@ -53,6 +55,8 @@ export interface TableSettings {
   readonly password: string | undefined;
   /** That of `USER`, if the table has this user. */
   readonly userPassword: string | undefined;
+  /** That of `LOCAL_USER`, if the table has this user. */
+  readonly localUserPassword?: string | undefined;
   /** That of the cluster. */
   readonly tlsMode: string;
 }
@@ -133,6 +137,7 @@ export function tableSettings(setup: Setup, table: string): TableSettings {
     isStandalone: spec.clientRouting === "Standalone",
     password: spec.passwordSecretRef?.key,
     userPassword: spec.users?.find(({ name }) => name === USER)?.passwordSecretRef.key,
+    localUserPassword: spec.users?.find(({ name }) => name === LOCAL_USER)?.passwordSecretRef.key,
     tlsMode: clusterSettings(setup).tlsMode,
   };
 }
@@ -157,6 +162,7 @@ function isValidTable(setup: Setup, table: string): boolean {
   const { priority = "Normal", quota, modules = [] } = parsed.data.spec;
   // A held cluster stays at level 3.
   if (isLevelHeld && (priority !== "Normal" || quota?.maxConnections !== undefined || modules.length > 0)) return false;
+  if (isLevelHeld && parsed.data.spec.users?.some(({ readFrom }) => readFrom === "Local")) return false;
   const zoneOf = (index: number) => (hasZones ? (ZONES[index % ZONES.length] ?? "") : "");
   const isAllowed = (index: number) =>
     (zones?.includes(zoneOf(index)) ?? true) && (nodes?.includes(nodeName(index)) ?? true);

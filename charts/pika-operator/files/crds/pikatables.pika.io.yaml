@@ -253,7 +253,7 @@ spec:
                       maxLength: 253
                 connectionSecret:
                   type: string
-                  description: Name of a Secret that the operator maintains for applications, with host, port, username, password, uri, url and ca.crt. If unset or empty, there is no such Secret.
+                  description: Name of a Secret that the operator maintains for applications, with host, port, username, password, combined-password, uri, url and ca.crt. If unset or empty, there is no such Secret.
                   maxLength: 253
                   pattern: ^([a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*)?$
                 connectionSecretOmitsSsl:
@@ -305,6 +305,12 @@ spec:
                         type: string
                         description: Redis ACL rules without passwords, such as +@read ~app:*. The user starts with no rights, and is on unless the rules say off.
                         maxLength: 4096
+                      readFrom:
+                        type: string
+                        description: With Local, the node that the user is connected to answers its reads if that node has a fresh replica. Such a read can be a second old, so do not use it for locks or queues. Local needs feature level 6. Defaults to Leader.
+                        enum:
+                          - Leader
+                          - Local
                       connectionSecret:
                         type: string
                         description: Name of a Secret that the operator maintains with this user's login, like the table's connectionSecret.

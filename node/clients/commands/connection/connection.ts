@@ -184,7 +184,7 @@ export const connectionCommands = defineSessionCommands("connection", [
     flags: ["noauth", "fast", ...ANY_TIME],
     execute: auth,
     traits: ["introduction", "whileBusy"],
-    docs: "1.0.0 | O(1) | Proves who the connection is: AUTH <password> for the default table, AUTH <table> <password>, AUTH admin <password>.",
+    docs: "1.0.0 | O(1) | Proves who the connection is: AUTH <password> for the default table, AUTH <table> <password>, AUTH pika~<table>~<password>, AUTH admin <password>.",
   },
   {
     name: "hello",

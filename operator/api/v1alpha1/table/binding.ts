@@ -3,6 +3,8 @@
  * (servicebinding.io). Pure.
  */
 
+import { COMBINED_PASSWORD_LEVEL, combinePassword } from "../../../../node/meta/tables/combined-password.ts";
+
 export const BINDING_TYPE = "redis";
 
 /**
@@ -10,8 +12,9 @@ export const BINDING_TYPE = "redis";
  * specification.
  */
 const CA_KEYS: readonly string[] = ["ca.crt", "certificates"];
+const COMBINED_KEY = "combined-password";
 /** The keys that may have to be removed from an existing connection Secret. */
-export const OPTIONAL_KEYS: readonly string[] = [...CA_KEYS, "ssl"];
+export const OPTIONAL_KEYS: readonly string[] = [...CA_KEYS, "ssl", COMBINED_KEY];
 
 export interface BindingInput {
   readonly host: string;
@@ -23,6 +26,8 @@ export interface BindingInput {
   readonly tls: { readonly ca: string } | undefined;
   /** Leaves out the key `ssl`. */
   readonly omitsSsl?: boolean | undefined;
+  /** The cluster's feature level. */
+  readonly featureLevel: number;
 }
 
 /**
@@ -42,6 +47,9 @@ export function bindingEntries({ host, port, table, tls, ...input }: BindingInpu
     port: String(port),
     username: table,
     password,
+    ...(input.featureLevel >= COMBINED_PASSWORD_LEVEL && {
+      [COMBINED_KEY]: combinePassword(table, password || ANY_PASSWORD),
+    }),
     ...(!input.omitsSsl && { ssl: String(tls !== undefined) }),
     uri,
     // Spring Cloud Bindings reads neither `uri` nor `username`. Without `url` it would log in to the table `default`.

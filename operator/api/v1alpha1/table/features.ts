@@ -86,7 +86,12 @@ function convertUser(spec: UserSpec, index: number, { lookup, hashPassword, stor
   const rules = rulesFault === undefined ? declaredRules(spec.rules) : before?.rules;
   const passwordHashes = passwords?.map((password) => hashPassword(password)) ?? before?.passwordHashes;
   const isComplete = rules !== undefined && passwordHashes !== undefined;
-  return { user: isComplete ? { name, rules, passwordHashes, isDeclared: true } : undefined, passwords, faults };
+  const reads = spec.readFrom === "Local" && { readFrom: spec.readFrom };
+  return {
+    user: isComplete ? { name, rules, passwordHashes, ...reads, isDeclared: true } : undefined,
+    passwords,
+    faults,
+  };
 }
 
 function findLengthFault({ length }: string): string | undefined {

@@ -6,6 +6,7 @@
 
 import { dropAbsent, isSameData } from "../../../../node/base/plain-data.ts";
 import type { TableDeclaration, TableReply } from "../../../../node/meta/api/manager-api.ts";
+import { READ_FROM_LEVEL, withoutReadFrom } from "../../../../node/meta/tables/table-users.ts";
 import { decodeValues, type Passwords, readPasswords } from "../../../api/v1alpha1/passwords.ts";
 import {
   convertFeatures,
@@ -16,7 +17,7 @@ import {
 import { canonicalJson } from "../../../kube/core/intent.ts";
 import { type Blocker, fail, waitFor } from "../../core/task.ts";
 import { type HeldQuotaPlan, planHeldQuota } from "./held-quota.ts";
-import type { TableObservation } from "./table-observation.ts";
+import { featureLevelOf, type TableObservation } from "./table-observation.ts";
 
 export interface UsersPlan {
   readonly features: TableFeatures;
@@ -96,7 +97,8 @@ export function planCredentialsOnly(
   if (!isOwn(observation, known)) return [];
   const { users: stored = [], ...rest } = known.spec;
   // If the managers store no users, send none. There is nothing to revoke, and the cluster's feature level may not allow users.
-  const wanted = stored.length === 0 ? [] : (features.users ?? []);
+  const declared = stored.length === 0 ? [] : (features.users ?? []);
+  const wanted = featureLevelOf(observation) < READ_FROM_LEVEL ? withoutReadFrom(declared) : declared;
   const remaining = stored.filter(({ name }) => wanted.some((user) => user.name === name));
   const specs = [wanted, remaining].map((users) => ({
     ...rest,

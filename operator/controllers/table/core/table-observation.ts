@@ -88,3 +88,9 @@ export function tableNameOf({ metadata, spec }: LiveTable): string {
 export function clusterNameOf({ spec }: LiveTable): string {
   return (spec as { readonly clusterRef?: { readonly name?: string } } | undefined)?.clusterRef?.name ?? "";
 }
+
+/** The cluster's feature level. The PikaCluster's status can lag behind the managers, and the level never falls. */
+export function featureLevelOf({ cluster, manager }: TableObservation): number {
+  const reported = Number(cluster?.status?.featureLevel ?? 1);
+  return manager.kind === "Leads" ? Math.max(reported, manager.status.featureLevel) : reported;
+}

@@ -55,7 +55,7 @@ function describeLimit<T>(
  */
 export function describeLoginChange(before: Logins, after: Logins): string | undefined {
   const [old, current] = [mapByName(before), mapByName(after)];
-  const listChanged = (field: "rules" | "passwordHashes"): string[] =>
+  const listChanged = (field: "rules" | "passwordHashes" | "readFrom"): string[] =>
     [...current.keys()].filter(
       (name) => old.has(name) && !isSameData(old.get(name)?.[field], current.get(name)?.[field]),
     );
@@ -64,6 +64,7 @@ export function describeLoginChange(before: Logins, after: Logins): string | und
     describeMembership([...old.keys()], [...current.keys()]),
     describeUsers("changed the rules of", listChanged("rules")),
     describeUsers("changed the passwords of", listChanged("passwordHashes")),
+    describeUsers("changed readFrom of", listChanged("readFrom")),
   ]);
 }
 

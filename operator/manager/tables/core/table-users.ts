@@ -96,9 +96,16 @@ export function declareUsers(
   wanted: readonly TableUser[] = [],
 ): readonly TableUser[] | undefined {
   const known = new Map(listDeclared(before).map((user) => [user.name, user]));
-  const declared = wanted.map(({ name, rules, passwordHashes }): TableUser => {
+  const declared = wanted.map(({ name, rules, passwordHashes, readFrom }): TableUser => {
     const { id = comingEpoch(state), rules: stored } = known.get(name) ?? {};
-    return { name, rules: rules === stored ? rules : declaredRules(rules), passwordHashes, isDeclared: true, id };
+    return {
+      name,
+      rules: rules === stored ? rules : declaredRules(rules),
+      passwordHashes,
+      ...(readFrom && { readFrom }),
+      isDeclared: true,
+      id,
+    };
   });
   const users = joinUsers(declared, listDynamic(before));
   return isSameData(users, before) ? before : users;

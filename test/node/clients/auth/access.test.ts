@@ -348,3 +348,57 @@ it("a table default that comes later takes commands of any size at once", async 
   own.topology.replace({ tables });
   await client.send(command("SET", "a", "x".repeat(100_000)) + command("STRLEN", "a")).expect("+OK\r\n:100000\r\n");
 });
+
+const NO_AUTH = "-NOAUTH Authentication required.\r\n";
+const WHOAMI = command("ACL", "WHOAMI");
+const bulk = (text: string) => `$${text.length}\r\n${text}\r\n`;
+
+it.each([[[]], [["default"]], [[""]]])("a combined password logs in with the user name %j", async (user) => {
+  const client = await (await start()).client();
+  await client.send(command("AUTH", ...user, "pika~orders~secret") + WHOAMI).expect(`+OK\r\n${bulk("orders")}`);
+  await client.send(command("AUTH", ...user, "pika~orders~wrong") + WHOAMI).expect(WRONG + bulk("orders"));
+  await client.send(command("AUTH", ...user, "pika~default~any") + WHOAMI).expect(`+OK\r\n${bulk("default")}`);
+  await client.send(command("AUTH", ...user, "pika~orders~wrong") + WHOAMI).expect(WRONG + bulk("default"));
+  await client
+    .send(command("RESET") + command("AUTH", ...user, "pika~") + WHOAMI)
+    .expect(`+RESET\r\n${WRONG}${NO_AUTH}`);
+});
+
+it.each([
+  ["AUTH pika~orders~hunter2", "orders"],
+  ["HELLO 3 AUTH default pika~orders~hunter2", "orders"],
+  ["AUTH pika~hunter2~orders", "(a combined password without a valid login)"],
+  ["AUTH pika~hunter2", "(a combined password without a valid login)"],
+  ["AUTH pika~~hunter2", "(a combined password without a valid login)"],
+  ["AUTH pika~admin~hunter2", "(a combined password without a valid login)"],
+  ["AUTH pika~orders~hunter2 x", "(the password in place of the name)"],
+])("%s locks a connection out of the open default until it logs in, and ACL LOG names %s", async (line, logged) => {
+  const client = await (await start({ adminPassword: "hunter2" })).client();
+  await client.send(command("PING") + command(...line.split(" "))).expect(`+PONG\r\n${WRONG}`);
+  await client.send(command("SET", "a", 1) + command("SELECT", "default")).expect(NO_AUTH.repeat(2));
+  await client.send(command("RESET") + command("SET", "a", 1)).expect(`+RESET\r\n${NO_AUTH}`);
+  await client.send(command("AUTH", "admin", "hunter2") + command("GET", "a")).expect("+OK\r\n$-1\r\n");
+  client.send(command("ACL", "LOG") + command("PING"));
+  await client.until(() => client.received.endsWith("+PONG\r\n"));
+  expect(client.received).toContain(bulk("username") + bulk(logged));
+  expect(client.received).not.toContain("hunter2");
+});
+
+it("without a table default, a wrong combined password also bars SELECT of an open table", async () => {
+  const client = await (await start({ tables: [{ name: "open", slots: 1 }] })).client();
+  await client.send(command("AUTH", "pika~opne~any") + command("SELECT", "open")).expect(WRONG + NO_AUTH);
+  await client.send(command("AUTH", "pika~open~any") + WHOAMI).expect(`+OK\r\n${bulk("open")}`);
+});
+
+it("a real password that looks like a combined one is taken literally", async () => {
+  const tables = [
+    { name: "default", slots: 1, password: "pika~open~a" },
+    { name: "orders", slots: 1, password: "pika~open~b" },
+    { name: "open", slots: 1 },
+  ];
+  const client = await (await start({ tables })).client();
+  await client.send(command("AUTH", "pika~open~a") + WHOAMI).expect(`+OK\r\n${bulk("default")}`);
+  await client.send(command("AUTH", "orders", "pika~open~b") + WHOAMI).expect(`+OK\r\n${bulk("orders")}`);
+  await client.send(command("AUTH", "pika~orders~pika~open~b") + WHOAMI).expect(`+OK\r\n${bulk("orders")}`);
+  await client.send(command("AUTH", "orders", "pika~orders~pika~open~b")).expect(WRONG);
+});

@@ -52,7 +52,7 @@ test("a declared user gets a connection Secret and a printed login command, unle
   const dataDir = mkdtempSync(join(tmpdir(), "local-logins-"));
   onTestFinished(() => rmSync(dataDir, { recursive: true }));
   const state = new StateDirectory(dataDir, "shop");
-  writeBindings(plan(EXAMPLE), state);
+  writeBindings(plan(EXAMPLE), state, 6);
   expect(readFileSync(join(state.bindingsDirectory, "app-reader-connection/uri"), "utf8")).toBe(
     "redis://app_reader:trial-reader@127.0.0.1:9221",
   );
@@ -60,10 +60,10 @@ test("a declared user gets a connection Secret and a printed login command, unle
   const keys = () => readdirSync(join(state.bindingsDirectory, "app-reader-connection"));
   expect(keys()).toContain("ssl");
   const field = "  connectionSecret: app-connection";
-  writeBindings(plan(EXAMPLE.replace(field, `  connectionSecretOmitsSsl: true\n${field}`)), state);
+  writeBindings(plan(EXAMPLE.replace(field, `  connectionSecretOmitsSsl: true\n${field}`)), state, 6);
   expect(keys()).not.toContain("ssl");
   const deferred = [{ table: "app", field: "users", level: 3, rest: "applied" }] as const;
-  writeBindings(withoutDeferredTables(plan(EXAMPLE), deferred), state);
+  writeBindings(withoutDeferredTables(plan(EXAMPLE), deferred), state, 6);
   expect(readdirSync(state.bindingsDirectory)).toEqual(["app-connection", "cache-connection"]);
   expect(describeReady(plan(EXAMPLE), state, { deferred }).join("\n")).not.toContain("app_reader");
 });

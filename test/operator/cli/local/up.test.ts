@@ -195,3 +195,21 @@ test("a quota that would evict nearly all of a table is deferred with a notice, 
   stopping.abort();
   await ended;
 });
+
+test("a connection Secret gets its combined password when the feature level rises to 6", async () => {
+  const status = { isReady: true, notes: [], nodes: {}, slots: {}, tables: { total: 1 }, featureLevel: 5 };
+  const table = `apiVersion: pika.io/v1alpha1
+kind: PikaTable
+metadata: {name: t}
+spec: {clusterRef: {name: demo}, connectionSecret: app}
+`;
+  const { stopping, ended, state } = await start(`${MANIFEST}---\n${table}`, {
+    status: async () => ({ ...status }) as never,
+  });
+  const has = (key: string) => existsSync(join(state.bindingsDirectory, "app", key));
+  expect([has("password"), has("combined-password")]).toEqual([true, false]);
+  status.featureLevel = 6;
+  await waitFor(() => has("combined-password"));
+  stopping.abort();
+  await ended;
+});

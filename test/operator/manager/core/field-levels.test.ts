@@ -15,6 +15,7 @@ import {
 } from "../../../../operator/manager/core/cluster-state.ts";
 import { putTable } from "../../../../operator/manager/core/desired-state.ts";
 import { withLevel } from "../../../../operator/manager/core/feature-level.ts";
+import { withStoredField } from "../../../../operator/manager/core/field-levels.ts";
 import { planState } from "../../../../operator/manager/core/plan.ts";
 import { rebuildFrom } from "../../../../operator/manager/recovery/core/rebuild.ts";
 import { clusterWith, planContext, tableSpec, withTable } from "../../../support/managers/cluster-states.ts";
@@ -104,4 +105,16 @@ test("changes of priority and maxConnections emit events, and survive a manager 
   expect(events).toContain("maxConnections changed from unlimited to 7");
   await cluster.play.elect();
   expect([cluster.table().spec, cluster.sent()]).toMatchObject([FIELDS, FIELDS]);
+});
+
+test("a user's readFrom waits for level 6 without delaying the user, and then survives a rebuild of the metadata", () => {
+  const user = { name: "app", rules: "+@read ~*", passwordHashes: ["a".repeat(64)] };
+  const wanted = tableSpec({ users: [{ ...user, readFrom: "Local" }] });
+  expect(put(clusterAt(5), wanted)).toMatchObject({ fault: { path: "spec.users.readFrom", neededLevel: 6 } });
+  expect(withStoredField(wanted, tableSpec({}), "users.readFrom")).toEqual(tableSpec({ users: [user] }));
+  const topology = toTopology({ ...withTable(clusterAt(6), "t", wanted), epoch: 5 }, []);
+  const input = { nowMs: 0, isHeard: () => true, wasDeclared: () => false, positionOf: () => undefined };
+  expect(specOf(rebuildFrom(emptyState(topology.clusterId), topology, input)).users).toMatchObject([
+    { readFrom: "Local" },
+  ]);
 });

@@ -2,7 +2,7 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { bindingEntries } from "../../../../../operator/api/v1alpha1/table/binding.ts";
 
-const PLACE = { host: "demo.team.svc", port: 6379, tls: undefined };
+const PLACE = { featureLevel: 6, host: "demo.team.svc", port: 6379, tls: undefined };
 
 test("any password round-trips through the URI", () => {
   fc.assert(
@@ -43,3 +43,15 @@ test("an IPv6 address is bracketed in the URI and bare in host", () => {
   const entries = bindingEntries({ ...PLACE, host: "::1", table: "default", password: "" });
   expect(entries).toMatchObject({ host: "::1", uri: "redis://[::1]:6379" });
 });
+
+test.each([
+  [6, "orders_app", "p@ss~1", "pika~orders_app~p@ss~1"],
+  [6, "orders", "", "pika~orders~any"],
+  [6, "default", "", "pika~default~any"],
+  [5, "orders", "p", undefined],
+])(
+  "at feature level %i, the login %s with the password %j has the combined password %s",
+  (featureLevel, table, password, combined) => {
+    expect(bindingEntries({ ...PLACE, featureLevel, table, password })["combined-password"]).toBe(combined);
+  },
+);

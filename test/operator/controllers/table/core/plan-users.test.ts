@@ -379,3 +379,13 @@ test("a quota with an eviction policy is not sent to the managers until at least
   });
   expect(plan({ ...see(SPEC), manager: { ...manager, status } }).desired).toBeDefined();
 });
+
+test("a user's readFrom waits for feature level 6, delays no new password, and causes no request meanwhile", () => {
+  const spec = { ...SPEC, users: [user("ann", { readFrom: "Local" }), user("bob", { readFrom: "Leader" })] };
+  const scene = { known: store(see(SPEC)), featureLevel: "5" };
+  expect(plan(see(spec, scene))).toMatchObject({ desired: undefined, blocker: { reason: "WaitingForFeatureLevel" } });
+  const secrets = { ann: { k: "a2" } };
+  expect(plan(see(spec, { ...scene, secrets })).desired?.spec).toEqual(store(see(SPEC, { secrets })).spec);
+  const { desired } = plan(see(spec, { ...scene, featureLevel: "6" }));
+  expect(desired?.spec.users?.map(({ readFrom }) => readFrom)).toEqual(["Local", undefined]);
+});

@@ -1,0 +1,14 @@
+import { expect, test } from "vitest";
+import { combinePassword, splitPassword } from "../../../../node/meta/tables/combined-password.ts";
+
+test.each(["secret", "", "~a~b~", "pika~other~x", "pässword"])(
+  "the password %j survives combining and splitting",
+  (password) => {
+    const combined = Buffer.from(combinePassword("orders_app", password));
+    expect(splitPassword(combined)).toEqual({ user: "orders_app", password: Buffer.from(password) });
+  },
+);
+
+test.each(["", "pika~", "pika~orders", "Pika~orders~x", "orders~app~x"])("%j cannot be split", (text) => {
+  expect(splitPassword(Buffer.from(text))).toBeUndefined();
+});
