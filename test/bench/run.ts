@@ -34,6 +34,7 @@ import { benchForwarded } from "./cluster/forwarded.ts";
 import { benchForwardedTls } from "./cluster/forwarded-tls.ts";
 import { benchIdleSlots } from "./cluster/idle-slots.ts";
 import { benchBesideKvrocks } from "./cluster/kvrocks.ts";
+import { benchLocalReads } from "./cluster/local-reads.ts";
 import { benchMoves, type MoveOptions } from "./cluster/moves.ts";
 import { benchQueues } from "./cluster/queues.ts";
 import { benchSlowFollower } from "./cluster/slow-follower.ts";
@@ -72,6 +73,7 @@ const PARTS: Readonly<Record<string, readonly [title: string, run: (options: Ben
   kvrocks: ["Beside Kvrocks", benchBesideKvrocks],
   forwarded: ["Forwarded", benchForwarded],
   "forwarded-tls": ["Forwarded over TLS", benchForwardedTls],
+  "local-reads": ["Reads from the local replica", benchLocalReads],
   queues: ["Workers at a node that does not lead", benchQueues],
   "abandoned-reads": ["Reads whose clients have gone", benchAbandonedReads],
   neighbours: ["One table beside another", () => benchNeighbours(0)],

@@ -25,6 +25,8 @@ export interface ClusterShape {
   readonly consistency?: "Consistent";
   /** Further fields of the spec of `default`. */
   readonly table?: Readonly<Record<string, unknown>>;
+  /** The values of the Secret `passwords`, by key. */
+  readonly passwords?: Readonly<Record<string, string>>;
   /** Where the cluster's files are; a new temporary directory by default. */
   readonly directory?: string;
   /** Further tables by name, with the slots and replicas of `default`. */
@@ -37,7 +39,9 @@ function manifestOf(local: LocalClusterProcess, shape: ClusterShape, backup?: ob
   const tables: Record<string, object> = { default: { slots, replicas, leaders, consistency, ...shape.table } };
   for (const [name, quota] of Object.entries(quotas))
     tables[name] = { slots, replicas, quota: { ...quota, maxBytes: quota.maxBytes?.toString() } };
-  return local.manifestOf({ nodes: { replicas: shape.nodeCount, config }, backup }, tables);
+  const manifest = local.manifestOf({ nodes: { replicas: shape.nodeCount, config }, backup }, tables);
+  const secret = { apiVersion: "v1", kind: "Secret", metadata: { name: "passwords" }, stringData: shape.passwords };
+  return shape.passwords ? `${manifest}\n---\n${JSON.stringify(secret)}` : manifest;
 }
 
 export interface ClusterNode {
