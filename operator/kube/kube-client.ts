@@ -26,6 +26,8 @@ export interface DeleteOptions extends CallOptions {
   readonly uid: string;
   /** If set, the object is deleted only if it still has this resourceVersion. */
   readonly resourceVersion?: string;
+  /** Keeps the object's dependents, such as the pods of a StatefulSet. By default they are deleted in the background. */
+  readonly isOrphaning?: boolean;
 }
 
 export interface CollectionQuery extends CallOptions {
@@ -134,9 +136,10 @@ export class KubeClient {
 
   /** Deletes the object. Returns false if it no longer exists. */
   async delete(resource: Resource, scope: ResourceScope, options: DeleteOptions): Promise<boolean> {
-    const { uid, resourceVersion, ...call } = options;
+    const { uid, resourceVersion, isOrphaning, ...call } = options;
+    const propagationPolicy = isOrphaning ? "Orphan" : "Background";
     const preconditions = { uid, ...(resourceVersion === undefined ? {} : { resourceVersion }) };
-    const body = { kind: "DeleteOptions", apiVersion: "v1", preconditions, propagationPolicy: "Background" };
+    const body = { kind: "DeleteOptions", apiVersion: "v1", preconditions, propagationPolicy };
     try {
       await this.#call(resource, { ...call, verb: "delete", method: "DELETE", scope, body, isRepeatable: true });
       return true;

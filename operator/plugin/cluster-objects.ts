@@ -155,7 +155,10 @@ function findUnreadyCluster(cluster: ClusterObject): Finding[] {
   const ready = conditionOf(cluster, "Ready");
   if (ready?.status === "True") return [];
   const title = `PikaCluster ${cluster.metadata.name} is not ready`;
-  const text = `${title}: ${ready ? describeCondition(ready) : "it has no status"}`;
+  const volumes = conditionOf(cluster, "ReplacingVolumes");
+  const progress =
+    volumes?.status === "True" && volumes.message !== ready?.message ? `; ${describeCondition(volumes)}` : "";
+  const text = `${title}: ${ready ? describeCondition(ready) : "it has no status"}${progress}`;
   const remedy = ready ? "" : "check that the operator runs and watches this namespace";
   return [makeFinding("ClusterNotReady", { title, text, remedy })];
 }

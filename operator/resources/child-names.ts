@@ -6,8 +6,8 @@
 import { createHash } from "node:crypto";
 
 export type Role = "node" | "manager" | "etcd";
-/** The purpose of a pod. Archiver, restore and replicator pods hold no data, and take no part in rolling updates. */
-export type Component = Role | "archiver" | "restore" | "replicator";
+/** The purpose of a pod. Only the pods of a `Role` take part in rolling updates. */
+export type Component = Role | "archiver" | "restore" | "replicator" | "volume-trial";
 /** The holders of internal certificates. The operator uses its certificate to call the managers. */
 export type CertificateRole = Role | "operator";
 
@@ -78,6 +78,12 @@ export const RESTARTED_AT = "kubectl.kubernetes.io/restartedAt";
  * The operator records that request here when it first sees the StatefulSet, so that upgrading the operator restarts no pods.
  */
 export const RESTARTS_SINCE = "pika.io/restarts-since";
+/** The annotations of a StatefulSet that plans read back. They are carried over when the set gets another claim template. */
+export const SET_STATE: readonly string[] = [MEMBERS, UNFILLED, QUOTA_SIZE, MEMORY_LIMITED, RESTARTS_SINCE];
+/** Annotation on a claim template that a replacement of volumes has made, and so on its claims: the template's class and size. */
+export const CREATED_FOR = "pika.io/created-for";
+/** Annotation on a node's claim: the class and size of the `storage.replaceWith` that the claim has satisfied. */
+export const SATISFIES = "pika.io/satisfies";
 /** Marks the node pods that mount the certificate for client TLS. */
 export const CLIENT_TLS = "pika.io/client-tls";
 /** Marks the node pods that require client certificates. */
@@ -100,6 +106,7 @@ const SUFFIX: Readonly<Record<Component, string>> = {
   archiver: "archiver",
   restore: "restore",
   replicator: "replicator",
+  "volume-trial": "volume-trial",
 };
 
 /** The label selector for a role's pods, as used in Services, StatefulSets and NetworkPolicies. It must never change. */

@@ -68,6 +68,8 @@ export interface SetChoice {
   readonly members?: number;
   /** The size in the existing volume claim template, which is immutable. Defaults to the size in the spec. */
   readonly claimSize?: string;
+  /** The class in the existing volume claim template. Defaults to the class in the spec. */
+  readonly claimClass?: Pick<StorageSpec, "storageClassName">;
   /** The annotations of the existing volume claim template, which is immutable. */
   readonly claimAnnotations?: Readonly<Record<string, string>>;
   /** Whether a pod is being restarted for an update. Pods that are created meanwhile get the newest revision. */
@@ -445,7 +447,7 @@ interface StorageSpec {
 }
 
 function claim(blueprint: ClusterBlueprint, storage: StorageSpec, choice: SetChoice): Fields {
-  const { storageClassName, members } = storage;
+  const { storageClassName, members } = { ...storage, ...choice.claimClass };
   const count = members === undefined ? {} : { [MEMBERS]: String(members) };
   const annotations = choice.claimAnnotations ?? { [CLUSTER_ID]: blueprint.clusterId, ...count };
   return {

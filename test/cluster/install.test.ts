@@ -127,6 +127,7 @@ describe.runIf(hasAny)("installation on a full Kubernetes cluster", () => {
       LEADER: expect.stringMatching(/^demo-manager-\d$/),
       MESSAGE: expect.stringMatching(/slots are ready$/),
       BACKUP: "",
+      REPLACED: "",
       RESTORABLE: "",
     });
     expect(rowOf(printed, "pikatable.pika.io/orders")).toMatchObject({

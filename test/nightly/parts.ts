@@ -58,6 +58,7 @@ export const PARTS: Readonly<Record<string, Part>> = {
   "kube-faults": long("kube-faults"),
   "kube-backup": long("kube-backup"),
   "kube-standby": long("kube-standby"),
+  "kube-volumes": long("kube-volumes"),
   "kube-automatic": long("kube-automatic"),
   prometheus: long("prometheus"),
   flux: long("flux"),

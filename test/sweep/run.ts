@@ -50,7 +50,7 @@ export async function recordScenario(ground: OperatorGround, scenario: Scenario)
     const operator = await MortalOperator.start(place);
     const reader = new StateReader(place);
     const records: PhaseRecord[] = [];
-    for (const phase of new Set([...LIFE.phases, ...scenario.phases])) {
+    for (const phase of new Set([...(scenario.hasOwnCluster ? [] : LIFE.phases), ...scenario.phases])) {
       operator.expect([]);
       await phase.act(place);
       await eventually(`the end of "${phase.name}"`, async () => (await phase.isDone(place)) || undefined);

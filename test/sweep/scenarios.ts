@@ -21,11 +21,13 @@ export interface Phase {
 export interface Scenario {
   readonly name: string;
   readonly phases: readonly Phase[];
+  /** Whether its first phase creates a cluster, so that it does not follow `LIFE`. */
+  readonly hasOwnCluster?: boolean;
 }
 
 const API = "pika.io/v1alpha1";
 
-function cluster(): Manifest {
+function cluster(etcdMembers = 1): Manifest {
   const storage = { storageClassName: GROWING_CLASS };
   return {
     apiVersion: API,
@@ -34,7 +36,7 @@ function cluster(): Manifest {
     spec: {
       nodes: { replicas: 1, storage },
       manager: { replicas: 1 },
-      etcd: { managed: { replicas: 1, storage } },
+      etcd: { managed: { replicas: etcdMembers, storage } },
     },
   };
 }
@@ -205,3 +207,42 @@ export const SEQUELS: readonly Scenario[] = [
   },
   { name: "tables", phases: TABLES },
 ];
+
+function replacing(storageClassName: string, size: string): object {
+  return { storage: { storageClassName, size, replaceWith: { storageClassName, size } } };
+}
+
+const NEW_CLASS = `${GROWING_CLASS}-fast`;
+
+/** The table has one replica, so it is ready at the end only if no volume was deleted before its node was drained. */
+export const REPLACEMENT: Scenario = {
+  name: "replace volumes",
+  hasOwnCluster: true,
+  phases: [
+    {
+      ...CREATE,
+      act: (place) => {
+        place.kubelet.awaitsVolumes = true;
+        return place.apply([cluster(3), table("default")]);
+      },
+    },
+    {
+      ...editing("ask for a class that does not exist", { nodes: replacing("nosuch", "20Gi") }),
+      isDone: async (place) =>
+        /spare node.*"nosuch"/.test(conditionOf(await place.custom("pikaclusters", "demo"), "Ready")?.message ?? ""),
+    },
+    {
+      ...editing("revert", {
+        nodes: { storage: { storageClassName: GROWING_CLASS, size: "10Gi", replaceWith: null } },
+      }),
+      loses: [GOING_VOLUME],
+    },
+    {
+      ...editing("replace all volumes", {
+        nodes: replacing(NEW_CLASS, "5Gi"),
+        etcd: { managed: replacing(NEW_CLASS, "2Gi") },
+      }),
+      loses: ["volumes"],
+    },
+  ],
+};

@@ -115,6 +115,12 @@ const PIKA_CLUSTER: Resource = {
       description: "Age of the latest moment that can be restored.",
       priority: 1,
     },
+    {
+      name: "Replaced",
+      type: "string",
+      jsonPath: ".status.volumes.replaced",
+      description: "Replaced volumes and all volumes, during a replacement.",
+    },
     MESSAGE,
   ],
 };

@@ -13,6 +13,7 @@ import { inheritedMetadata } from "./cluster/inherited-metadata.ts";
 import { MAX_SIZE_TOO_SMALL, NODE_STORAGE_RULES } from "./cluster/max-size.ts";
 import { monitoringSpec } from "./cluster/monitoring.ts";
 import { CLIENT_CERTIFICATES_NEED_TLS, CLUSTER_SPEC_RULES, ETCD_RULES, TLS_RULES } from "./cluster/rules.ts";
+import { replaceWith, volumeAttributesClassName } from "./cluster/volume-changes.ts";
 import {
   API_VERSION,
   ATOMIC_LIST,
@@ -71,13 +72,17 @@ const nodes = z
       ),
     storage: z
       .strictObject({
-        size: quantity.default("10Gi").describe("Size of each node's volume. It can only grow."),
+        size: quantity.default("10Gi").describe("Size of each node's volume. A smaller size needs replaceWith."),
         maxSize: quantity
           .optional()
           .describe(
             "Lets volumes grow by themselves, up to this size. A volume grows by half when its node has used 70 % of its usable space, or will within a day. The StorageClass must allow expansion. Lowering or removing this field shrinks no volume.",
           ),
         storageClassName,
+        volumeAttributesClassName,
+        replaceWith: replaceWith.describe(
+          "Permits another storageClassName or a smaller size, if the same edit repeats both values here. The operator adds a spare node, and then drains one node at a time and deletes its volume. Removing this field stops that. Needs feature level 2.",
+        ),
         engine: z
           .enum(STORAGE_ENGINES)
           .optional()
@@ -125,6 +130,10 @@ const managedEtcd = z
       .strictObject({
         size: quantity.default(DEFAULT_ETCD_SIZE).describe("Size of each member's volume."),
         storageClassName,
+        volumeAttributesClassName,
+        replaceWith: replaceWith.describe(
+          "Permits another storageClassName, if the same edit repeats the class and size here. The operator replaces one member and its volume at a time. Removing this field stops that. Needs three or five members.",
+        ),
       })
       .prefault({})
       .describe("The volume of each member."),

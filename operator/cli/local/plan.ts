@@ -296,6 +296,8 @@ function kubernetesOnly(cluster: PikaCluster): string[] {
     ["spec.manager.podTemplate", spec.manager.podTemplate !== undefined],
     ["spec.nodes.storage.storageClassName", spec.nodes.storage.storageClassName !== undefined],
     ["spec.nodes.storage.maxSize", spec.nodes.storage.maxSize !== undefined],
+    ["spec.nodes.storage.volumeAttributesClassName", spec.nodes.storage.volumeAttributesClassName !== undefined],
+    ["spec.nodes.storage.replaceWith", spec.nodes.storage.replaceWith !== undefined],
     ["spec.etcd.managed", customizesEtcd(spec)],
     ["spec.service.type", spec.service.type !== "ClusterIP"],
     ["spec.service.trafficDistribution", spec.service.trafficDistribution !== undefined],

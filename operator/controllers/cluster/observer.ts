@@ -13,7 +13,7 @@ import { managerUrls } from "../../resources/addresses.ts";
 import { certificateRoles, sourceSecretName } from "../../resources/certificates.ts";
 import { nameOf, nodeSetName, secretNames } from "../../resources/child-names.ts";
 import { ADMIN_KEY, CLUSTER_SECRET_KEY } from "../../resources/configuration.ts";
-import { CONFIG_MAPS, DISRUPTION_BUDGETS, SERVICES, STATEFUL_SETS } from "../../resources/kinds.ts";
+import { CONFIG_MAPS, DISRUPTION_BUDGETS, JOBS, SERVICES, STATEFUL_SETS } from "../../resources/kinds.ts";
 import { BY_CLUSTER, type Caches } from "../caches.ts";
 import type {
   ClusterObservation,
@@ -26,7 +26,7 @@ import type {
 } from "../core/cluster-observation.ts";
 import type { Caller, ManagerPoll, ManagerPoller } from "../manager-poller.ts";
 import type { ManagerConnections, ManagerPort } from "../manager-port.ts";
-import { isBackupPod, isReady, podsOf } from "../pods/core/node-sets.ts";
+import { isAuxiliaryPod, isReady, podsOf } from "../pods/core/node-sets.ts";
 import type { MachineZoneReader } from "../pods/machine-zones.ts";
 import { awaitsPromotion, awaitsRestore, tableNameOf } from "../table/core/table-observation.ts";
 import { CertificateReader, textsOf } from "../tls/certificate-reader.ts";
@@ -154,7 +154,8 @@ export class ClusterObserver {
       live,
       spec,
       sets,
-      pods: caches.pods.byIndex(BY_CLUSTER, key).filter((pod) => !isBackupPod(pod)),
+      pods: caches.pods.byIndex(BY_CLUSTER, key).filter((pod) => !isAuxiliaryPod(pod)),
+      volumeTrial: this.#observeTrial(live),
       hasRestores: caches.tables.byIndex(BY_CLUSTER, key).some(awaitsRestore),
       hasStandbys: caches.tables.byIndex(BY_CLUSTER, key).some(awaitsPromotion),
       isNodeBudgetOpen: (budget as { spec?: { maxUnavailable?: number } } | undefined)?.spec?.maxUnavailable === 1,
@@ -172,6 +173,14 @@ export class ClusterObserver {
       clientTls: await this.#observeClientTls(live, spec, signal),
       nowMs: this.#deps.clock.wallMs(),
     };
+  }
+
+  #observeTrial(live: LiveCluster): ClusterObservation["volumeTrial"] {
+    const { namespace = "", name = "", uid } = live.metadata;
+    const { children, pods } = this.#deps.caches.of(namespace);
+    const job = children.get(JOBS.plural)?.get(namespace, nameOf(name, "volume-trial"));
+    if (!job || controllerUidOf(job) !== uid) return undefined;
+    return { job, pods: podsOf({ pods: pods.byIndex(BY_CLUSTER, keyOf(live)) }, "volume-trial") };
   }
 
   /**

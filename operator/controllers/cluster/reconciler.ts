@@ -2,7 +2,7 @@
  * Reconciles a PikaCluster (docs/operator.md, "Steps").
  * Invariants:
  * - The cluster id is in the status before any child exists, apart from a cert-manager Certificate.
- * - The operator deletes no data except the volumes of retired nodes and lost machines, and only if the spec says so.
+ * - The operator deletes a volume only if the spec says so: that of a retired node or a lost machine, or one that it replaces.
  * - A PikaCluster that is being deleted is left to Kubernetes' garbage collector.
  * - An object that the operator may not read counts as unknown, never as absent.
  */
@@ -18,6 +18,7 @@ import { applyArchiver } from "./steps/apply-archiver.ts";
 import { applyChildren } from "./steps/apply-children.ts";
 import { applyMonitoring } from "./steps/apply-monitoring.ts";
 import { applyReadOnlyToken } from "./steps/apply-read-only-token.ts";
+import { applyVolumeTrial } from "./steps/apply-volume-trial.ts";
 import { checkRestart } from "./steps/check-restart.ts";
 import { deleteRetiredClaims } from "./steps/delete-retired-claims.ts";
 import { deleteUnboundClaims } from "./steps/delete-unbound-claims.ts";
@@ -28,6 +29,7 @@ import { pruneChildren } from "./steps/prune-children.ts";
 import { pruneClientCertificate } from "./steps/prune-client-certificate.ts";
 import { releaseVolumes } from "./steps/release-volumes.ts";
 import { replaceLostVolumes } from "./steps/replace-lost-volumes.ts";
+import { replaceVolumes } from "./steps/replace-volumes.ts";
 import { restartPods } from "./steps/restart-pods.ts";
 import { sendDesiredState } from "./steps/send-desired-state.ts";
 import { unlabelPods } from "./steps/unlabel-pods.ts";
@@ -59,6 +61,7 @@ const STEPS: Step<ClusterContext>[] = [
         sendDesiredState,
         drainNodes,
         restartPods,
+        when(hasBlueprint, [applyVolumeTrial, replaceVolumes]),
       ]),
       when(hasBlueprint, [inheritMetadata, updateRevisions, replaceLostVolumes]),
     ]),

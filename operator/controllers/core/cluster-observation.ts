@@ -4,6 +4,7 @@
  */
 
 import type {
+  V1Job,
   V1PersistentVolumeClaim,
   V1PodSpec,
   V1PodStatus,
@@ -129,11 +130,13 @@ export interface ClusterObservation {
   readonly spec: ClusterSpec;
   /** The parts of the spec whose edits were refused. In `spec` and `live.spec`, they have their last accepted values. */
   readonly refused?: readonly RefusedPart[];
-  /** The StatefulSets that the cluster controls. */
+  /** The StatefulSets that the cluster controls, and placeholders for those that are being recreated (claim-templates.ts). */
   readonly sets: readonly StatefulSet[];
-  /** Pods and volumes with the cluster's label, without the pods of the archiver, restores and replicators. */
+  /** Pods and volumes with the cluster's label, without the pods of Jobs and Deployments. */
   readonly pods: readonly Pod[];
   readonly claims: readonly Claim[];
+  /** The Job that tries a new StorageClass for etcd, and its pods. */
+  readonly volumeTrial?: { readonly job: Typed<V1Job>; readonly pods: readonly Pod[] } | undefined;
   /** The `data` of the ConfigMap `<cluster>-manager`. */
   readonly managerConfig: Readonly<Record<string, string>> | undefined;
   /** The base64 values of the Secrets that the operator generates. Each is undefined until it has been generated. */

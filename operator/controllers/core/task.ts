@@ -22,6 +22,7 @@ export type TaskName =
   | "clients"
   | "desired state"
   | "storage"
+  | "volume replacement"
   | "update"
   | "scale in"
   | "slots"

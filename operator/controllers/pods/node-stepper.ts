@@ -13,7 +13,7 @@ import type { OperatorRuntime } from "../../runtime/operator-runtime.ts";
 import { recordEvent } from "../cluster/cluster-events.ts";
 import { type Blocker, retry } from "../core/task.ts";
 import type { ManagerPort } from "../manager-port.ts";
-import { DRAIN_OWNER, type NodeStep } from "./core/plan-spread.ts";
+import { DRAIN_OWNER, type NodeStep, VOLUME_DRAIN_OWNER } from "./core/plan-spread.ts";
 
 export interface StepCall {
   readonly runtime: Pick<OperatorRuntime, "isLeading" | "events">;
@@ -70,19 +70,21 @@ async function findEpochIfDue({ node }: NodeStep, { port, cluster, runtime }: St
 }
 
 /** Sends one step. The node is addressed by id, because a later node may reuse its name. */
-function ask({ kind, node }: NodeStep, port: ManagerPort, expectedEpoch: number): Promise<NodeStepReply> {
+function ask(
+  { kind, node, owner = DRAIN_OWNER }: NodeStep,
+  port: ManagerPort,
+  expectedEpoch: number,
+): Promise<NodeStepReply> {
   if (kind === "retire") return port.retire(node.id, { expectedEpoch, isForced: false });
-  return port.drain(node.id, { expectedEpoch, isDraining: kind === "drain", owner: DRAIN_OWNER });
+  return port.drain(node.id, { expectedEpoch, isDraining: kind === "drain", owner });
 }
 
-function report({ kind, node }: NodeStep, reply: NodeStepReply, call: StepCall): void {
+function report({ kind, node, owner }: NodeStep, reply: NodeStepReply, call: StepCall): void {
   const held = reply.node.replicas;
+  const fate = owner === VOLUME_DRAIN_OWNER ? "being drained for a new volume" : "being removed";
   const events = {
-    drain: [
-      "Draining",
-      `${node.name} is being removed: it gets no new replicas${held > 0 ? `, and holds ${held}` : ""}`,
-    ],
-    undrain: ["Undrained", `${node.name} is no longer being removed and takes replicas again`],
+    drain: ["Draining", `${node.name} is ${fate}: it gets no new replicas${held > 0 ? `, and holds ${held}` : ""}`],
+    undrain: ["Undrained", `${node.name} is no longer ${fate} and takes replicas again`],
     retire: ["Retired", `${node.name} has left the cluster permanently`],
   } as const;
   const [reason, message] = events[kind];

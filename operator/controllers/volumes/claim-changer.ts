@@ -1,4 +1,4 @@
-/** Patches volume claims as planned: expands them, and adds or removes the PikaCluster as their owner. It never deletes a claim. */
+/** Patches volume claims as planned: expands or modifies them, and adds or removes the PikaCluster as their owner. It never deletes a claim. */
 
 import { messageOf } from "../../../node/base/errors.ts";
 import { isOtherUid, statusOf } from "../../kube/api-error.ts";
@@ -23,12 +23,20 @@ interface ChangeCall {
   readonly refused?: Set<string>;
 }
 
-function refusalOf(error: unknown, { claim: { metadata, spec }, body }: ClaimChange): Blocker | undefined {
+function notModified(claim: string | undefined, why: string): Blocker {
+  return retry("VolumeNotModified", `volumeAttributesClassName cannot be set on ${claim}: ${why}`, REFUSED_RETRY_MS);
+}
+
+function refusalOf(
+  error: unknown,
+  { claim: { metadata, spec }, body, attributesClass }: ClaimChange,
+): Blocker | undefined {
   const status = statusOf(error);
   if (isRightMissing(error)) return forbiddenOf(error);
   // An admission webhook that sets no status code refuses with 400.
   if (status !== 400 && status !== 403 && status !== 422) return undefined;
   if (!body.spec) return retry("Forbidden", `the volume ${metadata.name}: ${messageOf(error)}`, REFUSED_RETRY_MS);
+  if (attributesClass) return notModified(metadata.name, messageOf(error));
   const where = `the volume ${metadata.name} of StorageClass ${spec?.storageClassName ?? '""'}`;
   return retry("VolumeNotResized", `${where} cannot be expanded: ${messageOf(error)}`, REFUSED_RETRY_MS);
 }
@@ -42,7 +50,7 @@ export async function changeClaims(changes: readonly ClaimChange[], call: Change
   const { runtime, caches, signal } = call;
   let blocker: Blocker | undefined;
   for (const planned of changes) {
-    const { claim, body, growth } = planned;
+    const { claim, body, growth, attributesClass } = planned;
     if (!runtime.isLeading) return blocker;
     const { namespace = "", name = "", uid } = claim.metadata;
     // Use the latest cached version, because the previous patch may have changed the same claim.
@@ -52,6 +60,8 @@ export async function changeClaims(changes: readonly ClaimChange[], call: Change
       const change = { ...body, metadata: { ...body.metadata, uid, resourceVersion } };
       const written = await runtime.client.merge<Claim>(CLAIMS, { scope: { namespace, name }, body: change, signal });
       caches.claims.put(written);
+      if (attributesClass && written.spec?.volumeAttributesClassName !== attributesClass)
+        blocker ??= notModified(name, "this Kubernetes drops the field. Upgrade it to 1.34, or remove the field");
       if (growth) {
         const event = { type: "Normal", reason: "VolumeGrown", action: "Expand", message: growth.message } as const;
         runtime.events.record({ resource: PIKA_CLUSTERS, object: growth.cluster, ...event });
@@ -60,7 +70,7 @@ export async function changeClaims(changes: readonly ClaimChange[], call: Change
       if (statusOf(error) === 404 || isOtherUid(error)) continue;
       const refusal = refusalOf(error, planned);
       if (!refusal) throw error;
-      if (body.spec) call.refused?.add(name);
+      if (body.spec && !attributesClass) call.refused?.add(name);
       const isStepRefused = growth !== undefined && refusal.reason === "VolumeNotResized";
       const unresolved = isStepRefused
         ? await recordRefusal(claim, markRefusal(claim, messageOf(error), growth.nowMs), call)

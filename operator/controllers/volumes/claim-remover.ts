@@ -1,6 +1,6 @@
 /**
  * Deletes the claims of retired nodes, and claims that were never bound.
- * Only this file and volume-replacer.ts delete a bound claim.
+ * Only this file, volume-replacer.ts and replacement-actions.ts delete a bound claim.
  * Safeguards:
  * - Each deletion is conditional on the object's UID and resourceVersion.
  * - The operator must still hold its leader election Lease.
@@ -24,7 +24,7 @@ export async function removeClaims(claims: readonly Claim[], call: ClusterCall):
   for (const claim of claims) {
     const { namespace = "", name = "" } = claim.metadata;
     const pod = await runtime.client.get(PODS, { namespace, name: name.replace(claimNameOf(""), "") }, { signal });
-    if (pod !== undefined || !(await remove(CLAIMS, claim, call))) continue;
+    if (pod !== undefined || !(await removeObserved(CLAIMS, claim, call))) continue;
     const message = `deleted the volume ${name} of a removed node, because spec.nodes.storage.onScaleIn is Delete`;
     recordEvent(call, { type: "Normal", reason: "VolumeDeleted", action: "Scale", message });
   }
@@ -34,24 +34,28 @@ export async function removeClaims(claims: readonly Claim[], call: ClusterCall):
 export async function removeUnbound({ sets, claims }: UnboundPlan, call: ClusterCall): Promise<void> {
   if (sets.length + claims.length === 0) return;
   if (!(await isSpecCurrent(call))) return;
-  for (const set of sets) await remove(STATEFUL_SETS, set, call);
+  for (const set of sets) await removeObserved(STATEFUL_SETS, set, call);
   for (const claim of claims) {
-    if (!(await remove(CLAIMS, claim, call))) continue;
+    if (!(await removeObserved(CLAIMS, claim, call))) continue;
     const message = `deleted the claim ${claim.metadata.name}, which was never bound and does not match the spec`;
     recordEvent(call, { type: "Normal", reason: "ClaimReplaced", action: "Reconcile", message });
   }
 }
 
 /** Deletes the object, unless it has changed since it was observed. */
-async function remove(
+export async function removeObserved(
   resource: Resource,
   { metadata }: KubeObject,
-  { runtime, signal }: ClusterCall,
+  { runtime, signal, isOrphaning }: ClusterCall & { readonly isOrphaning?: boolean },
 ): Promise<boolean> {
   const { namespace = "", name = "", uid, resourceVersion } = metadata;
   if (uid === undefined || resourceVersion === undefined || !runtime.isLeading) return false;
   try {
-    return await runtime.client.delete(resource, { namespace, name }, { uid, resourceVersion, signal });
+    return await runtime.client.delete(
+      resource,
+      { namespace, name },
+      { uid, resourceVersion, signal, ...(isOrphaning && { isOrphaning }) },
+    );
   } catch (error) {
     if (statusOf(error) === 409) return false;
     throw error;

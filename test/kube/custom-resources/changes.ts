@@ -25,6 +25,11 @@ import {
   zoned,
 } from "./specs.ts";
 
+const B5 = { storageClassName: "b", size: "5Gi" };
+const confirmed = (storage: Spec, replaceWith = storage): Spec => nodes({ storage: { ...storage, replaceWith } });
+const etcdConfirmed = (storage: Spec, replicas = 3): Spec =>
+  etcd({ managed: { replicas, storage: { ...storage, replaceWith: storage } } });
+
 export const fixed = (field: string) => `spec.${field} cannot be changed`;
 
 /** A change, and whether it is accepted. */
@@ -68,6 +73,35 @@ export const CHANGED: readonly (readonly [what: string, resource: Resource, from
     ],
     ["a class stays", CLUSTERS, classed("a"), { ...classed("a"), suspend: true }, ""],
     ["no class stays", CLUSTERS, nodes(), sized("10Gi"), ""],
+
+    ["replaceWith repeats a new class and size", CLUSTERS, classed("a"), confirmed(B5), ""],
+    [
+      "replaceWith repeats a size in another unit",
+      CLUSTERS,
+      nodes(),
+      confirmed({ size: "1Gi" }, { size: "1024Mi" }),
+      "",
+    ],
+    ["replaceWith has another size", CLUSTERS, classed("b"), confirmed(B5, { ...B5, size: "6Gi" }), "can only grow"],
+    ["replaceWith lacks the class", CLUSTERS, sized("5Gi"), confirmed(B5, { size: "5Gi" }), "cannot be changed"],
+    ["replaceWith asks for the default class", CLUSTERS, classed("a"), confirmed({ size: "10Gi" }), "name a class"],
+    ["a volume grows beside an old replaceWith", CLUSTERS, confirmed(B5), confirmed({ ...B5, size: "9Gi" }, B5), ""],
+    [
+      "a volume shrinks to an old replaceWith",
+      CLUSTERS,
+      confirmed({ ...B5, size: "9Gi" }, B5),
+      confirmed(B5),
+      "in the same edit",
+    ],
+    ["replaceWith repeats etcd's new class", CLUSTERS, nodes(), etcdConfirmed(B5), ""],
+    ["replaceWith repeats a smaller size for etcd", CLUSTERS, nodes(), etcdConfirmed({ size: "1Gi" }), "can only grow"],
+    [
+      "replaceWith is set for one etcd member",
+      CLUSTERS,
+      etcd({ managed: { replicas: 1 } }),
+      etcdConfirmed(B5, 1),
+      "single member",
+    ],
 
     ["another zone", CLUSTERS, zoned("a"), zoned("b", "a"), ""],
     ["a zone without nodes goes", CLUSTERS, zoned("a", "b"), zoned("b"), ""],

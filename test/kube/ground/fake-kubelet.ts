@@ -103,6 +103,8 @@ export class FakeKubelet {
   machineOf: (pod: string) => string | undefined = () => undefined;
   /** Its managers wait for nodes longer than real ones do: nobody is late on a busy machine. */
   isPatient = false;
+  /** Whether a pod starts only once its claim is bound, as on a real kubelet. */
+  awaitsVolumes = false;
   /** While this is true, no copy to a new replica ends. */
   holdsCopies = false;
   /** While this is false, no leader steps down. */
@@ -226,6 +228,7 @@ export class FakeKubelet {
       const { name, labels, deletionTimestamp } = pod.metadata;
       const cluster = labels?.[CLUSTER];
       if (cluster === undefined || deletionTimestamp !== undefined || this.#held.has(name)) continue;
+      if (this.awaitsVolumes && !(await this.#hasVolume(pod))) continue;
       if (labels?.[COMPONENT] === "manager" && isOnExternalEtcd(pod)) {
         await this.#keepOnEtcd(pod, cluster);
         continue;
@@ -235,6 +238,14 @@ export class FakeKubelet {
       if (pod.status?.conditions?.some(({ type, status }) => type === "Ready" && status === "True")) continue;
       await this.#mark(pod, true);
     }
+  }
+
+  async #hasVolume({ metadata: { name, labels, finalizers } }: Pod): Promise<boolean> {
+    const role = labels?.[COMPONENT];
+    if (role === "manager" || finalizers?.includes(FINALIZER)) return true;
+    const path = this.#path("persistentvolumeclaims", role === "volume-trial" ? `${name}-scratch` : `data-${name}`);
+    const claim = await this.#api.get<{ status?: { phase?: string } }>(path).catch(() => undefined);
+    return claim?.status?.phase === "Bound";
   }
 
   async #endManagers(pods: readonly Pod[]): Promise<void> {

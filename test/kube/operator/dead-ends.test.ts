@@ -8,7 +8,10 @@ import { GROWING_CLASS } from "../ground/fake-volumes.ts";
 import { conditionOf, type Manifest, OperatorGround, type OperatorPlace } from "../ground/operator-ground.ts";
 
 interface Claim extends KubeObject {
-  readonly spec: { readonly storageClassName?: string };
+  readonly spec: {
+    readonly storageClassName?: string;
+    readonly resources: { readonly requests: { readonly storage: string } };
+  };
   readonly status?: { readonly phase?: string };
 }
 
@@ -64,6 +67,10 @@ describe.runIf(hasControlPlane())("remedies that the operator reports", () => {
     await waitFor(async () => (await place.list("v1", "pods")).length === 0, { timeoutMs: 60_000 });
     await place.apply([cluster("nosuch", "other")]);
     await untilMessage(place, "Ready", /StorageClass "other"/);
+    await place.edit("pikaclusters", "demo", { spec: { etcd: { managed: { storage: { size: "4Gi" } } } } });
+    const claimPath = place.path("v1", "persistentvolumeclaims", "data-demo-etcd-0");
+    const isLarger = async () => (await place.api.get<Claim>(claimPath)).spec.resources.requests.storage === "4Gi";
+    await waitFor(isLarger, { timeoutMs: 60_000, what: "the unbound claim to request the larger size" });
 
     await place.apply([cluster("nosuch", GROWING_CLASS)]);
     await untilClaim(place, "demo-etcd-0", "growing Bound");

@@ -21,6 +21,8 @@ export interface LoadOptions extends ListPlace {
   readonly restMs?: number;
   /** Random characters in each value, to fill disks. */
   readonly paddingBytes?: number;
+  /** A write fails if it gets no reply within this time. The default is 2 s. */
+  readonly timeoutMs?: number;
   /** It stops by itself after this. */
   readonly seconds?: number;
   /** So many writes of the first writer count as its beginning. */
@@ -42,7 +44,15 @@ export interface LoadReport {
 }
 
 const options = JSON.parse(process.argv[3] ?? "{}") as LoadOptions;
-const { run, writers: length = 8, restMs, paddingBytes = 0, seconds = 400, firstWrites = 1 } = options;
+const {
+  run,
+  writers: length = 8,
+  restMs,
+  paddingBytes = 0,
+  seconds = 400,
+  firstWrites = 1,
+  timeoutMs = 2000,
+} = options;
 const fileOf = (name: "begun" | "stop" | "ledgers") => `${options.folder}/${name}-${run}`;
 const padding = () => ` ${randomBytes(Math.floor((paddingBytes * 3) / 4)).toString("base64")}`;
 const sum = (counts: readonly number[]) => counts.reduce((all, count) => all + count, 0);
@@ -57,7 +67,7 @@ async function load(): Promise<LoadReport> {
   const startMs = performance.now();
   const elapsedSeconds = () => (performance.now() - startMs) / 1000;
   // So many lists reach every slot, and fill disks evenly.
-  const own = { listCount: 4096, isSerial: true, timeoutMs: 2000, padding, ...(restMs && { pauseMs: restMs }) };
+  const own = { listCount: 4096, isSerial: true, timeoutMs, padding, ...(restMs && { pauseMs: restMs }) };
   const writers = Array.from(
     { length },
     (_, number) => new ListWriter({ ...options, ...own, name: `${run}:${number}` }),

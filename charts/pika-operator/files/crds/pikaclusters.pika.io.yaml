@@ -86,6 +86,10 @@ spec:
           jsonPath: .status.backup.restorableUntil
           description: Age of the latest moment that can be restored.
           priority: 1
+        - name: Replaced
+          type: string
+          jsonPath: .status.volumes.replaced
+          description: Replaced volumes and all volumes, during a replacement.
         - name: Message
           type: string
           jsonPath: .status.conditions[?(@.type=="Ready")].message
@@ -110,8 +114,6 @@ spec:
               required:
                 - nodes
               x-kubernetes-validations:
-                - rule: "quantity(has(self.nodes.storage) && has(self.nodes.storage.size) ? self.nodes.storage.size : '10Gi').compareTo(quantity(has(oldSelf.nodes.storage) && has(oldSelf.nodes.storage.size) ? oldSelf.nodes.storage.size : '10Gi')) >= 0"
-                  message: "spec.nodes.storage.size can only grow, because volumes cannot shrink: set the current size or a larger one"
                 - rule: (has(self.nodes.zones) && size(self.nodes.zones) > 0) == (has(oldSelf.nodes.zones) && size(oldSelf.nodes.zones) > 0)
                   message: "spec.nodes.zones cannot go from none to some or back, since the nodes' names depend on it: restore the previous value, or create a new cluster and copy the data with pika import"
                 - rule: (has(self.etcd) && has(self.etcd.external)) == (has(oldSelf.etcd) && has(oldSelf.etcd.external))
@@ -120,8 +122,6 @@ spec:
                   message: "spec.etcd.external.prefix cannot be changed, since the metadata is under it: restore the previous value, or create a new cluster and copy the data with pika import"
                 - rule: "(has(self.etcd) && has(self.etcd.managed) && has(self.etcd.managed.replicas) ? self.etcd.managed.replicas : 3) == (has(oldSelf.etcd) && has(oldSelf.etcd.managed) && has(oldSelf.etcd.managed.replicas) ? oldSelf.etcd.managed.replicas : 3)"
                   message: "spec.etcd.managed.replicas is fixed when the cluster is created: restore the previous value, or create a new cluster and copy the data with pika import"
-                - rule: "quantity(has(self.etcd) && has(self.etcd.managed) && has(self.etcd.managed.storage) && has(self.etcd.managed.storage.size) ? self.etcd.managed.storage.size : '2Gi').compareTo(quantity(has(oldSelf.etcd) && has(oldSelf.etcd.managed) && has(oldSelf.etcd.managed.storage) && has(oldSelf.etcd.managed.storage.size) ? oldSelf.etcd.managed.storage.size : '2Gi')) >= 0"
-                  message: "spec.etcd.managed.storage.size can only grow, because volumes cannot shrink: set the current size or a larger one"
               properties:
                 version:
                   type: string
@@ -204,7 +204,7 @@ spec:
                           message: "maxSize must be at least spec.nodes.storage.size: raise it, or remove it"
                       properties:
                         size:
-                          description: Size of each node's volume. It can only grow.
+                          description: Size of each node's volume. A smaller size needs replaceWith.
                           maxLength: 20
                           pattern: ^\d{1,15}((\.\d{1,9})?(k|M|G|T|P|Ki|Mi|Gi|Ti|Pi))?$
                           x-kubernetes-validations:
@@ -224,6 +224,31 @@ spec:
                           type: string
                           description: StorageClass of the volumes. Defaults to the default StorageClass of Kubernetes.
                           maxLength: 253
+                        volumeAttributesClassName:
+                          type: string
+                          description: VolumeAttributesClass that is set on every bound claim, without a restart. If unset, the claims keep theirs. Needs Kubernetes 1.34 and a CSI driver that can modify volumes.
+                          minLength: 1
+                          maxLength: 253
+                          pattern: ^([a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*)?$
+                        replaceWith:
+                          type: object
+                          description: Permits another storageClassName or a smaller size, if the same edit repeats both values here. The operator adds a spare node, and then drains one node at a time and deletes its volume. Removing this field stops that. Needs feature level 2.
+                          required:
+                            - size
+                          properties:
+                            storageClassName:
+                              type: string
+                              description: The same as storage.storageClassName, or unset if that is unset.
+                              maxLength: 253
+                              pattern: ^([a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*)?$
+                            size:
+                              description: The same as storage.size.
+                              maxLength: 20
+                              pattern: ^\d{1,15}((\.\d{1,9})?(k|M|G|T|P|Ki|Mi|Gi|Ti|Pi))?$
+                              x-kubernetes-validations:
+                                - rule: type(self) == string && self.matches(r'^\d{1,15}((\.\d{1,9})?(k|M|G|T|P|Ki|Mi|Gi|Ti|Pi))?$')
+                                  message: "must be an amount such as 10Gi or 1.5Gi: write a number with the unit Ki, Mi, Gi or Ti (powers of 1024) or k, M, G or T (powers of 1000), such as 20Gi for 20GB and 500Mi for 500m"
+                              x-kubernetes-int-or-string: true
                         engine:
                           type: string
                           description: Storage engine of the nodes. Nodes with the other engine restart and convert their data, one at a time. RocksDB waits for feature level 3. If unset, each node keeps its engine, and new nodes get RocksDB from level 3 on. Needs version 0.3.0.
@@ -574,6 +599,31 @@ spec:
                               type: string
                               description: StorageClass of the volumes. Defaults to the default StorageClass of Kubernetes.
                               maxLength: 253
+                            volumeAttributesClassName:
+                              type: string
+                              description: VolumeAttributesClass that is set on every bound claim, without a restart. If unset, the claims keep theirs. Needs Kubernetes 1.34 and a CSI driver that can modify volumes.
+                              minLength: 1
+                              maxLength: 253
+                              pattern: ^([a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*)?$
+                            replaceWith:
+                              type: object
+                              description: Permits another storageClassName, if the same edit repeats the class and size here. The operator replaces one member and its volume at a time. Removing this field stops that. Needs three or five members.
+                              required:
+                                - size
+                              properties:
+                                storageClassName:
+                                  type: string
+                                  description: The same as storage.storageClassName, or unset if that is unset.
+                                  maxLength: 253
+                                  pattern: ^([a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*)?$
+                                size:
+                                  description: The same as storage.size.
+                                  maxLength: 20
+                                  pattern: ^\d{1,15}((\.\d{1,9})?(k|M|G|T|P|Ki|Mi|Gi|Ti|Pi))?$
+                                  x-kubernetes-validations:
+                                    - rule: type(self) == string && self.matches(r'^\d{1,15}((\.\d{1,9})?(k|M|G|T|P|Ki|Mi|Gi|Ti|Pi))?$')
+                                      message: "must be an amount such as 10Gi or 1.5Gi: write a number with the unit Ki, Mi, Gi or Ti (powers of 1024) or k, M, G or T (powers of 1000), such as 20Gi for 20GB and 500Mi for 500m"
+                                  x-kubernetes-int-or-string: true
                         image:
                           type: string
                           description: Image of etcd. If empty, the cluster uses status.images.etcd, which the operator chooses when the version changes.
@@ -1532,7 +1582,7 @@ spec:
                   pattern: ^(?:(?:\d\d[2468][048]|\d\d[13579][26]|\d\d0[48]|[02468][048]00|[13579][26]00)-02-29|\d{4}-(?:(?:0[13578]|1[02])-(?:0[1-9]|[12]\d|3[01])|(?:0[469]|11)-(?:0[1-9]|[12]\d|30)|(?:02)-(?:0[1-9]|1\d|2[0-8])))T(?:(?:[01]\d|2[0-3]):[0-5]\d:[0-5]\d(?:\.\d+)?(?:Z))$
                 volumes:
                   type: object
-                  description: Whether the StorageClasses can still be changed.
+                  description: The class and size of the volumes, and their replacement.
                   properties:
                     nodes:
                       type: object
@@ -1545,6 +1595,72 @@ spec:
                           type: string
                           description: The StorageClass in use; absent for the default one.
                           maxLength: 253
+                        size:
+                          type: string
+                          description: The size in use. A replacement changes the class and size here with its first new volume.
+                          maxLength: 32
+                        replacement:
+                          type: object
+                          description: Present while volumes are being replaced.
+                          required:
+                            - remaining
+                          properties:
+                            remaining:
+                              type: integer
+                              description: Number of volumes that are still to be replaced.
+                              minimum: 0
+                              maximum: 9007199254740991
+                            spare:
+                              type: string
+                              description: The pod of the spare node.
+                              maxLength: 253
+                            provenFor:
+                              type: string
+                              description: The class and size with which etcd's trial volume was mounted.
+                              maxLength: 300
+                            current:
+                              type: object
+                              description: The volume that is being replaced. It is recorded before its claim is deleted.
+                              required:
+                                - pod
+                                - claimUID
+                              properties:
+                                pod:
+                                  type: string
+                                  description: Name of the pod.
+                                  maxLength: 253
+                                claimUID:
+                                  type: string
+                                  description: UID of its old claim.
+                                  maxLength: 64
+                            savedSets:
+                              type: array
+                              description: The StatefulSets that are being created again. They are recorded before they are deleted.
+                              maxItems: 64
+                              x-kubernetes-list-type: map
+                              x-kubernetes-list-map-keys:
+                                - name
+                              items:
+                                type: object
+                                required:
+                                  - name
+                                  - annotations
+                                properties:
+                                  name:
+                                    type: string
+                                    description: Name of the StatefulSet.
+                                    maxLength: 253
+                                  zone:
+                                    type: string
+                                    description: Zone of its pods.
+                                    maxLength: 63
+                                  annotations:
+                                    type: object
+                                    description: The annotations in which the operator keeps state.
+                                    maxProperties: 16
+                                    additionalProperties:
+                                      type: string
+                                      maxLength: 253
                     etcd:
                       type: object
                       description: The volumes of a managed etcd.
@@ -1556,6 +1672,76 @@ spec:
                           type: string
                           description: The StorageClass in use; absent for the default one.
                           maxLength: 253
+                        size:
+                          type: string
+                          description: The size in use. A replacement changes the class and size here with its first new volume.
+                          maxLength: 32
+                        replacement:
+                          type: object
+                          description: Present while volumes are being replaced.
+                          required:
+                            - remaining
+                          properties:
+                            remaining:
+                              type: integer
+                              description: Number of volumes that are still to be replaced.
+                              minimum: 0
+                              maximum: 9007199254740991
+                            spare:
+                              type: string
+                              description: The pod of the spare node.
+                              maxLength: 253
+                            provenFor:
+                              type: string
+                              description: The class and size with which etcd's trial volume was mounted.
+                              maxLength: 300
+                            current:
+                              type: object
+                              description: The volume that is being replaced. It is recorded before its claim is deleted.
+                              required:
+                                - pod
+                                - claimUID
+                              properties:
+                                pod:
+                                  type: string
+                                  description: Name of the pod.
+                                  maxLength: 253
+                                claimUID:
+                                  type: string
+                                  description: UID of its old claim.
+                                  maxLength: 64
+                            savedSets:
+                              type: array
+                              description: The StatefulSets that are being created again. They are recorded before they are deleted.
+                              maxItems: 64
+                              x-kubernetes-list-type: map
+                              x-kubernetes-list-map-keys:
+                                - name
+                              items:
+                                type: object
+                                required:
+                                  - name
+                                  - annotations
+                                properties:
+                                  name:
+                                    type: string
+                                    description: Name of the StatefulSet.
+                                    maxLength: 253
+                                  zone:
+                                    type: string
+                                    description: Zone of its pods.
+                                    maxLength: 63
+                                  annotations:
+                                    type: object
+                                    description: The annotations in which the operator keeps state.
+                                    maxProperties: 16
+                                    additionalProperties:
+                                      type: string
+                                      maxLength: 253
+                    replaced:
+                      type: string
+                      description: Progress of storage.replaceWith, such as 2/6 volumes.
+                      maxLength: 32
                 externalAddresses:
                   type: array
                   description: The addresses that clients outside Kubernetes are told, for spec.service.announce.
@@ -1751,9 +1937,13 @@ spec:
           x-kubernetes-validations:
             - rule: self.metadata.name.size() <= 40 && self.metadata.name.matches('^[a-z]([-a-z0-9]*[a-z0-9])?$')
               message: metadata.name must be at most 40 lower-case letters, digits and '-', starting with a letter (RFC 1035), because the names of child objects are derived from it
-            - rule: "(has(self.spec.nodes.storage) && has(self.spec.nodes.storage.storageClassName) ? '=' + self.spec.nodes.storage.storageClassName : '') == (has(oldSelf.spec.nodes.storage) && has(oldSelf.spec.nodes.storage.storageClassName) ? '=' + oldSelf.spec.nodes.storage.storageClassName : '') || (has(oldSelf.status) && has(oldSelf.status.volumes) && has(oldSelf.status.volumes.nodes) && ((has(oldSelf.status.volumes.nodes.wasBound) && !oldSelf.status.volumes.nodes.wasBound) || (has(self.spec.nodes.storage) && has(self.spec.nodes.storage.storageClassName) ? '=' + self.spec.nodes.storage.storageClassName : '') == (has(oldSelf.status.volumes.nodes.storageClassName) ? '=' + oldSelf.status.volumes.nodes.storageClassName : '')))"
-              message: "spec.nodes.storage.storageClassName cannot be changed, set or removed unless status.volumes.nodes.wasBound is false, since volumes keep their class: restore the previous value, or create a new cluster and copy the data with pika import"
-            - rule: "(has(self.spec.etcd) && has(self.spec.etcd.managed) && has(self.spec.etcd.managed.storage) && has(self.spec.etcd.managed.storage.storageClassName) ? '=' + self.spec.etcd.managed.storage.storageClassName : '') == (has(oldSelf.spec.etcd) && has(oldSelf.spec.etcd.managed) && has(oldSelf.spec.etcd.managed.storage) && has(oldSelf.spec.etcd.managed.storage.storageClassName) ? '=' + oldSelf.spec.etcd.managed.storage.storageClassName : '') || (has(oldSelf.status) && has(oldSelf.status.volumes) && has(oldSelf.status.volumes.etcd) && ((has(oldSelf.status.volumes.etcd.wasBound) && !oldSelf.status.volumes.etcd.wasBound) || (has(self.spec.etcd) && has(self.spec.etcd.managed) && has(self.spec.etcd.managed.storage) && has(self.spec.etcd.managed.storage.storageClassName) ? '=' + self.spec.etcd.managed.storage.storageClassName : '') == (has(oldSelf.status.volumes.etcd.storageClassName) ? '=' + oldSelf.status.volumes.etcd.storageClassName : '')))"
-              message: "spec.etcd.managed.storage.storageClassName cannot be changed, set or removed unless status.volumes.etcd.wasBound is false, since volumes keep their class: restore the previous value, or create a new cluster and copy the data with pika import"
+            - rule: "((has(self.spec.nodes.storage) && has(self.spec.nodes.storage.storageClassName) ? '=' + self.spec.nodes.storage.storageClassName : '')) == ((has(oldSelf.spec.nodes.storage) && has(oldSelf.spec.nodes.storage.storageClassName) ? '=' + oldSelf.spec.nodes.storage.storageClassName : '')) || (has(oldSelf.status) && has(oldSelf.status.volumes) && has(oldSelf.status.volumes.nodes) && ((has(oldSelf.status.volumes.nodes.wasBound) && !oldSelf.status.volumes.nodes.wasBound) || (has(self.spec.nodes.storage) && has(self.spec.nodes.storage.storageClassName) ? '=' + self.spec.nodes.storage.storageClassName : '') == (has(oldSelf.status.volumes.nodes.storageClassName) ? '=' + oldSelf.status.volumes.nodes.storageClassName : ''))) || (has(self.spec.nodes.storage) && has(self.spec.nodes.storage.replaceWith) && (has(self.spec.nodes.storage.replaceWith.storageClassName) ? '=' + self.spec.nodes.storage.replaceWith.storageClassName : '') == (has(self.spec.nodes.storage) && has(self.spec.nodes.storage.storageClassName) ? '=' + self.spec.nodes.storage.storageClassName : '') && quantity(self.spec.nodes.storage.replaceWith.size).compareTo(quantity(has(self.spec.nodes.storage) && has(self.spec.nodes.storage.size) ? self.spec.nodes.storage.size : '10Gi')) == 0 && !(has(oldSelf.spec.nodes.storage) && has(oldSelf.spec.nodes.storage.replaceWith) && (has(oldSelf.spec.nodes.storage.replaceWith.storageClassName) ? '=' + oldSelf.spec.nodes.storage.replaceWith.storageClassName : '') == (has(self.spec.nodes.storage) && has(self.spec.nodes.storage.storageClassName) ? '=' + self.spec.nodes.storage.storageClassName : '') && quantity(oldSelf.spec.nodes.storage.replaceWith.size).compareTo(quantity(has(self.spec.nodes.storage) && has(self.spec.nodes.storage.size) ? self.spec.nodes.storage.size : '10Gi')) == 0) && has(self.spec.nodes.storage.replaceWith.storageClassName))"
+              message: "spec.nodes.storage.storageClassName cannot be changed, set or removed once a volume is bound: restore the previous value. To replace the volumes, name a class and repeat the new storageClassName and size in storage.replaceWith, in the same edit"
+            - rule: "quantity(has(self.spec.nodes.storage) && has(self.spec.nodes.storage.size) ? self.spec.nodes.storage.size : '10Gi').compareTo(quantity(has(oldSelf.spec.nodes.storage) && has(oldSelf.spec.nodes.storage.size) ? oldSelf.spec.nodes.storage.size : '10Gi')) >= 0 || (has(oldSelf.spec.nodes.storage) && has(oldSelf.spec.nodes.storage.replaceWith) && has(oldSelf.status) && has(oldSelf.status.volumes) && has(oldSelf.status.volumes.nodes) && has(oldSelf.status.volumes.nodes.size) && quantity(has(self.spec.nodes.storage) && has(self.spec.nodes.storage.size) ? self.spec.nodes.storage.size : '10Gi').compareTo(quantity(oldSelf.status.volumes.nodes.size)) >= 0) || (has(self.spec.nodes.storage) && has(self.spec.nodes.storage.replaceWith) && (has(self.spec.nodes.storage.replaceWith.storageClassName) ? '=' + self.spec.nodes.storage.replaceWith.storageClassName : '') == (has(self.spec.nodes.storage) && has(self.spec.nodes.storage.storageClassName) ? '=' + self.spec.nodes.storage.storageClassName : '') && quantity(self.spec.nodes.storage.replaceWith.size).compareTo(quantity(has(self.spec.nodes.storage) && has(self.spec.nodes.storage.size) ? self.spec.nodes.storage.size : '10Gi')) == 0 && !(has(oldSelf.spec.nodes.storage) && has(oldSelf.spec.nodes.storage.replaceWith) && (has(oldSelf.spec.nodes.storage.replaceWith.storageClassName) ? '=' + oldSelf.spec.nodes.storage.replaceWith.storageClassName : '') == (has(self.spec.nodes.storage) && has(self.spec.nodes.storage.storageClassName) ? '=' + self.spec.nodes.storage.storageClassName : '') && quantity(oldSelf.spec.nodes.storage.replaceWith.size).compareTo(quantity(has(self.spec.nodes.storage) && has(self.spec.nodes.storage.size) ? self.spec.nodes.storage.size : '10Gi')) == 0))"
+              message: "spec.nodes.storage.size can only grow, because volumes cannot shrink: set the current size or a larger one. To replace the volumes, repeat the new storageClassName and size in storage.replaceWith, in the same edit"
+            - rule: "((has(self.spec.etcd) && has(self.spec.etcd.managed) && has(self.spec.etcd.managed.storage) && has(self.spec.etcd.managed.storage.storageClassName) ? '=' + self.spec.etcd.managed.storage.storageClassName : '')) == ((has(oldSelf.spec.etcd) && has(oldSelf.spec.etcd.managed) && has(oldSelf.spec.etcd.managed.storage) && has(oldSelf.spec.etcd.managed.storage.storageClassName) ? '=' + oldSelf.spec.etcd.managed.storage.storageClassName : '')) || (has(oldSelf.status) && has(oldSelf.status.volumes) && has(oldSelf.status.volumes.etcd) && ((has(oldSelf.status.volumes.etcd.wasBound) && !oldSelf.status.volumes.etcd.wasBound) || (has(self.spec.etcd) && has(self.spec.etcd.managed) && has(self.spec.etcd.managed.storage) && has(self.spec.etcd.managed.storage.storageClassName) ? '=' + self.spec.etcd.managed.storage.storageClassName : '') == (has(oldSelf.status.volumes.etcd.storageClassName) ? '=' + oldSelf.status.volumes.etcd.storageClassName : ''))) || (has(self.spec.etcd) && has(self.spec.etcd.managed) && has(self.spec.etcd.managed.storage) && has(self.spec.etcd.managed.storage.replaceWith) && (has(self.spec.etcd.managed.storage.replaceWith.storageClassName) ? '=' + self.spec.etcd.managed.storage.replaceWith.storageClassName : '') == (has(self.spec.etcd) && has(self.spec.etcd.managed) && has(self.spec.etcd.managed.storage) && has(self.spec.etcd.managed.storage.storageClassName) ? '=' + self.spec.etcd.managed.storage.storageClassName : '') && quantity(self.spec.etcd.managed.storage.replaceWith.size).compareTo(quantity(has(self.spec.etcd) && has(self.spec.etcd.managed) && has(self.spec.etcd.managed.storage) && has(self.spec.etcd.managed.storage.size) ? self.spec.etcd.managed.storage.size : '2Gi')) == 0 && !(has(oldSelf.spec.etcd) && has(oldSelf.spec.etcd.managed) && has(oldSelf.spec.etcd.managed.storage) && has(oldSelf.spec.etcd.managed.storage.replaceWith) && (has(oldSelf.spec.etcd.managed.storage.replaceWith.storageClassName) ? '=' + oldSelf.spec.etcd.managed.storage.replaceWith.storageClassName : '') == (has(self.spec.etcd) && has(self.spec.etcd.managed) && has(self.spec.etcd.managed.storage) && has(self.spec.etcd.managed.storage.storageClassName) ? '=' + self.spec.etcd.managed.storage.storageClassName : '') && quantity(oldSelf.spec.etcd.managed.storage.replaceWith.size).compareTo(quantity(has(self.spec.etcd) && has(self.spec.etcd.managed) && has(self.spec.etcd.managed.storage) && has(self.spec.etcd.managed.storage.size) ? self.spec.etcd.managed.storage.size : '2Gi')) == 0) && has(self.spec.etcd.managed.storage.replaceWith.storageClassName) && (has(self.spec.etcd) && has(self.spec.etcd.managed) && has(self.spec.etcd.managed.replicas) ? self.spec.etcd.managed.replicas : 3) > 1)"
+              message: "spec.etcd.managed.storage.storageClassName cannot be changed, set or removed once a volume is bound: restore the previous value. To replace the volumes, name a class and repeat the new storageClassName and size in storage.replaceWith, in the same edit. The volume of a single member cannot be replaced"
+            - rule: "quantity(has(self.spec.etcd) && has(self.spec.etcd.managed) && has(self.spec.etcd.managed.storage) && has(self.spec.etcd.managed.storage.size) ? self.spec.etcd.managed.storage.size : '2Gi').compareTo(quantity(has(oldSelf.spec.etcd) && has(oldSelf.spec.etcd.managed) && has(oldSelf.spec.etcd.managed.storage) && has(oldSelf.spec.etcd.managed.storage.size) ? oldSelf.spec.etcd.managed.storage.size : '2Gi')) >= 0 || (has(oldSelf.spec.etcd) && has(oldSelf.spec.etcd.managed) && has(oldSelf.spec.etcd.managed.storage) && has(oldSelf.spec.etcd.managed.storage.replaceWith) && has(oldSelf.status) && has(oldSelf.status.volumes) && has(oldSelf.status.volumes.etcd) && has(oldSelf.status.volumes.etcd.size) && quantity(has(self.spec.etcd) && has(self.spec.etcd.managed) && has(self.spec.etcd.managed.storage) && has(self.spec.etcd.managed.storage.size) ? self.spec.etcd.managed.storage.size : '2Gi').compareTo(quantity(oldSelf.status.volumes.etcd.size)) >= 0)"
+              message: "spec.etcd.managed.storage.size can only grow, because volumes cannot shrink: set the current size or a larger one"
             - rule: "!has(oldSelf.spec.nodes.zones) || !has(self.status) || !has(self.status.nodes) || !has(self.status.nodes.zones) || (has(self.status.featureLevel) && self.status.featureLevel != '1') || oldSelf.spec.nodes.zones.all(zone, (has(self.spec.nodes.zones) && self.spec.nodes.zones.exists(kept, kept.name == zone.name)) || !self.status.nodes.zones.exists(used, used.name == zone.name && has(used.nodes) && used.nodes > 0))"
               message: "a zone that still has nodes cannot be removed from spec.nodes.zones at feature level 1, where replicas do not move: keep the zone until status.featureLevel is 2"

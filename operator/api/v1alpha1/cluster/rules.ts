@@ -17,28 +17,16 @@ function isUnchanged(expression: string): string {
   return `(${expression}) == (${expression.replaceAll("self", "oldSelf")})`;
 }
 
-const NODE_SIZE = "has(self.nodes.storage) && has(self.nodes.storage.size) ? self.nodes.storage.size : '10Gi'";
-const NODE_CLASS =
-  "has(self.nodes.storage) && has(self.nodes.storage.storageClassName) ? '=' + self.nodes.storage.storageClassName : ''";
 const IS_EXTERNAL = "has(self.etcd) && has(self.etcd.external)";
 const MANAGED = "has(self.etcd) && has(self.etcd.managed)";
-const ETCD_STORAGE = `${MANAGED} && has(self.etcd.managed.storage)`;
-const ETCD_SIZE = `${ETCD_STORAGE} && has(self.etcd.managed.storage.size) ? self.etcd.managed.storage.size : '2Gi'`;
-const ETCD_CLASS = `${ETCD_STORAGE} && has(self.etcd.managed.storage.storageClassName) ? '=' + self.etcd.managed.storage.storageClassName : ''`;
 const ETCD_REPLICAS = `${MANAGED} && has(self.etcd.managed.replicas) ? self.etcd.managed.replicas : 3`;
 const ETCD_PREFIX = `${IS_EXTERNAL} && has(self.etcd.external.prefix) ? self.etcd.external.prefix : ''`;
 const HAS_ZONES = "has(self.nodes.zones) && size(self.nodes.zones) > 0";
 
-function growsOnly(size: string): string {
-  return `quantity(${size}).compareTo(quantity(${size.replaceAll("self", "oldSelf")})) >= 0`;
-}
-
 /** The remedy in messages about an immutable field. */
 const REVERT_REMEDY = "restore the previous value, or create a new cluster and copy the data with pika import";
-const KEEP_SIZE = "can only grow, because volumes cannot shrink: set the current size or a larger one";
 
 export const CLUSTER_SPEC_RULES: readonly ValidationRule[] = [
-  { rule: growsOnly(NODE_SIZE), message: `spec.nodes.storage.size ${KEEP_SIZE}` },
   {
     rule: isUnchanged(HAS_ZONES),
     message: `spec.nodes.zones cannot go from none to some or back, since the nodes' names depend on it: ${REVERT_REMEDY}`,
@@ -55,7 +43,6 @@ export const CLUSTER_SPEC_RULES: readonly ValidationRule[] = [
     rule: isUnchanged(ETCD_REPLICAS),
     message: `spec.etcd.managed.replicas is fixed when the cluster is created: ${REVERT_REMEDY}`,
   },
-  { rule: growsOnly(ETCD_SIZE), message: `spec.etcd.managed.storage.size ${KEEP_SIZE}` },
 ];
 
 export const ETCD_RULES: readonly ValidationRule[] = [
@@ -83,27 +70,63 @@ export const TLS_RULES: readonly ValidationRule[] = [
   },
 ];
 
-/**
- * The rule that a StorageClass may change only while the status says that no claim was ever bound.
- * Changing it back to the class in the status is always allowed.
- * @param className a CEL expression for the class, in which `self` is the spec.
- */
-function keepsClassOnceBound(field: string, className: string, role: "nodes" | "etcd"): ValidationRule {
-  const wanted = className.replaceAll("self.", "self.spec.");
+/** CEL expressions about one role's storage, in which `self` is the whole PikaCluster. */
+function storageTerms(role: "nodes" | "etcd") {
+  const storage = role === "nodes" ? "self.spec.nodes.storage" : "self.spec.etcd.managed.storage";
+  const exists = role === "nodes" ? `has(${storage})` : `${atRoot(MANAGED)} && has(${storage})`;
+  const classOf = (parent: string, guard = "") =>
+    `(${guard}has(${parent}.storageClassName) ? '=' + ${parent}.storageClassName : '')`;
+  const before = (expression: string) => expression.replaceAll("self", "oldSelf");
+  const className = classOf(storage, `${exists} && `);
+  const size = `quantity(${exists} && has(${storage}.size) ? ${storage}.size : '${role === "nodes" ? "10Gi" : "2Gi"}')`;
+  const request = `${storage}.replaceWith`;
+  const hasRequest = `${exists} && has(${request})`;
+  const repeats = (one: string) => `${classOf(one)} == ${className} && quantity(${one}.size).compareTo(${size}) == 0`;
   const known = `oldSelf.status.volumes.${role}`;
-  const inUse = `has(${known}.storageClassName) ? '=' + ${known}.storageClassName : ''`;
+  const isKnown = `has(oldSelf.status) && has(oldSelf.status.volumes) && has(${known})`;
+  // A `replaceWith` that an earlier edit has left behind confirms nothing.
+  const isConfirmed = `${hasRequest} && ${repeats(request)} && !(${before(hasRequest)} && ${repeats(before(request))})`;
   return {
-    rule:
-      `${isUnchanged(wanted)} || (has(oldSelf.status) && has(oldSelf.status.volumes) && has(${known}) && ` +
-      `((has(${known}.wasBound) && !${known}.wasBound) || (${wanted}) == (${inUse})))`,
-    message: `${field} cannot be changed, set or removed unless status.volumes.${role}.wasBound is false, since volumes keep their class: ${REVERT_REMEDY}`,
+    isConfirmed,
+    isClassConfirmed: `${isConfirmed} && has(${request}.storageClassName)`,
+    /** The class is unchanged, or is the one in use, or no claim was ever bound. */
+    keepsClass: `${isUnchanged(className)} || (${isKnown} && ((has(${known}.wasBound) && !${known}.wasBound) || ${className} == ${classOf(known)}))`,
+    /** The size does not shrink, or returns to the one in use before a replacement has changed a volume. */
+    keepsSize:
+      `${size}.compareTo(${before(size)}) >= 0 || ` +
+      `(${before(hasRequest)} && ${isKnown} && has(${known}.size) && ${size}.compareTo(quantity(${known}.size)) >= 0)`,
   };
 }
 
+function atRoot(expression: string): string {
+  return expression.replaceAll("self.", "self.spec.");
+}
+
+const NODES = storageTerms("nodes");
+const ETCD = storageTerms("etcd");
+const CONFIRM = "repeat the new storageClassName and size in storage.replaceWith, in the same edit";
+const KEEP_CLASS = `cannot be changed, set or removed once a volume is bound: restore the previous value. To replace the volumes, name a class and ${CONFIRM}`;
+const KEEP_SIZE = "can only grow, because volumes cannot shrink: set the current size or a larger one";
+
+const STORAGE_RULES: readonly ValidationRule[] = [
+  {
+    rule: `${NODES.keepsClass} || (${NODES.isClassConfirmed})`,
+    message: `spec.nodes.storage.storageClassName ${KEEP_CLASS}`,
+  },
+  {
+    rule: `${NODES.keepsSize} || (${NODES.isConfirmed})`,
+    message: `spec.nodes.storage.size ${KEEP_SIZE}. To replace the volumes, ${CONFIRM}`,
+  },
+  {
+    rule: `${ETCD.keepsClass} || (${ETCD.isClassConfirmed} && (${atRoot(ETCD_REPLICAS)}) > 1)`,
+    message: `spec.etcd.managed.storage.storageClassName ${KEEP_CLASS}. The volume of a single member cannot be replaced`,
+  },
+  { rule: ETCD.keepsSize, message: `spec.etcd.managed.storage.size ${KEEP_SIZE}` },
+];
+
 export const CLUSTER_ROOT_RULES: readonly ValidationRule[] = [
   RESOURCE_NAME_RULE,
-  keepsClassOnceBound("spec.nodes.storage.storageClassName", NODE_CLASS, "nodes"),
-  keepsClassOnceBound("spec.etcd.managed.storage.storageClassName", ETCD_CLASS, "etcd"),
+  ...STORAGE_RULES,
   {
     rule:
       "!has(oldSelf.spec.nodes.zones) || !has(self.status) || !has(self.status.nodes) || !has(self.status.nodes.zones) || " +

@@ -7,6 +7,7 @@ import { z } from "zod";
 import { conditions, dateTime, reported, slotCounts, usageTime } from "../conditions.ts";
 import { listMap } from "../fields.ts";
 import { monitoringStatus } from "./monitoring.ts";
+import { volumesStatus } from "./volume-changes.ts";
 
 export const MAX_ZONES = 16;
 /** Twice the maximum number of nodes, because old and new nodes coexist while zones are replaced. */
@@ -47,14 +48,6 @@ const nodeCounts = z
     zones: z.array(zoneStatus).max(MAX_ZONES).meta(listMap("name")).optional().describe("Node counts for each zone."),
   })
   .describe("Counts of storage nodes.");
-
-const volumeState = z.strictObject({
-  wasBound: z
-    .boolean()
-    .optional()
-    .describe("Whether a claim was ever bound. While this is false, storageClassName can be changed."),
-  storageClassName: z.string().max(253).optional().describe("The StorageClass in use; absent for the default one."),
-});
 
 export const clusterStatus = z
   .strictObject({
@@ -107,13 +100,7 @@ export const clusterStatus = z
       .describe("Bytes stored, rounded to two significant digits."),
     storageSize: z.string().max(16).optional().describe("storageBytes for people, such as 1.2GiB."),
     usageTime: usageTime.optional(),
-    volumes: z
-      .strictObject({
-        nodes: volumeState.optional().describe("The volumes of the nodes."),
-        etcd: volumeState.optional().describe("The volumes of a managed etcd."),
-      })
-      .optional()
-      .describe("Whether the StorageClasses can still be changed."),
+    volumes: volumesStatus.optional(),
     externalAddresses: z
       .array(
         z.strictObject({

@@ -4,10 +4,12 @@
  */
 
 import { etcdReplicas } from "../../../resources/addresses.ts";
-import { CLUSTER_ID, COMPONENT_LABEL, MEMBERS, ZONE_LABEL } from "../../../resources/child-names.ts";
+import { CLUSTER_ID, COMPONENT_LABEL, CREATED_FOR, MEMBERS, ZONE_LABEL } from "../../../resources/child-names.ts";
 import type { Claim, ClusterObservation } from "../../core/cluster-observation.ts";
 import { COMPLETE, type TaskResult, waitFor } from "../../core/task.ts";
-import { type VolumeRole, wasBound } from "../../volumes/core/unbound-claims.ts";
+import { findRequest } from "../../volumes/core/replacement-request.ts";
+import { wasBound } from "../../volumes/core/unbound-claims.ts";
+import { STORAGE_FIELDS, storageOf, type VolumeRole } from "../../volumes/core/volume-roles.ts";
 
 export interface Identity {
   /** Undefined if the id cannot be determined yet. */
@@ -62,8 +64,8 @@ function findMisfit(observation: ClusterObservation): string | undefined {
   return (
     findOtherSize(members, String(etcdReplicas(observation))) ??
     findOtherZoning(held, nodes.zones.length > 0) ??
-    findOtherClass(held, "spec.nodes.storage", nodes.storage.storageClassName) ??
-    findOtherClass(members, "spec.etcd.managed.storage", etcd?.managed?.storage.storageClassName)
+    findOtherClass(observation, "node", held) ??
+    findOtherClass(observation, "etcd", members)
   );
 }
 
@@ -93,7 +95,16 @@ function findOtherZoning(claims: readonly Claim[], hasZones: boolean): string | 
   return `the volume ${other.metadata.name} has ${before}, but spec.nodes.zones is ${now}: ${MAKE_AGAIN} ${hasZones ? "none" : "its zones"}`;
 }
 
-function findOtherClass(claims: readonly Claim[], field: string, wanted: string | undefined): string | undefined {
+/** Reports volumes of another class, unless they are to be replaced, or a replacement has left the classes mixed. */
+function findOtherClass(
+  observation: ClusterObservation,
+  role: VolumeRole,
+  claims: readonly Claim[],
+): string | undefined {
+  const [field, wanted] = [STORAGE_FIELDS[role], storageOf(observation, role).storageClassName];
+  const wasReplacing = claims.some(({ metadata }) => metadata.annotations?.[CREATED_FOR] !== undefined);
+  const hasWanted = claims.some(({ spec }) => spec?.storageClassName === wanted);
+  if ((wasReplacing && hasWanted) || findRequest(observation, role)) return undefined;
   const other = claims.find(({ spec }) => (spec?.storageClassName ?? wanted) !== wanted);
   if (wanted === undefined || !other) return undefined;
   const what = `the volume ${other.metadata.name} has StorageClass "${other.spec?.storageClassName}"`;

@@ -48,6 +48,8 @@ import { isReady, nodeChoices, podsOf, setChoice, setsOf } from "../../pods/core
 import { chooseEngine, describeConverting, findConverting } from "../../pods/core/plan-engine.ts";
 import { planSpread, type SpreadPlan } from "../../pods/core/plan-spread.ts";
 import { outdatedPods, type PodRestart, planUpdate, type UpdatePlan } from "../../pods/core/plan-update.ts";
+import { guardSavedSets } from "../../replacement/core/claim-templates.ts";
+import { planReplacement, type ReplacementPlan } from "../../replacement/core/plan-replacement.ts";
 import { findEngineWait } from "../../status/core/engine-status.ts";
 import { judgeExternalAccess } from "../../status/core/external-status.ts";
 import { joinNames } from "../../tls/core/certificate-facts.ts";
@@ -56,6 +58,7 @@ import { type CertificatePlan, planCertificates } from "../../tls/core/plan-cert
 import {
   type ClaimChange,
   hasSmallEtcdVolume,
+  judgeAttributes,
   judgeClaims,
   planClaimRemovals,
   planClaims,
@@ -111,6 +114,8 @@ export interface ClusterPlan {
   readonly removals: readonly Claim[];
   /** Claims that were never bound and their StatefulSets, to be replaced. */
   readonly unbound?: UnboundPlan;
+  /** The next step of `storage.replaceWith`. Absent if the spec is not applied. */
+  readonly replacement?: ReplacementPlan;
   /** The pending changes to the internal certificates. Undefined if nothing may be written. */
   readonly certificates: CertificatePlan | undefined;
 }
@@ -154,8 +159,9 @@ export function planCluster(input: PlanInput): ClusterPlan {
     // the observed resourceVersion.
     return { ...nothing, certificates };
   }
-  const spread = planSpread(observation);
   const update = planUpdate(observation, blueprint, input.restartBlocker);
+  const replacement = planReplacement(observation, blueprint, update.outdatedCount > 0);
+  const spread = planSpread(observation, replacement.spare);
   const planned = planChildren(input, blueprint, { spread, update });
   const forClients = isSound || observation.clientTls?.kept ? planClientCertificate(observation) : [];
   if (!isSound) {
@@ -166,16 +172,16 @@ export function planCluster(input: PlanInput): ClusterPlan {
   outcomes.push({ task: "secrets", result: certificates.result }, { task: "storage class", result: unbound.result });
   const desired = planDesired(input, clusterId, spread);
   const removals = planClaimRemovals(observation, clusterId);
-  outcomes.push(...judge(observation, blueprint, { spread, desired, update, removals }));
+  outcomes.push(...judge(observation, blueprint, { spread, desired, update, removals, replacement }));
   // Apply StatefulSets only once the certificates exist. Pods need them to start, and the input hash of etcd's pods depends on
   // the CAs.
   const isDue = ({ resource, object }: PlannedChild): boolean =>
     resource !== STATEFUL_SETS || (certificates.isInPlace && !isHeld(unbound, object));
-  const children = [...forClients, ...planned.filter(isDue)];
+  const children = [...forClients, ...guardSavedSets(observation, planned.filter(isDue))];
   const claims = planClaims(observation, clusterId, spread);
   const stuck = stuckMember(observation);
   const recreate: PodRestart | undefined = stuck && { pod: stuck, role: "etcd", isBroken: true };
-  const volumes = { claims, removals, unbound };
+  const volumes = { claims, removals, unbound, replacement };
   return { outcomes, clusterId, blueprint, children, desired, spread, update, recreate, certificates, ...volumes };
 }
 
@@ -357,6 +363,7 @@ function levelTwoFields(spec: ClusterObservation["spec"]) {
 }
 
 interface Judged {
+  readonly replacement: ReplacementPlan;
   readonly spread: SpreadPlan;
   readonly desired: PutClusterRequest | undefined;
   readonly update: UpdatePlan;
@@ -380,18 +387,22 @@ function judge(observation: ClusterObservation, blueprint: ClusterBlueprint, jud
   // While a manager leads, a missing etcd member or manager only reduces redundancy.
   // So report it after missing nodes, which do more harm.
   const isSpare = (result: TaskResult): boolean => hasStarted && manager.kind === "Leads" && result.kind !== "Fail";
+  const { result: replacing, explainsDownPods } = judged.replacement;
   const results: [TaskName, TaskResult][] = [
     ["etcd", isSpare(etcd) ? COMPLETE : etcd],
     ["etcd", judgeStore(observation)],
     ["managers", isSpare(managers) ? COMPLETE : managers],
     ["managers", isMismatch ? waitFor("AdoptionMismatch", mismatch) : availability],
+    ["volume replacement", explainsDownPods && managers.kind === "Complete" ? replacing : COMPLETE],
     ["nodes", judgeRole(observation, "node", totalOf(judged.spread.spread))],
     ["clients", harm ?? COMPLETE],
     ["etcd", isSpare(etcd) ? etcd : COMPLETE],
     ["managers", isSpare(managers) ? managers : COMPLETE],
     ["update", judged.update.result],
     ["desired state", judged.desired ? retry("Applying", "sending the spec to the managers") : COMPLETE],
+    ["volume replacement", replacing],
     ["storage", judgeClaims(observation, blueprint.clusterId, judged.spread.spread)],
+    ["storage", judgeAttributes(observation, blueprint.clusterId, judged.spread.spread)],
     ["scale in", judgeScaleIn(judged)],
     ["slots", wait ?? (harm ? COMPLETE : judgeCounts(observation))],
     ["client certificate", findClientTlsFault(observation) ?? COMPLETE],

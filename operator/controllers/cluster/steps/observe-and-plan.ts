@@ -3,6 +3,7 @@
 import { randomHex, sha256 } from "../../../../node/base/auth/mac.ts";
 import type { ClusterObservation } from "../../core/cluster-observation.ts";
 import { findForbidden, forbiddenOrThrow } from "../../forbidden.ts";
+import { withSavedSets } from "../../replacement/core/claim-templates.ts";
 import { type StepResult, stop } from "../../step-runner.ts";
 import { ensureIssuance } from "../../tls/issuance-reconciler.ts";
 import type { ClusterContext, PlannedCluster } from "../context.ts";
@@ -24,7 +25,8 @@ export async function observeAndPlan(context: ClusterContext): Promise<StepResul
   if (forbidden) return stop(forbidden);
 
   const seen = await observe(context, settled);
-  const observation = { ...seen, refusals: await memory.missingPods.explain(seen, { client: runtime.client, signal }) };
+  const refusals = await memory.missingPods.explain(seen, { client: runtime.client, signal });
+  const observation = withSavedSets({ ...seen, refusals });
   const fresh = {
     clusterId: randomHex(16),
     clusterSecret: btoa(randomHex(SECRET_SIZE_BYTES)),

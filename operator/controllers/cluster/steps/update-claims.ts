@@ -1,4 +1,4 @@
-/** Expands the claims and sets their owners, as planned. */
+/** Expands the claims and sets their attributes and owners, as planned. */
 
 import type { StepResult } from "../../step-runner.ts";
 import { changeClaims } from "../../volumes/claim-changer.ts";

@@ -165,6 +165,15 @@ const ROWS = {
       ResizingVolumes: "False. A volume has not reached that size yet.",
     },
   },
+  ReplacingVolumes: {
+    on: "PikaCluster",
+    meaning: "Present while `storage.replaceWith` replaces volumes, or has left them with different classes.",
+    reasons: {
+      ReplacingVolumes: "True. The message has the progress and the current step.",
+      VolumesNotReplaced: "True. The next step is blocked, or waits for a new volume. The message names the cause.",
+      Stopped: "False. The request was withdrawn, and some volumes lack the class in the spec.",
+    },
+  },
   VolumeGrowthBlocked: {
     on: "PikaCluster",
     meaning:

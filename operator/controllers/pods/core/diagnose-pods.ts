@@ -3,7 +3,8 @@
 import { COMPONENT_LABEL, type Role } from "../../../resources/child-names.ts";
 import type { Claim, ClusterObservation, Pod, StatefulSet } from "../../core/cluster-observation.ts";
 import type { ReadyReason } from "../../core/reasons/ready-reasons.ts";
-import { CLASS_FIELDS, type VolumeRole, wasBound } from "../../volumes/core/unbound-claims.ts";
+import { wasBound } from "../../volumes/core/unbound-claims.ts";
+import { STORAGE_FIELDS, type VolumeRole } from "../../volumes/core/volume-roles.ts";
 import { isReady, podsOf, setsOf } from "./node-sets.ts";
 import { endOf } from "./pod-ends.ts";
 
@@ -46,7 +47,7 @@ export function diagnosePods(observation: ClusterObservation, role: Role): Diagn
 }
 
 /** The scheduler's message for an unbound claim. It also appears if the claim's StorageClass does not exist. */
-const UNBOUND_CLAIM = /unbound immediate PersistentVolumeClaims/;
+export const UNBOUND_CLAIM = /unbound immediate PersistentVolumeClaims/;
 /**
  * Kubernetes sets this annotation on a claim once it has found the StorageClass.
  * The operator may not read StorageClasses, so it uses the annotation to see whether the class exists.
@@ -62,7 +63,9 @@ function describeUnbound(observation: ClusterObservation, role: VolumeRole, { me
   else if (provisioner !== undefined) {
     cause = `the provisioner ${provisioner} of StorageClass "${name}" has not created a volume yet (kubectl describe pvc)`;
   }
-  const remedy = wasBound(observation, role) ? "" : `. ${CLASS_FIELDS[role]} can still be changed`;
+  const remedy = wasBound(observation, role)
+    ? ""
+    : `. ${STORAGE_FIELDS[role]}.storageClassName can still be changed, and the size can be raised`;
   return `the claim ${metadata.name} is not bound: ${cause}${remedy}`;
 }
 

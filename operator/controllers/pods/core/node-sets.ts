@@ -25,8 +25,9 @@ export function podsOf(observation: Pick<ClusterObservation, "pods">, role: Comp
   return observation.pods.filter(({ metadata }) => metadata.labels?.[COMPONENT_LABEL] === role);
 }
 
-export function isBackupPod({ metadata }: Pod): boolean {
-  return ["archiver", "restore", "replicator"].includes(metadata.labels?.[COMPONENT_LABEL] ?? "");
+/** Whether the pod belongs to a Job or a Deployment. */
+export function isAuxiliaryPod({ metadata }: Pod): boolean {
+  return ["archiver", "restore", "replicator", "volume-trial"].includes(metadata.labels?.[COMPONENT_LABEL] ?? "");
 }
 
 export function isReady(pod: Pod): boolean {
@@ -83,6 +84,7 @@ export function setChoice(
     members,
     isRestarting: openSets.has(set?.metadata.name ?? ""),
     ...(claimSize === undefined ? {} : { claimSize }),
+    ...(claim && { claimClass: { storageClassName: claim.spec?.storageClassName } }),
     ...(claimAnnotations === undefined ? {} : { claimAnnotations }),
     ...(restartsSince === undefined ? {} : { restartsSince }),
   };

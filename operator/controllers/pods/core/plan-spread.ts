@@ -34,6 +34,13 @@ import { planZoneFill } from "./zone-fill.ts";
 export interface NodeStep {
   readonly kind: "drain" | "undrain" | "retire";
   readonly node: NodeReply;
+  /** The owner of the drain. Defaults to `DRAIN_OWNER`. */
+  readonly owner?: string;
+}
+
+/** The extra node of a volume replacement. Once it is no longer kept, it is the first surplus node to be removed. */
+export interface SparePlace extends NodePlace {
+  readonly isKept: boolean;
 }
 
 export interface SpreadPlan {
@@ -53,6 +60,8 @@ type SurplusPlan = Omit<SpreadPlan, "unfilled">;
 
 /** The owner that the manager records for the operator's drains. The operator never cancels another owner's drain. */
 export const DRAIN_OWNER = "operator";
+/** The owner of a drain that precedes the replacement of a volume. This plan leaves such drains alone. */
+export const VOLUME_DRAIN_OWNER = "operator-volumes";
 /** The most tables that one message names. */
 const MAX_TABLES = 3;
 
@@ -74,7 +83,14 @@ export function currentSpread(observation: ClusterObservation): NodeSpread {
   return spread;
 }
 
-export function planSpread(observation: ClusterObservation): SpreadPlan {
+/** Whether `spread` needs no node added or removed. */
+export function isSteady(observation: ClusterObservation, spread: NodeSpread): boolean {
+  const zones = observation.spec.nodes.zones.map(({ name }) => name);
+  if (totalOf(spread) !== wantedNodeCount(observation) || countUnlisted(spread, zones) > 0) return false;
+  return planZoneFill(observation, spread).lacking.length === 0;
+}
+
+export function planSpread(observation: ClusterObservation, spare?: SparePlace): SpreadPlan {
   const { live, spec, manager } = observation;
   const zones = spec.nodes.zones.map(({ name }) => name);
   const current = currentSpread(observation);
@@ -90,7 +106,7 @@ export function planSpread(observation: ClusterObservation): SpreadPlan {
   let awaited: string | undefined;
   if (replaced > 0 && joined < wantedCount) awaited = "the nodes that replace its zone";
   else if (mayFill && lacking.length > 0) awaited = `the new nodes in ${lacking.join(", ")}`;
-  return { ...planSurplus(observation, mayFill ? spread : grown, awaited), unfilled };
+  return { ...planSurplus(observation, mayFill ? spread : grown, { awaited, spare }), unfilled };
 }
 
 /**
@@ -103,15 +119,20 @@ function countUnlisted(current: NodeSpread, zones: readonly string[]): number {
 
 /**
  * Plans the removal of the nodes that exceed the desired count.
- * @param awaited describes the new nodes that must join before a drain begins.
+ * @param extra.awaited describes the new nodes that must join before a drain begins.
  */
-function planSurplus(observation: ClusterObservation, grown: NodeSpread, awaited: string | undefined): SurplusPlan {
+function planSurplus(
+  observation: ClusterObservation,
+  filled: NodeSpread,
+  extra: { readonly awaited: string | undefined; readonly spare: SparePlace | undefined },
+): SurplusPlan {
+  const { awaited, spare } = extra;
+  const grown = spare?.isKept ? new Map(filled).set(spare.zone, spare.ordinal + 1) : filled;
   const { spec, manager } = observation;
-  const zones = spec.nodes.zones.map(({ name }) => name);
   const still = { spread: grown, steps: [], leaving: new Map<string, string>() };
   if (spec.suspend) return still;
   const wantedCount = wantedNodeCount(observation);
-  const [first, ...others] = placesToRemove(grown, zones, wantedCount);
+  const [first, ...others] = listSurplus(observation, grown, spare);
   const pod = first && podNameOf(observation, first);
   if (manager.kind === "Unavailable") {
     return pod === undefined ? still : { ...still, blocked: { pod, why: "no manager can report its replicas" } };
@@ -125,6 +146,16 @@ function planSurplus(observation: ClusterObservation, grown: NodeSpread, awaited
   if (awaited === undefined || held === undefined) return plan;
   const steps = plan.steps.filter(({ kind }) => kind !== "drain");
   return { ...plan, steps, progress: `${held.node.name} is drained when ${awaited} have joined` };
+}
+
+/** The surplus nodes, in the order of their removal. */
+function listSurplus(observation: ClusterObservation, spread: NodeSpread, spare: SparePlace | undefined): NodePlace[] {
+  const zones = observation.spec.nodes.zones.map(({ name }) => name);
+  const wantedCount = wantedNodeCount(observation);
+  if (!spare || spread.get(spare.zone) !== spare.ordinal + 1 || totalOf(spread) <= wantedCount)
+    return placesToRemove(spread, zones, wantedCount);
+  const others = placesToRemove(new Map(spread).set(spare.zone, spare.ordinal), zones, wantedCount);
+  return spare.isKept ? others : [spare, ...others];
 }
 
 function planGoing(observation: ClusterObservation, grown: NodeSpread, places: readonly NodePlace[]): SurplusPlan {
@@ -145,7 +176,7 @@ function planGoing(observation: ClusterObservation, grown: NodeSpread, places: r
       steps.push({ kind: "drain", node });
       progress ??= `${pod} is being drained`;
     } else if (node && node.replicas > 0) {
-      const why = findBlocker(observation, node, totalOf(grown));
+      const why = findDrainBlocker(observation, node, totalOf(grown));
       if (why !== undefined) blocked ??= { pod, why };
       else progress ??= `the replicas of ${pod} are moving to the nodes that stay`;
     }
@@ -253,7 +284,7 @@ function isMarked({ claims }: ClusterObservation, claim: string, nodeId: string)
 }
 
 /** Returns the reason why the replicas of a draining node cannot move, or undefined if nothing blocks them. */
-function findBlocker({ manager }: ClusterObservation, node: NodeReply, total: number): string | undefined {
+export function findDrainBlocker({ manager }: ClusterObservation, node: NodeReply, total: number): string | undefined {
   if (manager.kind === "Unavailable" || manager.status.featureLevel < FAILOVER_LEVEL)
     return describeHoldings(node, total);
   const { obstacles = [] } = manager.status.moves ?? {};

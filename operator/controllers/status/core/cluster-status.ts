@@ -30,7 +30,7 @@ import { reportLastEnd } from "../../pods/core/pod-ends.ts";
 import { planScaleOut } from "../../pods/core/scale-out.ts";
 import { clientsStatusOf, findClientTlsFault, judgeClientCertificate } from "../../tls/core/client-tls.ts";
 import { reportGrowth } from "../../volumes/core/growth-status.ts";
-import { judgeClaims } from "../../volumes/core/plan-claims.ts";
+import { findSmallUnbound, judgeClaims } from "../../volumes/core/plan-claims.ts";
 import { volumesStatusOf } from "../../volumes/core/unbound-claims.ts";
 import type { ClaimFacts } from "../../volumes/core/volume-growth.ts";
 import { isMoving, judgeBalanced } from "./balance.ts";
@@ -114,7 +114,7 @@ function describeCluster(input: StatusInput, report: Report, nodeCount: number):
     nodes,
     ...about,
     ...usageOf(observation),
-    volumes: volumesStatusOf(observation),
+    volumes: plan.replacement?.status ?? volumesStatusOf(observation, false),
     ...externalPartOf(observation),
     ...tlsPart(input),
     ...backupPartOf(observation),
@@ -302,6 +302,7 @@ function aspects({ observation, plan, settings }: StatusInput, health: Health): 
   if (credentials) conditions.push(credentials);
   const resized = judgeSizes(observation, plan);
   if (resized) conditions.push(resized);
+  if (plan.replacement?.condition) conditions.push(plan.replacement.condition);
   const { blocked, progress } = plan.spread ?? {};
   if (blocked) add("ScalingIn", true, { reason: "DrainBlocked", message: `${blocked.pod} cannot go: ${blocked.why}` });
   else if (progress !== undefined) add("ScalingIn", true, { reason: "Draining", message: progress });
@@ -380,7 +381,8 @@ function processesWithOtherSecrets({ status, nodes }: LeadingManager, wanted: re
 
 function judgeSizes(observation: ClusterObservation, { clusterId, spread }: ClusterPlan): Condition | undefined {
   if (clusterId === undefined || observation.claims.length === 0) return undefined;
-  const result = judgeClaims(observation, clusterId, spread?.spread ?? currentSpread(observation));
+  const inUse = spread?.spread ?? currentSpread(observation);
+  const result = findSmallUnbound(observation, clusterId, inUse) ?? judgeClaims(observation, clusterId, inUse);
   if (result.kind !== "Complete") return makeCondition("StorageResized", false, result);
   return makeCondition("StorageResized", true, {
     reason: "Resized",

@@ -14,7 +14,7 @@ import type { Claim, ClusterObservation, Pod } from "../../core/cluster-observat
 import { diagnosePod } from "../../pods/core/diagnose-pods.ts";
 import { claimNameOf, memberNamed } from "../../pods/core/node-places.ts";
 import { isReady, podsOf } from "../../pods/core/node-sets.ts";
-import type { VolumeRole } from "./unbound-claims.ts";
+import type { VolumeRole } from "./volume-roles.ts";
 
 export interface Volume extends KubeObject {
   readonly spec?: {

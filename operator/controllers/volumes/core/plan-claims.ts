@@ -1,5 +1,5 @@
 /**
- * Plans the changes to volume claims: their size, their owner, and their deletion after a scale-in. Pure.
+ * Plans the changes to volume claims: their size, their attributes, their owner, and their deletion after a scale-in. Pure.
  * Invariant: a claim is deleted only if all of these hold:
  * - The claim was annotated with its node's id (`RETIRING_NODE`) before the StatefulSet shrank.
  * - The manager has retired that node, and no other node has taken its name.
@@ -8,18 +8,20 @@
  * So switching to `onScaleIn: Delete` does not delete the claims of nodes that were removed earlier.
  */
 
-import { DEFAULT_ETCD_SIZE } from "../../../api/v1alpha1/pika-cluster.ts";
-import { CLUSTER_ID, COMPONENT_LABEL, nodeSetName, RETIRING_NODE } from "../../../resources/child-names.ts";
+import { CLUSTER_ID, COMPONENT_LABEL, nodeSetName, RETIRING_NODE, SATISFIES } from "../../../resources/child-names.ts";
 import type { NodeSpread } from "../../../resources/node-spread.ts";
 import { toBytes } from "../../../resources/stateful-sets.ts";
 import type { Claim, ClusterObservation, LiveCluster } from "../../core/cluster-observation.ts";
-import { COMPLETE, type TaskResult, waitFor } from "../../core/task.ts";
+import { type Blocker, COMPLETE, type TaskResult, waitFor } from "../../core/task.ts";
 import { claimNameOf, liveMembers, memberNamed, placeOf } from "../../pods/core/node-places.ts";
 import { setsOf } from "../../pods/core/node-sets.ts";
 import type { SpreadPlan } from "../../pods/core/plan-spread.ts";
 import { findDiskNeed, measureDisk, RELIEF_SHARE } from "./disk-need.ts";
 import { GROWTH_REFUSED, refusalOf } from "./growth-marks.ts";
+import { findDueMark, isToBeReplaced } from "./replacement-request.ts";
+import { findAttributesWait, findDueAttributes } from "./volume-attributes.ts";
 import { findGrowthStep, isNodeClaim, nodeOf } from "./volume-growth.ts";
+import { requestedBytes, roleOfClaim, storageOf, storedStateOf } from "./volume-roles.ts";
 
 /** Refused expansions are retried round-robin, one claim per interval, so that a large cluster does not flood the API server. */
 const RETRY_TURN_MS = 5000;
@@ -28,6 +30,8 @@ const RETRY_TURN_MS = 5000;
 export interface ClaimChange {
   readonly claim: Claim;
   readonly body: { readonly metadata?: object; readonly spec?: object };
+  /** Set if the patch names a VolumeAttributesClass, which the API server may drop silently. */
+  readonly attributesClass?: string;
   /** Set for an automatic expansion. Such an expansion emits an event, and its refusal does not make the cluster unready. */
   readonly growth?: { readonly cluster: LiveCluster; readonly message: string; readonly nowMs: number };
 }
@@ -46,20 +50,38 @@ export function planClaims(
   const declared = claims.flatMap((claim) => {
     const metadata = { ...ownershipOf(observation.live, claim, isOwned), ...markOf(observation, claim, plan) };
     const spec =
-      hasNode(observation, claim, plan.spread) && !isGrowing(claim) ? growthOf(observation, claim) : undefined;
+      isLasting(observation, claim, plan.spread) && !isGrowing(claim) ? growthOf(observation, claim) : undefined;
     const hasMetadata = Object.keys(metadata).length > 0;
     // Use separate patches, so that the metadata are updated even if the StorageClass refuses the expansion.
     return [...(hasMetadata ? [{ claim, body: { metadata } }] : []), ...(spec ? [{ claim, body: { spec } }] : [])];
   });
-  return [...automatic, ...declared];
+  const marks = claims.flatMap((claim) => {
+    const mark = findDueMark(observation, claim);
+    return mark === undefined ? [] : { claim, body: { metadata: { annotations: { [SATISFIES]: mark } } } };
+  });
+  const attributes = claims.flatMap((claim) => {
+    const attributesClass = isLasting(observation, claim, plan.spread) && findDueAttributes(observation, claim);
+    return attributesClass
+      ? { claim, body: { spec: { volumeAttributesClassName: attributesClass } }, attributesClass }
+      : [];
+  });
+  return [...automatic, ...declared, ...marks, ...attributes];
+}
+
+/** Whether the spec's size and attributes apply to the claim. A claim that awaits its replacement stays as it is. */
+function isLasting(observation: ClusterObservation, claim: Claim, spread: NodeSpread): boolean {
+  return hasNode(observation, claim, spread) && !isToBeReplaced(observation, claim);
 }
 
 /** Plans the automatic expansions that are due, and removes refusal annotations that no longer matter. */
 function planGrowth(observation: ClusterObservation, claims: readonly Claim[]): ClaimChange[] {
   const changes: ClaimChange[] = [];
   const retries: ClaimChange[] = [];
+  // A new claim that grew to the size of those that await their replacement would undo a shrink.
+  const peers = claims.filter((claim) => !isToBeReplaced(observation, claim));
   for (const claim of claims) {
-    const step = findGrowthStep(observation, claim, claims);
+    if (findDueMark(observation, claim)) continue;
+    const step = findGrowthStep(observation, claim, peers);
     const isRefused = refusalOf(claim) !== undefined;
     if (step) {
       const growth = { cluster: observation.live, message: step.message, nowMs: observation.nowMs };
@@ -129,7 +151,7 @@ export function planClaimRemovals(observation: ClusterObservation, clusterId: st
 }
 
 /** Whether a StatefulSet has or could create a pod of this name. To be safe, this is true if the StatefulSet is missing. */
-function hasPlace(observation: ClusterObservation, pod: string): boolean {
+export function hasPlace(observation: ClusterObservation, pod: string): boolean {
   const place = placeOf(observation, pod);
   const setName = place && nodeSetName(observation.live.metadata.name ?? "", place.zone);
   const set = setsOf(observation, "node").find(({ metadata }) => metadata.name === setName);
@@ -158,8 +180,32 @@ export function judgeClaims(observation: ClusterObservation, clusterId: string, 
   return waitFor("ResizingVolumes", message);
 }
 
-/** Whether an etcd volume is smaller than the spec says. Depending on its StorageClass, it may grow later or never. */
+/** Reports a claim that requests too little, and that Kubernetes does not let grow because it is not bound. */
+export function findSmallUnbound(
+  observation: ClusterObservation,
+  clusterId: string,
+  spread: NodeSpread,
+): Blocker | undefined {
+  const small = ownClaims(observation, clusterId)
+    .filter((claim) => capacityOf(claim) === "" && hasNode(observation, claim, spread))
+    .find((claim) => requestedBytes(claim) < toBytes(wantedSize(observation, claim)));
+  if (!small) return undefined;
+  const sizes = `${small.spec?.resources?.requests?.storage}, ${wantedSize(observation, small)} is wanted`;
+  return waitFor("ResizingVolumes", `the claim ${small.metadata.name} is not bound and requests ${sizes}`);
+}
+
+/** Whether every volume that is in use has the VolumeAttributesClass that the spec names. */
+export function judgeAttributes(observation: ClusterObservation, clusterId: string, spread: NodeSpread): TaskResult {
+  const waits = ownClaims(observation, clusterId).flatMap((claim) => {
+    const wait = findAttributesWait(observation, claim);
+    return wait && isLasting(observation, claim, spread) ? wait : [];
+  });
+  return waits[0] ?? COMPLETE;
+}
+
+/** Whether an etcd volume may be smaller than the spec says. Depending on its StorageClass, it may grow later or never. */
 export function hasSmallEtcdVolume(observation: ClusterObservation, clusterId: string): boolean {
+  if (storedStateOf(observation, "etcd")?.replacement) return true;
   return ownClaims(observation, clusterId).some(
     (claim) => claim.metadata.labels?.[COMPONENT_LABEL] === "etcd" && isSmall(observation, claim),
   );
@@ -181,9 +227,8 @@ function ownClaims({ claims }: ClusterObservation, clusterId: string): Claim[] {
   );
 }
 
-function wantedSize({ spec }: ClusterObservation, { metadata }: Claim): string {
-  const isNode = metadata.labels?.[COMPONENT_LABEL] === "node";
-  return isNode ? spec.nodes.storage.size : (spec.etcd?.managed?.storage.size ?? DEFAULT_ETCD_SIZE);
+function wantedSize(observation: ClusterObservation, claim: Claim): string {
+  return storageOf(observation, roleOfClaim(claim)).size;
 }
 
 function growthOf(observation: ClusterObservation, claim: Claim): object | undefined {

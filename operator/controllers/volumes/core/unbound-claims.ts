@@ -1,26 +1,30 @@
 /**
- * Plans a change of the StorageClass for claims that were never bound, and so hold no data. Pure.
- * The class is immutable in both a claim and a StatefulSet's claim template, so the operator deletes and recreates both.
+ * Plans a change of the StorageClass, or a larger size, for claims that were never bound, and so hold no data. Pure.
+ * Neither can change in an unbound claim or in a StatefulSet's claim template, so the operator deletes and recreates both.
  * Invariant: a role's claims and StatefulSets are never deleted once one of its claims was bound, or one of its pods has run.
  */
 
+import type { VolumeState, VolumesStatus } from "../../../api/v1alpha1/cluster/volume-changes.ts";
 import { etcdReplicas } from "../../../resources/addresses.ts";
 import { CLUSTER_ID, COMPONENT_LABEL, MEMBERS, ZONE_LABEL } from "../../../resources/child-names.ts";
-import type { Claim, ClusterObservation, ClusterStatus, StatefulSet } from "../../core/cluster-observation.ts";
+import { toBytes } from "../../../resources/stateful-sets.ts";
+import type { Claim, ClusterObservation, StatefulSet } from "../../core/cluster-observation.ts";
 import { COMPLETE, fail, retry, type TaskResult } from "../../core/task.ts";
 import { podsOf, setsOf } from "../../pods/core/node-sets.ts";
-
-export type VolumeRole = "node" | "etcd";
-
-type VolumeStatus = NonNullable<NonNullable<ClusterStatus["volumes"]>["nodes"]>;
+import { findRequest } from "./replacement-request.ts";
+import {
+  claimsOf,
+  mayHoldData,
+  requestedBytes,
+  rolesOf,
+  STORAGE_FIELDS,
+  storageOf,
+  storedStateOf,
+  type VolumeRole,
+} from "./volume-roles.ts";
 
 /** How long after its deletion a StatefulSet may still create a claim. */
 const LATE_CLAIM_MS = 10_000;
-
-export const CLASS_FIELDS: Readonly<Record<VolumeRole, string>> = {
-  node: "spec.nodes.storage.storageClassName",
-  etcd: "spec.etcd.managed.storage.storageClassName",
-};
 
 export interface UnboundPlan {
   readonly result: TaskResult;
@@ -31,24 +35,6 @@ export interface UnboundPlan {
   readonly claims: readonly Claim[];
 }
 
-function rolesOf({ spec }: ClusterObservation): VolumeRole[] {
-  return spec.etcd?.external ? ["node"] : ["etcd", "node"];
-}
-
-function statusOf({ live }: ClusterObservation, role: VolumeRole): VolumeStatus | undefined {
-  return live.status?.volumes?.[role === "node" ? "nodes" : "etcd"];
-}
-
-function claimsOf({ claims }: ClusterObservation, role: VolumeRole): Claim[] {
-  return claims.filter(({ metadata }) => metadata.labels?.[COMPONENT_LABEL] === role);
-}
-
-/** Even a pending claim may hold data if it names a volume or a data source, because it is then being restored. */
-function mayHoldData({ spec, status }: Claim): boolean {
-  const hasSource = Boolean(spec?.volumeName) || spec?.dataSource !== undefined || spec?.dataSourceRef !== undefined;
-  return hasSource || status?.phase !== "Pending";
-}
-
 /**
  * Whether a volume of the role holds data, or ever did. The evidence comes from the claims, the status and the pods.
  * For a new cluster without an id, only the claims are checked.
@@ -56,12 +42,16 @@ function mayHoldData({ spec, status }: Claim): boolean {
 export function wasBound(observation: ClusterObservation, role: VolumeRole): boolean {
   if (claimsOf(observation, role).some(mayHoldData)) return true;
   if (observation.live.status?.clusterID === undefined) return false;
-  if (statusOf(observation, role)?.wasBound) return true;
+  if (storedStateOf(observation, role)?.wasBound) return true;
   return podsOf(observation, role).some((pod) => !pod.metadata.deletionTimestamp && pod.status?.phase !== "Pending");
 }
 
-function wantedClass({ spec }: ClusterObservation, role: VolumeRole): string | undefined {
-  return (role === "node" ? spec.nodes.storage : spec.etcd?.managed?.storage)?.storageClassName;
+function isTooSmall(
+  observation: ClusterObservation,
+  claim: Pick<Claim, "spec"> | undefined,
+  role: VolumeRole,
+): boolean {
+  return requestedBytes(claim) < toBytes(storageOf(observation, role).size);
 }
 
 /**
@@ -70,8 +60,8 @@ function wantedClass({ spec }: ClusterObservation, role: VolumeRole): string | u
  * admission webhook changed it.
  */
 function outdatedSets(observation: ClusterObservation, role: VolumeRole): StatefulSet[] {
-  const wanted = wantedClass(observation, role);
-  const recorded = statusOf(observation, role);
+  const wanted = storageOf(observation, role).storageClassName;
+  const recorded = storedStateOf(observation, role);
   if (recorded === undefined || recorded.storageClassName === wanted) return [];
   return setsOf(observation, role).filter(
     ({ spec }) => spec?.volumeClaimTemplates?.[0]?.spec?.storageClassName !== wanted,
@@ -93,17 +83,21 @@ export function isHeld({ heldRoles }: UnboundPlan, { metadata }: Pick<StatefulSe
 }
 
 function planRole(observation: ClusterObservation, role: VolumeRole): UnboundPlan | undefined {
-  const sets = outdatedSets(observation, role);
+  const otherClass = outdatedSets(observation, role);
   const heldRoles = [role];
   if (wasBound(observation, role)) {
-    if (sets.length === 0) return undefined;
+    if (otherClass.length === 0 || isReplacing(observation, role)) return undefined;
     // The StorageClass was edited after a claim was bound, but before the status showed the binding.
+    // Or `replaceWith` was removed before a volume was replaced.
     // Ask the user to revert the edit, which the CRD's validation rules allow.
-    const before = statusOf(observation, role)?.storageClassName;
+    const before = storedStateOf(observation, role)?.storageClassName;
     const remedy = before === undefined ? "remove the field again" : `set it back to "${before}"`;
-    const message = `${CLASS_FIELDS[role]} was changed, but a volume is already bound: ${remedy}`;
+    const message = `${STORAGE_FIELDS[role]}.storageClassName was changed, but a volume is already bound: ${remedy}, or repeat the class and size in replaceWith`;
     return { result: fail("Immutable", message), heldRoles, sets: [], claims: [] };
   }
+  const sets = setsOf(observation, role).filter(
+    (set) => otherClass.includes(set) || isTooSmall(observation, set.spec?.volumeClaimTemplates?.[0], role),
+  );
   const claims = claimsOf(observation, role).filter((claim) => isOutdated(observation, claim, role));
   if (sets.length + claims.length === 0) return undefined;
   const result = retry(
@@ -115,14 +109,19 @@ function planRole(observation: ClusterObservation, role: VolumeRole): UnboundPla
   return { result, heldRoles, sets: sets.filter(isThere), claims: sets.length > 0 ? [] : claims.filter(isThere) };
 }
 
+function isReplacing(observation: ClusterObservation, role: VolumeRole): boolean {
+  return (findRequest(observation, role) ?? storedStateOf(observation, role)?.replacement) !== undefined;
+}
+
 /** Whether the operator's StatefulSets would create this claim differently now. */
 function isOutdated(observation: ClusterObservation, { metadata, spec }: Claim, role: VolumeRole): boolean {
   if (metadata.annotations?.[CLUSTER_ID] === undefined) return false;
+  if (spec && isTooSmall(observation, { spec }, role)) return true;
   const members = String(etcdReplicas(observation));
   if (role === "etcd" && (metadata.annotations[MEMBERS] ?? members) !== members) return true;
   const hasZone = (metadata.labels?.[ZONE_LABEL] ?? "") !== "";
   if (role === "node" && hasZone !== observation.spec.nodes.zones.length > 0) return true;
-  const wanted = wantedClass(observation, role);
+  const wanted = storageOf(observation, role).storageClassName;
   if (spec?.storageClassName === wanted) return false;
   // A different StorageClass does not prove that the claim is outdated, because Kubernetes fills in the default class.
   // So also require the claim to be older than the StatefulSets, which shows that it comes from an earlier spec.
@@ -130,21 +129,31 @@ function isOutdated(observation: ClusterObservation, { metadata, spec }: Claim, 
   return setsOf(observation, role).every((set) => Date.parse(set.metadata.creationTimestamp ?? "") > createdMs);
 }
 
-/** Computes `status.volumes`, which the CRD's validation rules read to decide whether a StorageClass may change. */
-export function volumesStatusOf(observation: ClusterObservation): NonNullable<ClusterStatus["volumes"]> {
-  const describe = (role: VolumeRole): VolumeStatus => {
+/**
+ * Computes `status.volumes`, which the CRD's validation rules read to decide whether a class or size may change.
+ * @param isPlanned false if the spec is not applied. The state of a replacement then stays as it is stored.
+ */
+export function volumesStatusOf(observation: ClusterObservation, isPlanned = true): VolumesStatus {
+  const describe = (role: VolumeRole): VolumeState => {
+    const stored = storedStateOf(observation, role);
+    if (!isPlanned && stored?.wasBound && isReplacing(observation, role)) return stored;
     const storageClassName = classInUse(observation, role);
-    return { wasBound: wasBound(observation, role), ...(storageClassName === undefined ? {} : { storageClassName }) };
+    const { size } = storageOf(observation, role);
+    return {
+      wasBound: wasBound(observation, role),
+      ...(storageClassName === undefined ? {} : { storageClassName }),
+      size,
+    };
   };
   return { nodes: describe("node"), ...(rolesOf(observation).includes("etcd") && { etcd: describe("etcd") }) };
 }
 
 function classInUse(observation: ClusterObservation, role: VolumeRole): string | undefined {
-  if (outdatedSets(observation, role).length > 0) return statusOf(observation, role)?.storageClassName;
+  if (outdatedSets(observation, role).length > 0) return storedStateOf(observation, role)?.storageClassName;
   // If a new PikaCluster adopts existing volumes, report their StorageClass in the status.
   // The CRD always allows changing the spec to the class in the status, so the user can correct a mismatch.
   const isNew = observation.live.status?.clusterID === undefined;
   const adopted = isNew ? claimsOf(observation, role).find(mayHoldData) : undefined;
-  const wanted = wantedClass(observation, role);
+  const wanted = storageOf(observation, role).storageClassName;
   return wanted === undefined ? undefined : (adopted?.spec?.storageClassName ?? wanted);
 }

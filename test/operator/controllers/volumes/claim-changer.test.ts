@@ -70,3 +70,11 @@ test("a refused volume expansion whose error text keeps changing is recorded onl
   }
   expect(recorded).toEqual(["request 1", "request 4", "request 6"]);
 });
+
+test("a VolumeAttributesClass that the API server drops is reported", async () => {
+  const claim = claimOf("a");
+  const caches = { claims: { byKey: () => claim, put: () => undefined } };
+  const call = { runtime: { isLeading: true, client: { merge: async () => claim } }, caches };
+  const planned = { claim, body: { spec: { volumeAttributesClassName: "gold" } }, attributesClass: "gold" };
+  expect(await changeClaims([planned], call as never)).toMatchObject({ reason: "VolumeNotModified" });
+});

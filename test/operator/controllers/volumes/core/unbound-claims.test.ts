@@ -6,6 +6,7 @@ import type {
   StatefulSet,
 } from "../../../../../operator/controllers/core/cluster-observation.ts";
 import { diagnosePods } from "../../../../../operator/controllers/pods/core/diagnose-pods.ts";
+import { findSmallUnbound } from "../../../../../operator/controllers/volumes/core/plan-claims.ts";
 import { planUnbound, volumesStatusOf } from "../../../../../operator/controllers/volumes/core/unbound-claims.ts";
 import { CLUSTER_ID, observe } from "../../../../support/operator/cluster-observations.ts";
 
@@ -76,7 +77,7 @@ test.each<[string, ClusterObservation, string]>([
 
 test("a StorageClass edit after the volumes are bound can be reverted, because the status keeps the class in use", () => {
   const observation = edited("good", { sets: [set("typo")], claims: [claim("typo", { phase: "Bound" })] });
-  expect(volumesStatusOf(observation).nodes).toEqual({ wasBound: true, storageClassName: "typo" });
+  expect(volumesStatusOf(observation).nodes).toEqual({ wasBound: true, storageClassName: "typo", size: "10Gi" });
   expect(planUnbound(observation).result).toMatchObject({ message: expect.stringContaining('set it back to "typo"') });
 });
 
@@ -88,4 +89,12 @@ test("the diagnosis names the StorageClass when the scheduler reports only unbou
     reason: "WaitingForVolumes",
     message: expect.stringMatching(/StorageClass "typo" does not exist.*spec.nodes.storage.storageClassName can still/),
   });
+});
+
+test("an unbound claim that is too small is reported, and replaced unless a volume was ever bound", () => {
+  const claims = [claim("typo", { spec: { resources: { requests: { storage: "2Gi" } } } })];
+  expect(planUnbound(edited("typo", { claims })).claims).toEqual(claims);
+  const late = edited("typo", { claims }, true);
+  expect(planUnbound(late).claims).toEqual([]);
+  expect(findSmallUnbound(late, CLUSTER_ID, new Map([["", 1]]))?.message).toContain("requests 2Gi, 10Gi is wanted");
 });

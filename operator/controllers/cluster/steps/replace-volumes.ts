@@ -1,0 +1,25 @@
+/** Takes the next step of `storage.replaceWith`. */
+
+import { isTransient } from "../../manager-poller.ts";
+import { carryOut } from "../../replacement/replacement-actions.ts";
+import type { StepResult } from "../../step-runner.ts";
+import { connectForWrites, type PlannedCluster } from "../context.ts";
+
+/** The reasons of ordinary waits for a disruption budget or an epoch. The plan's own message describes those better. */
+const BRIEF_WAITS: readonly string[] = ["Updating", "ScalingIn"];
+
+export async function replaceVolumes(context: PlannedCluster): Promise<StepResult> {
+  const { manager, spec } = context.observation;
+  for (const action of context.plan.replacement?.actions ?? []) {
+    const port = connectForWrites(context);
+    if (!port || manager.kind !== "Leads") return;
+    // If Kubernetes refuses a child now, it might refuse to create the StatefulSet again.
+    if (action.kind === "orphanSet" && !context.areChildrenApplied) continue;
+    try {
+      const blocker = await carryOut(action, { ...context, port, spec, epoch: manager.status.epoch });
+      if (blocker && !BRIEF_WAITS.includes(blocker.reason)) return blocker;
+    } catch (error) {
+      if (!isTransient(error)) throw error;
+    }
+  }
+}

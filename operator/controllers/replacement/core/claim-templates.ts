@@ -1,0 +1,109 @@
+/**
+ * Changes the claim templates of StatefulSets, which are immutable. Pure.
+ * 1. The state in a set's annotations is saved in the PikaCluster's status.
+ * 2. The set is deleted, and its pods are orphaned.
+ * 3. A placeholder with the saved state and the new template joins the observation. The ordinary plan creates the set from it.
+ */
+
+import { dropAbsent, isSameData } from "../../../../node/base/plain-data.ts";
+import { MAX_SAVED_SETS, type SavedSet } from "../../../api/v1alpha1/cluster/volume-changes.ts";
+import { etcdReplicas } from "../../../resources/addresses.ts";
+import { CLUSTER_ID, CREATED_FOR, MEMBERS, SET_STATE, ZONE_LABEL } from "../../../resources/child-names.ts";
+import type { PlannedChild } from "../../../resources/cluster-blueprint.ts";
+import { STATEFUL_SETS } from "../../../resources/kinds.ts";
+import { toBytes } from "../../../resources/stateful-sets.ts";
+import type { ClusterObservation, StatefulSet } from "../../core/cluster-observation.ts";
+import { setsOf } from "../../pods/core/node-sets.ts";
+import { hasOtherClass, keyOfShape } from "../../volumes/core/replacement-request.ts";
+import { requestedBytes, rolesOf, storedStateOf } from "../../volumes/core/volume-roles.ts";
+import { type Decision, type Survey, surveyVolumes, working } from "./survey.ts";
+
+/** The time that Kubernetes' garbage collector gets to learn which pods a new StatefulSet has adopted. */
+const ADOPTION_MS = 5000;
+
+/** Adds a placeholder for each saved StatefulSet that is missing. A placeholder has no UID. */
+export function withSavedSets(observation: ClusterObservation): ClusterObservation {
+  const placeholders = rolesOf(observation).flatMap((role) =>
+    (storedStateOf(observation, role)?.replacement?.savedSets ?? [])
+      .filter(({ name }) => !observation.sets.some(({ metadata }) => metadata.name === name))
+      .map((saved) => placeholderOf(saved, surveyVolumes(observation, role))),
+  );
+  return { ...observation, sets: [...observation.sets, ...placeholders] };
+}
+
+function placeholderOf({ name, zone, annotations }: SavedSet, { observation, role, target }: Survey): StatefulSet {
+  const marks = {
+    [CLUSTER_ID]: observation.live.status?.clusterID ?? "",
+    ...(role === "etcd" && { [MEMBERS]: String(etcdReplicas(observation)) }),
+    [CREATED_FOR]: keyOfShape(target),
+  };
+  const { storageClassName, size: storage } = target;
+  const spec = { ...(storageClassName !== undefined && { storageClassName }), resources: { requests: { storage } } };
+  return {
+    // A generation without a status means that no controller has seen the set, so no plan relies on its pods.
+    metadata: { name, generation: 1, annotations, labels: zone === undefined ? {} : { [ZONE_LABEL]: zone } },
+    spec: { selector: {}, template: {}, volumeClaimTemplates: [{ metadata: { annotations: marks }, spec }] },
+  };
+}
+
+/**
+ * Keeps a saved StatefulSet from being created with its old template, if its deletion ends between the plan and the write.
+ * A terminating set is left out, and an intact one is written only in the observed version.
+ */
+export function guardSavedSets(observation: ClusterObservation, children: readonly PlannedChild[]): PlannedChild[] {
+  const saved = rolesOf(observation).flatMap((role) => storedStateOf(observation, role)?.replacement?.savedSets ?? []);
+  return children.flatMap((child) => {
+    const { name } = child.object.metadata;
+    if (child.resource !== STATEFUL_SETS || !saved.some((set) => set.name === name)) return child;
+    const live = observation.sets.find(({ metadata }) => metadata.name === name)?.metadata;
+    return live?.deletionTimestamp ? [] : { ...child, resourceVersion: live?.resourceVersion };
+  });
+}
+
+/**
+ * Whether the set has finished adopting its pods. The garbage collector orphans only the pods that it knows as the set's, and
+ * deletes the others (https://github.com/kubernetes/kubernetes/issues/131284).
+ */
+function hasAdoptedPods({ pods, nowMs }: ClusterObservation, { metadata, status }: StatefulSet): boolean {
+  const own = pods.filter((pod) => pod.metadata.name?.replace(/-\d+$/, "") === metadata.name);
+  const isNew = Math.abs(nowMs - Date.parse(metadata.creationTimestamp ?? "")) < ADOPTION_MS;
+  return !isNew && status?.observedGeneration === metadata.generation && status?.replicas === own.length;
+}
+
+function isMissing({ metadata }: StatefulSet): boolean {
+  return metadata.uid === undefined || metadata.deletionTimestamp !== undefined;
+}
+
+/** The annotation decides before the class and size do, because an admission webhook may change those in every new template. */
+function needsTemplate({ target, outdated }: Survey, { spec }: StatefulSet): boolean {
+  const [template] = spec?.volumeClaimTemplates ?? [];
+  const createdFor = template?.metadata?.annotations?.[CREATED_FOR];
+  if (createdFor !== undefined) return createdFor !== keyOfShape(target);
+  return outdated.length > 0 || hasOtherClass(template, target) || requestedBytes(template) > toBytes(target.size);
+}
+
+/** The StatefulSets that have yet to be deleted, or to be created again. */
+export function listPendingSets(survey: Survey): StatefulSet[] {
+  const isSaved = ({ metadata }: StatefulSet) => survey.record?.savedSets?.some(({ name }) => name === metadata.name);
+  return setsOf(survey.observation, survey.role)
+    .filter((set) => (isMissing(set) && isSaved(set)) || needsTemplate(survey, set))
+    .toSorted((a, b) => ((a.metadata.name ?? "") < (b.metadata.name ?? "") ? -1 : 1))
+    .slice(0, MAX_SAVED_SETS);
+}
+
+export function saveSet({ metadata: { name = "", labels, annotations = {} } }: StatefulSet): SavedSet {
+  const state = Object.entries(annotations).filter(([key]) => SET_STATE.includes(key));
+  return { name, ...dropAbsent({ zone: labels?.[ZONE_LABEL] }), annotations: Object.fromEntries(state) };
+}
+
+/** Recreates one StatefulSet at a time. @param findBlocker returns why no StatefulSet may be deleted now. */
+export function planTemplates(survey: Survey, findBlocker: () => Decision | undefined): Decision | undefined {
+  const pending = listPendingSets(survey);
+  const set = pending.find(isMissing) ?? pending[0];
+  if (set === undefined) return undefined;
+  const progress = working(`StatefulSet ${set.metadata.name} gets another claim template, and its pods keep running`);
+  if (isMissing(set)) return progress;
+  const isSaved = survey.record?.savedSets?.some((saved) => isSameData(saved, saveSet(set)));
+  const isDue = isSaved && hasAdoptedPods(survey.observation, set);
+  return findBlocker() ?? (isDue ? { ...progress, action: { kind: "orphanSet", set } } : progress);
+}

@@ -1,0 +1,179 @@
+/**
+ * Decides the next step in the replacement of one role's volumes (docs/decisions/0085-replacing-volumes.md). Pure.
+ * Invariants:
+ * - A member's claim is deleted only after the status has named its UID, and only one member lacks its volume at a time.
+ * - A claim that may hold data is deleted only under `replaceWith`, while all members are up and its node is drained.
+ * - Once a claim is deleted, its pod gets a new one even if the request is withdrawn.
+ */
+
+import { assert } from "../../../../node/base/assert.ts";
+import { CLUSTER_ID, CREATED_FOR } from "../../../resources/child-names.ts";
+import type { ChildIntent } from "../../../resources/cluster-blueprint.ts";
+import { diagnosePods } from "../../pods/core/diagnose-pods.ts";
+import { findDrainBlocker, VOLUME_DRAIN_OWNER } from "../../pods/core/plan-spread.ts";
+import { mayHoldData } from "../../volumes/core/volume-roles.ts";
+import { planTemplates } from "./claim-templates.ts";
+import { awaitTrial, findAlteredClaim, findRefusal, findWeakness } from "./preconditions.ts";
+import { awaitSpare, awaitSpareEnd, planNewSpare, planSpareEnd, type Spare } from "./spare-node.ts";
+import {
+  blocked,
+  type Decision,
+  isClaimGone,
+  isCreatedFor,
+  isDrained,
+  isUp,
+  type Member,
+  type Survey,
+  working,
+} from "./survey.ts";
+
+export interface StepInput extends Survey {
+  readonly spare: Spare | undefined;
+  readonly trialJob: ChildIntent;
+  /** Whether any pod of the cluster needs a restart. */
+  readonly isUpdating: boolean;
+  /** Whether the other role's replacement must advance before this role gives up a volume. */
+  readonly isQueued: boolean;
+}
+
+export const QUEUED: Decision = working("waiting for the other volumes");
+
+/** Returns undefined when nothing is left to do. The stages that finish or undo work come first, because the others can wait long. */
+export function decideNextStep(input: StepInput): Decision | undefined {
+  const { live, spec, manager } = input.observation;
+  if (spec.suspend) return working("waiting until the cluster is resumed");
+  if (manager.kind === "Unavailable" || manager.cluster.clusterId !== live.status?.clusterID)
+    return working("waiting until a manager leads");
+  return (
+    planEviction(input) ??
+    planRecordEnd(input) ??
+    planUndrain(input) ??
+    planSpareEnd(input, input.spare) ??
+    planTemplates(input, () => findStartBlocker(input)) ??
+    planUnboundClaim(input) ??
+    awaitNewVolume(input) ??
+    awaitSpareEnd(input, input.spare) ??
+    (input.role === "node" ? planNextNode(input) : planNextEtcdMember(input))
+  );
+}
+
+export function isDrainedForVolume({ node }: Member): boolean {
+  return node?.state === "draining" && node.drainedBy === VOLUME_DRAIN_OWNER;
+}
+
+function findStartBlocker(input: StepInput): Decision | undefined {
+  const queued = input.isQueued && input.outdated.length > 0 ? QUEUED : undefined;
+  return findRefusal(input) ?? awaitTrial(input, input.trialJob) ?? awaitUpdate(input) ?? queued;
+}
+
+function awaitUpdate({ isUpdating, observation }: StepInput): Decision | undefined {
+  if (!isUpdating) return undefined;
+  const message = "waiting for the rolling update";
+  return observation.spec.update.paused ? blocked(`${message}: remove spec.update.paused`) : working(message);
+}
+
+function replacing({ name }: Member): ReturnType<typeof working> {
+  return working(`${name} is getting its new volume`);
+}
+
+/** Evicts the pod of the deleted claim. Kubernetes keeps the claim until then, and creates the new claim with the new pod. */
+function planEviction(input: StepInput): Decision | undefined {
+  const { role, current: member } = input;
+  const pod = member?.pod;
+  if (!member || !pod || !isClaimGone(member.claim) || pod.metadata.deletionTimestamp !== undefined) return undefined;
+  // A person may have cancelled the drain since the claim was deleted.
+  const drain = role === "node" && (member.claim || pod.status?.phase !== "Pending") && planDrain(input, member);
+  return drain || { ...replacing(member), action: { kind: "evictPod", role, member, pod } };
+}
+
+/** Forgets the recorded member once it runs on its new volume, or if its old claim is to stay after all. */
+function planRecordEnd(input: StepInput): Decision | undefined {
+  const { record, current, role } = input;
+  if (record?.current === undefined) return undefined;
+  const isOpen = current?.isDeleted
+    ? isClaimGone(current.claim) || !isUp(current, role)
+    : current && (isDue(input, current) || hasStaleClaim(input, current));
+  return isOpen ? undefined : { ...working(`${record.current.pod} is done`), record: { current: undefined } };
+}
+
+function isDue({ role, outdated, spare }: StepInput, { name, zone }: Member): boolean {
+  const hasCover = role === "etcd" || (spare?.isKept === true && spare.zone === zone);
+  return hasCover && outdated.some((member) => member.name === name);
+}
+
+/** Cancels a drain that is no longer needed. The node on a new volume inherits the drain of its predecessor. */
+function planUndrain(input: StepInput): Decision | undefined {
+  const member = input.members.find((one) => isDrainedForVolume(one) && !isDue(input, one));
+  if (!member?.node || input.current) return undefined;
+  // A node must get no replicas while its claim is being deleted, even if the status has lost the record of that.
+  if (isClaimGone(member.claim)) return recordMember(member);
+  const step = { kind: "undrain", node: member.node, owner: VOLUME_DRAIN_OWNER } as const;
+  return { ...working(`${member.name} takes replicas again`), action: { kind: "stepNode", step } };
+}
+
+/** Whether the member waits for a claim from an earlier template, whose class may not exist. */
+function hasStaleClaim({ observation, target, outdated }: StepInput, { name, claim, pod }: Member): boolean {
+  if (!claim || isClaimGone(claim) || mayHoldData(claim) || pod?.status?.phase !== "Pending") return false;
+  const { annotations } = claim.metadata;
+  if (annotations?.[CLUSTER_ID] !== observation.live.status?.clusterID || isCreatedFor(claim, target)) return false;
+  return annotations?.[CREATED_FOR] !== undefined || outdated.some((member) => member.name === name);
+}
+
+function planUnboundClaim(input: StepInput): Decision | undefined {
+  const member = (input.current ? [input.current] : input.members).find((one) => hasStaleClaim(input, one));
+  return member && planDeletion(input, member);
+}
+
+function awaitNewVolume({ observation, role, current }: StepInput): Decision | undefined {
+  if (!current?.isDeleted) return undefined;
+  // The StatefulSet creates no pod while the old claim is terminating, which is no fault.
+  const why = current.claim?.metadata.deletionTimestamp ? undefined : diagnosePods(observation, role);
+  return why ? working(`${replacing(current).result.message}: ${why.message}`) : replacing(current);
+}
+
+/** Prefers a member whose replacement has begun, and then one whose claim a person has deleted. */
+function chooseMember(input: StepInput): Member | undefined {
+  const due = input.outdated.filter((member) => isDue(input, member));
+  return input.current ?? due.find(isDrainedForVolume) ?? due.find(({ claim }) => isClaimGone(claim)) ?? due[0];
+}
+
+function planNextNode(input: StepInput): Decision | undefined {
+  const { outdated, spare } = input;
+  if (outdated[0] === undefined) return undefined;
+  const member = chooseMember(input);
+  if (!spare || !member) return findStartBlocker(input) ?? findWeakness(input) ?? planNewSpare(input, outdated[0].zone);
+  const findRisk = () => awaitSpare(input, spare) ?? findAlteredClaim(input, spare) ?? findWeakness(input);
+  const beforeDrain = member.node?.state === "draining" ? undefined : (findStartBlocker(input) ?? findRisk());
+  return beforeDrain ?? planDrain(input, member) ?? awaitUpdate(input) ?? findRisk() ?? planDeletion(input, member);
+}
+
+function planNextEtcdMember(input: StepInput): Decision | undefined {
+  const member = chooseMember(input);
+  if (member === undefined) return undefined;
+  const blocker = findStartBlocker(input) ?? findAlteredClaim(input, undefined) ?? findWeakness(input);
+  return blocker ?? planDeletion(input, member);
+}
+
+/** Returns undefined once the member's node is drained. */
+function planDrain({ observation, members }: StepInput, { name, node }: Member): Decision | undefined {
+  if (node === undefined) return working(`waiting until ${name} is ready`);
+  if (isDrained(node)) return undefined;
+  const progress = working(`moving the replicas off ${name}`);
+  if (node.state === "active")
+    return { ...progress, action: { kind: "stepNode", step: { kind: "drain", node, owner: VOLUME_DRAIN_OWNER } } };
+  const why = findDrainBlocker(observation, node, members.length);
+  return why === undefined ? progress : blocked(`${name} cannot be drained: ${why}`);
+}
+
+function recordMember(member: Member): Decision {
+  const current = { pod: member.name, claimUID: member.claim?.metadata.uid ?? "" };
+  return { ...replacing(member), record: { current } };
+}
+
+function planDeletion({ role, record, isRequested }: StepInput, member: Member): Decision {
+  const { claim, node } = member;
+  if (!claim || !record?.current || record.current.claimUID !== claim.metadata.uid) return recordMember(member);
+  const isDispensable = !mayHoldData(claim) || (isRequested && (role === "etcd" || isDrained(node)));
+  assert(isDispensable, "a volume is replaced only on request, and after its node was drained");
+  return { ...replacing(member), action: { kind: "deleteClaim", role, member, claim } };
+}

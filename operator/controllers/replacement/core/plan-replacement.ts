@@ -1,0 +1,117 @@
+/**
+ * Plans `storage.replaceWith` for nodes and etcd together, and reports its progress. Pure.
+ * etcd's trial comes first, then the nodes, then etcd's members. So an edit of both roles deletes no volume until both classes
+ * have worked, and can be reverted as a whole until then.
+ */
+
+import { dropAbsent } from "../../../../node/base/plain-data.ts";
+import type { VolumeState, VolumesStatus } from "../../../api/v1alpha1/cluster/volume-changes.ts";
+import type { Condition } from "../../../kube/core/status-change.ts";
+import { CREATED_FOR } from "../../../resources/child-names.ts";
+import type { ChildIntent, ClusterBlueprint } from "../../../resources/cluster-blueprint.ts";
+import { volumeTrialJob } from "../../../resources/volume-trial.ts";
+import type { ClusterObservation } from "../../core/cluster-observation.ts";
+import { makeCondition } from "../../core/conditions.ts";
+import { COMPLETE, type TaskResult } from "../../core/task.ts";
+import type { SparePlace } from "../../pods/core/plan-spread.ts";
+import { hasOtherClass } from "../../volumes/core/replacement-request.ts";
+import { volumesStatusOf, wasBound } from "../../volumes/core/unbound-claims.ts";
+import { rolesOf, STORAGE_FIELDS } from "../../volumes/core/volume-roles.ts";
+import { listPendingSets, saveSet } from "./claim-templates.ts";
+import { decideNextStep, isDrainedForVolume, QUEUED } from "./next-step.ts";
+import { findRefusal, needsTrial } from "./preconditions.ts";
+import { findSpare } from "./spare-node.ts";
+import { type Decision, isUp, type ReplacementAction, type Survey, surveyVolumes } from "./survey.ts";
+
+export interface ReplacementPlan {
+  readonly result: TaskResult;
+  /** Whether the only members that are down are those that the replacement adds or restarts. */
+  readonly explainsDownPods: boolean;
+  readonly actions: readonly ReplacementAction[];
+  readonly spare: SparePlace | undefined;
+  /** The trial Job, while it should exist. */
+  readonly trialJob: ChildIntent | undefined;
+  /** The next `status.volumes`. */
+  readonly status: VolumesStatus;
+  readonly condition: Condition | undefined;
+}
+
+/** @param isUpdating whether any pod of the cluster needs a restart. */
+export function planReplacement(
+  observation: ClusterObservation,
+  blueprint: ClusterBlueprint,
+  isUpdating: boolean,
+): ReplacementPlan {
+  const surveys = rolesOf(observation).map((role) => surveyVolumes(observation, role));
+  const active = surveys.filter(hasWork);
+  const [nodes, etcd] = ["node", "etcd"].map((wanted) => active.find(({ role }) => role === wanted));
+  const isUnproven = etcd !== undefined && needsTrial(etcd);
+  const spare = nodes && findSpare(nodes);
+  const status = volumesStatusOf(observation);
+  const decisions: Decision[] = [];
+  for (const survey of active) {
+    const own =
+      survey === nodes ? { spare, isQueued: isUnproven } : { spare: undefined, isQueued: nodes !== undefined };
+    const decision = decideNextStep({ ...survey, ...own, isUpdating, trialJob: volumeTrialJob(blueprint) });
+    status[survey === nodes ? "nodes" : "etcd"] = describeRole(survey, decision);
+    if (decision) decisions.push(decision);
+  }
+  const first = (decisions.find((decision) => decision !== QUEUED) ?? decisions[0])?.result;
+  const replaced = first && countReplaced(surveys);
+  const stage = replaced ? `${replaced} volumes are replaced` : "ending the replacement of volumes";
+  const result = first && { ...first, message: `${stage}: ${first.message}` };
+  const reason = result?.reason === "ReplacingVolumes" ? "ReplacingVolumes" : "VolumesNotReplaced";
+  const isTrialDue = isUnproven && !findRefusal(etcd) && !observation.spec.suspend;
+  return {
+    result: result ?? COMPLETE,
+    explainsDownPods: !isUpdating && surveys.every(areOthersUp),
+    actions: decisions.flatMap(({ action }) => action ?? []),
+    spare,
+    trialJob: isTrialDue ? volumeTrialJob(blueprint) : undefined,
+    status: { ...status, ...dropAbsent({ replaced }) },
+    condition: result ? makeCondition("ReplacingVolumes", true, { ...result, reason }) : reportStopped(surveys),
+  };
+}
+
+/** Claims that were never bound are left to unbound-claims.ts. */
+function hasWork(survey: Survey): boolean {
+  const { observation, role, record, isRequested, outdated, members } = survey;
+  if (record !== undefined || members.some(isDrainedForVolume)) return true;
+  return isRequested && wasBound(observation, role) && outdated.length + listPendingSets(survey).length > 0;
+}
+
+function areOthersUp({ members, current, role }: Survey): boolean {
+  return members.every((member) => member.name === current?.name || isUp(member, role));
+}
+
+function describeRole(survey: Survey, decision: Decision | undefined): VolumeState {
+  if (decision === undefined) return { wasBound: true, ...dropAbsent(survey.target) };
+  const saved = listPendingSets(survey).map(saveSet);
+  const record = dropAbsent({ ...survey.record, ...decision.record, savedSets: saved.length > 0 ? saved : undefined });
+  const replacement = { ...record, remaining: countRemaining(survey) };
+  return { wasBound: true, ...dropAbsent(survey.accepted), replacement };
+}
+
+function countRemaining({ outdated, current }: Survey): number {
+  return outdated.filter(({ name }) => name !== current?.name).length + (current ? 1 : 0);
+}
+
+/** The progress over all roles that have a request, such as `2/6`. Undefined if no role has one. */
+function countReplaced(surveys: readonly Survey[]): string | undefined {
+  const requested = surveys.filter(({ isRequested }) => isRequested);
+  const total = requested.reduce((sum, { members }) => sum + members.length, 0);
+  const remaining = requested.reduce((sum, survey) => sum + countRemaining(survey), 0);
+  return total === 0 ? undefined : `${total - remaining}/${total}`;
+}
+
+/** Reports the volumes that a withdrawn request has left with another class than the spec's. */
+function reportStopped(surveys: readonly Survey[]): Condition | undefined {
+  for (const { role, members, target } of surveys) {
+    const left = members.filter(({ claim }) => claim && hasOtherClass(claim, target));
+    if (left.length === 0 || !members.some(({ claim }) => claim?.metadata.annotations?.[CREATED_FOR])) continue;
+    const remedy = `to replace them, repeat the class and size in ${STORAGE_FIELDS[role]}.replaceWith`;
+    const message = `${left.length} of ${members.length} ${role} volumes lack StorageClass "${target.storageClassName}": ${remedy}`;
+    return makeCondition("ReplacingVolumes", false, { reason: "Stopped", message });
+  }
+  return undefined;
+}

@@ -1,0 +1,87 @@
+/**
+ * The spare node, which holds the replicas of the node whose volume is replaced. Its joining proves that new claims work. Pure.
+ * It is the next ordinal of one zone at a time. plan-spread.ts adds it, and removes it like any surplus node.
+ * The managers' desired node count leaves it out, so they do not rebalance onto it before the first drain.
+ */
+
+import { CLUSTER_ID, CREATED_FOR } from "../../../resources/child-names.ts";
+import { totalOf } from "../../../resources/node-spread.ts";
+import { retry } from "../../core/task.ts";
+import { diagnosePods } from "../../pods/core/diagnose-pods.ts";
+import { wantedNodeCount } from "../../pods/core/node-count.ts";
+import { placeOf, podNameOf } from "../../pods/core/node-places.ts";
+import { currentSpread, findDrainBlocker, isSteady, type SparePlace } from "../../pods/core/plan-spread.ts";
+import { hasPlace } from "../../volumes/core/plan-claims.ts";
+import {
+  blocked,
+  type Decision,
+  isClaimGone,
+  isCreatedFor,
+  isUp,
+  type Member,
+  memberOf,
+  type Survey,
+  working,
+} from "./survey.ts";
+
+export type Spare = Member & SparePlace;
+
+/** The recorded spare. A change of the node count or the zones releases it, and the replacement resumes after that change. */
+export function findSpare({ observation, record, outdated, current, target }: Survey): Spare | undefined {
+  const place = placeOf(observation, record?.spare ?? "");
+  if (place === undefined) return undefined;
+  const { zone, ordinal } = place;
+  const member = memberOf(observation, podNameOf(observation, place), zone);
+  const spread = currentSpread(observation);
+  const isLast = [ordinal, ordinal + 1].includes(spread.get(zone) ?? 0);
+  const { claim } = member;
+  const isUsable = claim === undefined || (!isClaimGone(claim) && isCreatedFor(claim, target));
+  const isNeeded = current?.isDeleted === true || (isUsable && outdated.some((one) => one.zone === zone));
+  const isKept = isNeeded && isLast && isSteady(observation, new Map(spread).set(zone, ordinal));
+  return { ...member, ordinal, isKept };
+}
+
+export function planNewSpare({ observation }: Survey, zone: string): Decision {
+  const spread = currentSpread(observation);
+  const place = { zone, ordinal: spread.get(zone) ?? 0 };
+  const { name, claim, pod, node } = memberOf(observation, podNameOf(observation, place), zone);
+  if (!isSteady(observation, spread) || pod || node) return working("waiting until nodes have been added or removed");
+  if (claim?.metadata.deletionTimestamp) return working(`waiting until the claim ${claim.metadata.name} is deleted`);
+  // The spare's claim is deleted at the end, which must not happen to one that `onScaleIn` has retained.
+  if (claim) {
+    const remedy = `delete it with \`kubectl delete pvc ${claim.metadata.name}\``;
+    return blocked(`the spare node ${name} needs a new volume, but a removed node's claim has that name: ${remedy}`);
+  }
+  return { ...working(`adding the spare node ${name}`), record: { spare: name } };
+}
+
+/** Waits until the spare has joined on a bound volume, and names what keeps it from doing so. */
+export function awaitSpare({ observation }: Survey, spare: Spare): Decision | undefined {
+  if (isUp(spare, "node") && spare.claim?.status?.phase === "Bound") return undefined;
+  const why = diagnosePods(observation, "node");
+  if (why === undefined) return working(`adding the spare node ${spare.name}`);
+  return { result: retry(why.reason, `the spare node ${spare.name} has not joined: ${why.message}`) };
+}
+
+/** Deletes the claim of a spare that has left the cluster, whatever `onScaleIn` says, and then forgets the spare. */
+export function planSpareEnd({ observation }: Survey, spare: Spare | undefined): Decision | undefined {
+  if (spare === undefined || spare.isKept) return undefined;
+  const progress = working(`removing the spare node ${spare.name}`);
+  const forget = { ...progress, record: { spare: undefined } };
+  const spread = currentSpread(observation);
+  // After a scale-out, the spare is an ordinary node.
+  if (spare.ordinal < (spread.get(spare.zone) ?? 0))
+    return totalOf(spread) <= wantedNodeCount(observation) ? forget : undefined;
+  if (spare.pod || spare.node || hasPlace(observation, spare.name)) return undefined;
+  const { claim } = spare;
+  const { [CLUSTER_ID]: clusterId, [CREATED_FOR]: createdFor } = claim?.metadata.annotations ?? {};
+  if (!claim || clusterId !== observation.live.status?.clusterID || createdFor === undefined) return forget;
+  return isClaimGone(claim) ? undefined : { ...progress, action: { kind: "deleteSpareClaim", member: spare, claim } };
+}
+
+export function awaitSpareEnd({ observation, members }: Survey, spare: Spare | undefined): Decision | undefined {
+  if (spare === undefined || spare.isKept) return undefined;
+  const { name, node } = spare;
+  const why = node?.state === "draining" && findDrainBlocker(observation, node, members.length);
+  return why ? blocked(`the spare node ${name} cannot be drained: ${why}`) : working(`removing the spare node ${name}`);
+}

@@ -1,0 +1,125 @@
+/** The facts about one role's volumes on which each stage of a replacement decides, and the form of a decision. Pure. */
+
+import type { NodeReply } from "../../../../node/meta/api/manager-api.ts";
+import type { ReplacementRecord } from "../../../api/v1alpha1/cluster/volume-changes.ts";
+import { etcdReplicas } from "../../../resources/addresses.ts";
+import { CREATED_FOR, nameOf } from "../../../resources/child-names.ts";
+import type { Claim, ClusterObservation, Pod, StatefulSet } from "../../core/cluster-observation.ts";
+import { BLOCKED_RETRY_MS, type Blocker, retry } from "../../core/task.ts";
+import { claimNameOf, memberNamed, podNameOf } from "../../pods/core/node-places.ts";
+import { isReady } from "../../pods/core/node-sets.ts";
+import { currentSpread, type NodeStep } from "../../pods/core/plan-spread.ts";
+import { findRequest, isToBeReplaced, keyOfShape, type VolumeShape } from "../../volumes/core/replacement-request.ts";
+import { mayHoldData, storageOf, storedStateOf, type VolumeRole } from "../../volumes/core/volume-roles.ts";
+
+/** One ordinal of a StatefulSet. Its pod, its claim and its node may each be missing. */
+export interface Member {
+  /** The name of the pod. */
+  readonly name: string;
+  readonly zone: string;
+  readonly pod: Pod | undefined;
+  readonly claim: Claim | undefined;
+  /** Undefined for an etcd member. */
+  readonly node: NodeReply | undefined;
+}
+
+export interface Survey {
+  readonly observation: ClusterObservation;
+  readonly role: VolumeRole;
+  /** Whether `replaceWith` is in force. */
+  readonly isRequested: boolean;
+  /** The class and size to which the edit can be reverted. */
+  readonly accepted: VolumeShape;
+  /** The class and size of new claims: the requested ones, or else the accepted ones. */
+  readonly target: VolumeShape;
+  /** The record as the API server has stored it. */
+  readonly record: ReplacementRecord | undefined;
+  /** The role's members, without the spare. */
+  readonly members: readonly Member[];
+  /** The members whose claims the request asks to replace. */
+  readonly outdated: readonly Member[];
+  /** The member that the record names. `isDeleted` means that its old claim is terminating or gone. */
+  readonly current: (Member & { readonly isDeleted: boolean }) | undefined;
+}
+
+export type ReplacementAction =
+  | { readonly kind: "orphanSet"; readonly set: StatefulSet }
+  | { readonly kind: "stepNode"; readonly step: NodeStep }
+  | { readonly kind: "deleteClaim"; readonly role: VolumeRole; readonly member: Member; readonly claim: Claim }
+  | { readonly kind: "evictPod"; readonly role: VolumeRole; readonly member: Member; readonly pod: Pod }
+  | { readonly kind: "deleteSpareClaim"; readonly member: Member; readonly claim: Claim };
+
+/** The next thing to do. A decision changes the record or has an action, so an action always follows from a stored record. */
+export type Decision = { readonly result: Blocker } & (
+  | { readonly record?: Pick<ReplacementRecord, "spare" | "current" | "provenFor">; readonly action?: undefined }
+  | { readonly record?: undefined; readonly action: ReplacementAction }
+);
+
+export function working(message: string): { readonly result: Blocker } {
+  return { result: retry("ReplacingVolumes", message) };
+}
+
+export function blocked(message: string): Decision {
+  return { result: retry("VolumesNotReplaced", message, BLOCKED_RETRY_MS) };
+}
+
+export function surveyVolumes(observation: ClusterObservation, role: VolumeRole): Survey {
+  const [storage, stored] = [storageOf(observation, role), storedStateOf(observation, role)];
+  const record = stored?.replacement;
+  const request = findRequest(observation, role);
+  const members = listMembers(observation, role).filter(({ name }) => name !== record?.spare);
+  const hasNewVolume = members.some(({ claim }) => claim && mayHoldData(claim) && isCreatedFor(claim, storage));
+  const { storageClassName, size = storage.size } = hasNewVolume ? storage : (stored ?? storage);
+  const accepted = { storageClassName, size };
+  const named = members.find(({ name }) => name === record?.current?.pod);
+  const isDeleted = isClaimGone(named?.claim) || named?.claim?.metadata.uid !== record?.current?.claimUID;
+  return {
+    observation,
+    role,
+    isRequested: request !== undefined,
+    accepted,
+    target: request ?? accepted,
+    record,
+    members,
+    outdated: members.filter(({ claim }) => claim && isToBeReplaced(observation, claim)),
+    current: named && { ...named, isDeleted },
+  };
+}
+
+function listMembers(observation: ClusterObservation, role: VolumeRole): Member[] {
+  if (role === "etcd") {
+    const set = nameOf(observation.live.metadata.name ?? "", "etcd");
+    return Array.from({ length: etcdReplicas(observation) }, (_, index) =>
+      memberOf(observation, `${set}-${index}`, ""),
+    );
+  }
+  return [...currentSpread(observation)]
+    .toSorted(([a], [b]) => (a < b ? -1 : 1))
+    .flatMap(([zone, length]) =>
+      Array.from({ length }, (_, ordinal) => memberOf(observation, podNameOf(observation, { zone, ordinal }), zone)),
+    );
+}
+
+export function memberOf(observation: ClusterObservation, name: string, zone: string): Member {
+  const claimName = claimNameOf(name);
+  const pod = observation.pods.find(({ metadata }) => metadata.name === name);
+  const claim = observation.claims.find(({ metadata }) => metadata.name === claimName);
+  return { name, zone, pod, claim, node: memberNamed(observation, name) };
+}
+
+export function isCreatedFor({ metadata }: Claim, shape: VolumeShape): boolean {
+  return metadata.annotations?.[CREATED_FOR] === keyOfShape(shape);
+}
+
+export function isClaimGone(claim: Claim | undefined): boolean {
+  return claim === undefined || claim.metadata.deletionTimestamp !== undefined;
+}
+
+export function isUp({ pod, node }: Member, role: VolumeRole): boolean {
+  return pod !== undefined && isReady(pod) && (role === "etcd" || (node?.isAlive === true && node.isReady));
+}
+
+/** Whether the node has no replica and can get none. Only such a node may lose its volume. */
+export function isDrained(node: NodeReply | undefined): boolean {
+  return node?.state === "draining" && node.replicas === 0 && !node.isSettling;
+}

@@ -1,0 +1,115 @@
+/**
+ * Carries out the actions of a volume replacement.
+ * Invariant: before a claim is deleted or its pod is evicted, the API server and the leading manager confirm the preconditions,
+ * bypassing all caches. If one no longer holds, nothing happens, and the next reconcile plans again.
+ */
+
+import { controllerUidOf, type KubeObject, type Resource } from "../../kube/core/api-object.ts";
+import { etcdReplicas } from "../../resources/addresses.ts";
+import { CLAIMS, PODS, STATEFUL_SETS } from "../../resources/kinds.ts";
+import { type NamespaceCaches, storeOf } from "../caches.ts";
+import { recordEvent } from "../cluster/cluster-events.ts";
+import { isSpecCurrent } from "../cluster/presence.ts";
+import type { Claim, ClusterObservation, Pod } from "../core/cluster-observation.ts";
+import type { Blocker } from "../core/task.ts";
+import type { ManagerPort } from "../manager-port.ts";
+import { claimNameOf } from "../pods/core/node-places.ts";
+import { isReady, podsOf } from "../pods/core/node-sets.ts";
+import type { PodRestart } from "../pods/core/plan-update.ts";
+import { stepNodes } from "../pods/node-stepper.ts";
+import { findRestartBlocker, restartPod } from "../pods/pod-restarter.ts";
+import type { RestartCall } from "../pods/restart-call.ts";
+import { removeObserved } from "../volumes/claim-remover.ts";
+import { mayHoldData, type VolumeRole } from "../volumes/core/volume-roles.ts";
+import { isClaimGone, isDrained, type Member, type ReplacementAction } from "./core/survey.ts";
+
+export interface ActionCall extends RestartCall {
+  readonly port: ManagerPort;
+  readonly caches: NamespaceCaches;
+  readonly observation: ClusterObservation;
+  /** The topology epoch on which the plan is based. */
+  readonly epoch: number;
+}
+
+type Action<Kind> = Extract<ReplacementAction, { readonly kind: Kind }>;
+
+/** Returns the blocker, if Kubernetes or the managers refuse. @throws if either does not answer. */
+export async function carryOut(action: ReplacementAction, call: ActionCall): Promise<Blocker | undefined> {
+  switch (action.kind) {
+    case "stepNode":
+      return stepNodes([action.step], call);
+    case "deleteClaim":
+      return deleteClaim(action, call);
+    case "evictPod":
+      return evictPod(action, call);
+    case "deleteSpareClaim":
+      await deleteSpareClaim(action, call);
+      return undefined;
+    case "orphanSet":
+      await remove(STATEFUL_SETS, action.set, call);
+      return undefined;
+  }
+}
+
+async function deleteClaim(action: Action<"deleteClaim">, call: ActionCall): Promise<Blocker | undefined> {
+  const { role, member, claim } = action;
+  if (mayHoldData(claim)) {
+    // A claim's deletion cannot be undone, so first make sure that its pod can be evicted and created again.
+    const blocker = member.pod && (await findRestartBlocker(restartOf(member.pod, role, call), call));
+    if (blocker || !(await isDispensable(member, role, call))) return blocker;
+  }
+  if (!(await remove(CLAIMS, claim, call))) return undefined;
+  const evidence = role === "node" ? "its node holds no replica" : "all other etcd members are ready";
+  const message = `deleted the claim ${claim.metadata.name} in order to replace it; ${mayHoldData(claim) ? evidence : "it was never bound"}`;
+  recordEvent(call, { type: "Normal", reason: "OldVolumeDeleted", action: "Replace", message });
+  return undefined;
+}
+
+async function evictPod({ role, member, pod }: Action<"evictPod">, call: ActionCall): Promise<Blocker | undefined> {
+  const claim = await read<Claim>(CLAIMS, claimNameOf(member.name), call);
+  if (!isClaimGone(claim)) return undefined;
+  const hasNoVolume = claim === undefined && pod.status?.phase === "Pending";
+  if (!hasNoVolume && !(await isDispensable(member, role, call))) return undefined;
+  return restartPod({ ...restartOf(pod, role, call), isBroken: hasNoVolume }, call);
+}
+
+async function deleteSpareClaim({ member, claim }: Action<"deleteSpareClaim">, call: ActionCall): Promise<void> {
+  if ((await read(PODS, member.name, call)) !== undefined) return;
+  if ((await call.port.nodes()).some(({ name, state }) => name === member.name && state !== "retired")) return;
+  if (!(await remove(CLAIMS, claim, call))) return;
+  const message = `deleted the volume ${claim.metadata.name} of the spare node`;
+  recordEvent(call, { type: "Normal", reason: "VolumeDeleted", action: "Replace", message });
+}
+
+/** Whether the member's node is drained, or all other etcd members are ready. */
+async function isDispensable({ name, node }: Member, role: VolumeRole, call: ActionCall): Promise<boolean> {
+  if (role === "node") return node !== undefined && isDrained(await call.port.node(node.id));
+  const others = podsOf(call.observation, "etcd").filter(({ metadata }) => metadata.name !== name);
+  const pods = await Promise.all(others.map(({ metadata }) => read<Pod>(PODS, metadata.name ?? "", call)));
+  const readyCount = pods.filter((pod) => pod !== undefined && isReady(pod)).length;
+  return readyCount > 0 && readyCount === etcdReplicas(call.observation) - 1;
+}
+
+function restartOf(pod: Pod, role: VolumeRole, { observation }: ActionCall): PodRestart {
+  const set = observation.sets.find(({ metadata: { uid } }) => uid !== undefined && uid === controllerUidOf(pod));
+  return { pod, role, isBroken: false, hasBudget: true, ...(set && { set }) };
+}
+
+/**
+ * Deletes a claim, or a StatefulSet without its pods, and updates the cache at once.
+ * A plan that still saw the object intact could drop the record that the next step needs.
+ */
+async function remove(resource: Resource, object: KubeObject, call: ActionCall): Promise<boolean> {
+  const isOrphaning = resource === STATEFUL_SETS;
+  if (!(await isSpecCurrent(call)) || !(await removeObserved(resource, object, { ...call, isOrphaning }))) return false;
+  const store = isOrphaning ? storeOf(call.caches, resource) : call.caches.claims;
+  const left = await read(resource, object.metadata.name ?? "", call);
+  if (left) store.put(left);
+  else store.remove(object);
+  return true;
+}
+
+function read<T extends KubeObject>(resource: Resource, name: string, call: ActionCall): Promise<T | undefined> {
+  const { runtime, cluster, signal } = call;
+  return runtime.client.get<T>(resource, { namespace: cluster.metadata.namespace ?? "", name }, { signal });
+}

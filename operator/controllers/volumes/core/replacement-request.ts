@@ -1,0 +1,53 @@
+/**
+ * Reads `storage.replaceWith`, and decides which claims it asks to replace. Pure.
+ * A claim that satisfies the request is marked before it may grow, so that the same request never replaces it later.
+ */
+
+import { SATISFIES } from "../../../resources/child-names.ts";
+import { toBytes } from "../../../resources/stateful-sets.ts";
+import type { Claim, ClusterObservation } from "../../core/cluster-observation.ts";
+import { requestedBytes, roleOfClaim, storageOf, storedStateOf, type VolumeRole } from "./volume-roles.ts";
+
+export interface VolumeShape {
+  /** Undefined for the default StorageClass. */
+  readonly storageClassName?: string | undefined;
+  readonly size: string;
+}
+
+/** Identifies a class and a size in annotations: `fast/10737418240`, with `*` for the default class. */
+export function keyOfShape({ storageClassName = "*", size }: VolumeShape): string {
+  return `${storageClassName}/${toBytes(size)}`;
+}
+
+/** The role's `replaceWith`, if it repeats the class and the size beside it. Any other value permits nothing. */
+export function findRequest(observation: ClusterObservation, role: VolumeRole): VolumeShape | undefined {
+  const { replaceWith, ...storage } = storageOf(observation, role);
+  if (replaceWith === undefined || keyOfShape(replaceWith) !== keyOfShape(storage)) return undefined;
+  // The operator may not read StorageClasses, so it could not tell which claims have the default class.
+  const hadClass = storedStateOf(observation, role)?.storageClassName !== undefined;
+  return hadClass && replaceWith.storageClassName === undefined ? undefined : replaceWith;
+}
+
+export function hasOtherClass(claim: Pick<Claim, "spec"> | undefined, { storageClassName }: VolumeShape): boolean {
+  return storageClassName !== undefined && claim?.spec?.storageClassName !== storageClassName;
+}
+
+/** Whether the claim has another class than the request, or is a node's and is larger. A smaller claim is expanded instead. */
+export function isToBeReplaced(observation: ClusterObservation, claim: Claim): boolean {
+  const role = roleOfClaim(claim);
+  const request = findRequest(observation, role);
+  if (request === undefined) return false;
+  if (hasOtherClass(claim, request)) return true;
+  const isMarked = claim.metadata.annotations?.[SATISFIES] === keyOfShape(request);
+  return role === "node" && !isMarked && requestedBytes(claim) > toBytes(request.size);
+}
+
+/** The claim's next `pika.io/satisfies`: null removes the annotation, and undefined leaves it. */
+export function findDueMark(observation: ClusterObservation, claim: Claim): string | null | undefined {
+  if (roleOfClaim(claim) !== "node") return undefined;
+  const mark = claim.metadata.annotations?.[SATISFIES];
+  if (storageOf(observation, "node").replaceWith === undefined) return mark === undefined ? undefined : null;
+  const request = findRequest(observation, "node");
+  if (request === undefined || isToBeReplaced(observation, claim)) return undefined;
+  return mark === keyOfShape(request) ? undefined : keyOfShape(request);
+}

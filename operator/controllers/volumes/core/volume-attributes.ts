@@ -1,0 +1,34 @@
+/** Applies `storage.volumeAttributesClassName` to bound claims, and reports until the CSI driver has modified them. Pure. */
+
+import type { Claim, ClusterObservation } from "../../core/cluster-observation.ts";
+import { type Blocker, waitFor } from "../../core/task.ts";
+import { roleOfClaim, storageOf } from "./volume-roles.ts";
+
+function wantedClass(observation: ClusterObservation, claim: Claim): string | undefined {
+  if (claim.status?.phase !== "Bound") return undefined;
+  return storageOf(observation, roleOfClaim(claim)).volumeAttributesClassName;
+}
+
+/** The class to patch onto the claim. Undefined if the claim has it, or if the spec names none. */
+export function findDueAttributes(observation: ClusterObservation, claim: Claim): string | undefined {
+  const wanted = wantedClass(observation, claim);
+  return wanted === claim.spec?.volumeAttributesClassName ? undefined : wanted;
+}
+
+export function findAttributesWait(observation: ClusterObservation, claim: Claim): Blocker | undefined {
+  const wanted = wantedClass(observation, claim);
+  const { currentVolumeAttributesClassName: current, modifyVolumeStatus: change } = claim.status ?? {};
+  if (wanted === undefined || wanted === current) return undefined;
+  const { name } = claim.metadata;
+  const lack = `the volume ${name} does not have VolumeAttributesClass "${wanted}"`;
+  switch (change?.targetVolumeAttributesClassName === wanted ? change.status : undefined) {
+    case "Infeasible":
+      return waitFor("VolumeNotModified", `${lack}, because its driver refuses it: read kubectl describe pvc ${name}`);
+    case "Pending":
+      return waitFor("VolumeNotModified", `${lack}: check that the class exists (kubectl get volumeattributesclass)`);
+    case "InProgress":
+      return waitFor("ModifyingVolumes", `${lack} yet: its driver is modifying it`);
+    default:
+      return waitFor("ModifyingVolumes", `${lack} yet: if this lasts, check that its CSI driver can modify volumes`);
+  }
+}

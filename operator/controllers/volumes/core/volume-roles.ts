@@ -1,0 +1,48 @@
+/** Reads the spec, the status and the claims of the two roles that have volumes. Pure. */
+
+import type { VolumeState } from "../../../api/v1alpha1/cluster/volume-changes.ts";
+import { DEFAULT_ETCD_SIZE } from "../../../api/v1alpha1/pika-cluster.ts";
+import { COMPONENT_LABEL } from "../../../resources/child-names.ts";
+import { toBytes } from "../../../resources/stateful-sets.ts";
+import type { Claim, ClusterObservation, ClusterSpec } from "../../core/cluster-observation.ts";
+
+export type VolumeRole = "node" | "etcd";
+
+type Storage = Omit<ClusterSpec["nodes"]["storage"], "maxSize" | "engine" | "onScaleIn">;
+
+export const STORAGE_FIELDS: Readonly<Record<VolumeRole, string>> = {
+  node: "spec.nodes.storage",
+  etcd: "spec.etcd.managed.storage",
+};
+
+export function rolesOf({ spec }: ClusterObservation): VolumeRole[] {
+  return spec.etcd?.external ? ["node"] : ["etcd", "node"];
+}
+
+export function roleOfClaim({ metadata }: Claim): VolumeRole {
+  return metadata.labels?.[COMPONENT_LABEL] === "node" ? "node" : "etcd";
+}
+
+export function storageOf({ spec }: ClusterObservation, role: VolumeRole): Storage {
+  return role === "node" ? spec.nodes.storage : (spec.etcd?.managed?.storage ?? { size: DEFAULT_ETCD_SIZE });
+}
+
+export function storedStateOf({ live }: ClusterObservation, role: VolumeRole): VolumeState | undefined {
+  return live.status?.volumes?.[role === "node" ? "nodes" : "etcd"];
+}
+
+export function claimsOf({ claims }: ClusterObservation, role: VolumeRole): Claim[] {
+  return claims.filter(({ metadata }) => metadata.labels?.[COMPONENT_LABEL] === role);
+}
+
+/** The size that a claim or a claim template requests. It is NaN without a request, so that every comparison fails. */
+export function requestedBytes(claim: Pick<Claim, "spec"> | undefined): number {
+  const size = claim?.spec?.resources?.requests?.storage;
+  return size === undefined ? Number.NaN : toBytes(size);
+}
+
+/** Even a pending claim may hold data if it names a volume or a data source, because it is then being restored. */
+export function mayHoldData({ spec, status }: Claim): boolean {
+  const hasSource = Boolean(spec?.volumeName) || spec?.dataSource !== undefined || spec?.dataSourceRef !== undefined;
+  return hasSource || status?.phase !== "Pending";
+}

@@ -1,0 +1,43 @@
+/**
+ * The Job that proves a StorageClass before etcd's volumes are replaced. Its pod mounts a new volume where etcd may run, and exits.
+ * The volume is ephemeral, so the operator needs no right to create claims, and Kubernetes deletes the claim with the Job. Pure.
+ */
+
+import { createHash } from "node:crypto";
+import { dropAbsent } from "../../node/base/plain-data.ts";
+import { DEFAULT_ETCD_SIZE } from "../api/v1alpha1/pika-cluster.ts";
+import { canonicalJson } from "../kube/core/intent.ts";
+import { INPUT_HASH, labelsOf, nameOf } from "./child-names.ts";
+import { type ChildIntent, childMetadata } from "./cluster-blueprint.ts";
+import { followsPlatformRules, JOB_PROBES } from "./platforms.ts";
+import { type PodParts, type PodPlace, restrictedPod } from "./pods.ts";
+import { SCRATCH_FOLDER, scratchVolume } from "./table-pods.ts";
+
+/** A Job's template cannot change. Its annotation `pika.io/input-hash` shows whether the Job must be replaced. */
+export function volumeTrialJob(place: PodPlace): ChildIntent {
+  const { storage, podTemplate = {} } = place.spec.etcd?.managed ?? {};
+  // The members already occupy the machines that their anti-affinity and spread constraints allow.
+  const { sidecars: _sidecars, volumes: _volumes, topologySpreadConstraints: _spread, affinity, ...rest } = podTemplate;
+  const parts: PodParts = {
+    role: "volume-trial",
+    template: {
+      serviceAccountName: nameOf(place.name, "etcd"),
+      ...rest,
+      affinity: dropAbsent({ nodeAffinity: affinity?.nodeAffinity }),
+    },
+    image: place.image,
+    args: ["--version"],
+    ...(followsPlatformRules(place) && { probes: JOB_PROBES }),
+    mounts: [{ name: "scratch", mountPath: SCRATCH_FOLDER }],
+    volumes: [scratchVolume({ scratch: storage ?? { size: DEFAULT_ETCD_SIZE } }, undefined)],
+    graceSeconds: 1,
+  };
+  const pod = restrictedPod(place, parts);
+  return {
+    metadata: {
+      ...childMetadata(place, nameOf(place.name, parts.role), labelsOf(place.name, parts.role)),
+      annotations: { [INPUT_HASH]: createHash("sha256").update(canonicalJson(parts)).digest("hex") },
+    },
+    spec: { template: { ...pod, spec: { ...pod.spec, restartPolicy: "OnFailure" } } },
+  };
+}

@@ -1,0 +1,44 @@
+/**
+ * A replacement of volumes, and its revert, in which every operator dies at its first or second write. Each phase must end as it
+ * does without a death. `make test-long PART=kill-sweep` runs it.
+ */
+
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { hasControlPlane } from "../kube/control-plane/shared-control-plane.ts";
+import { OperatorGround } from "../kube/ground/operator-ground.ts";
+import { deathsAt } from "./deaths.ts";
+import { type PhaseRecord, recordScenario, runWithDeaths } from "./run.ts";
+import { REPLACEMENT } from "./scenarios.ts";
+
+const TIMEOUT_MS = 20 * 60_000;
+
+describe.runIf(hasControlPlane())("a replacement of volumes", () => {
+  let ground: OperatorGround;
+  let records: readonly PhaseRecord[];
+  beforeAll(async () => {
+    ground = await OperatorGround.open();
+    records = await recordScenario(ground, REPLACEMENT);
+  }, TIMEOUT_MS);
+  afterAll(() => ground?.close(), 60_000);
+
+  test.concurrent.for(["before", "after"])(
+    "ends the same if the operator is killed %s every write",
+    { timeout: TIMEOUT_MS },
+    async (moment) => {
+      // A disturbed run may repeat a write more often than the recording did.
+      const deathsOf = (writes: readonly string[]) =>
+        deathsAt([...writes, ...writes]).filter(({ when }) => when === moment);
+      const deaths = new Map(records.slice(1).map(({ phase, writes }) => [phase, deathsOf(writes)]));
+      for (const [phase, { missed, faults }] of await runWithDeaths(ground, records, deaths)) {
+        const killCount = (deaths.get(phase)?.length ?? 0) - missed.length;
+        process.stdout.write(`${phase.name}: ${killCount} kills ${moment} a write, ${faults.length} faults\n`);
+        expect(faults, phase.name).toEqual([]);
+        // Statuses and budgets follow passing states, which a run may not observe.
+        const unsent = missed.filter(
+          ({ write, occurrence }) => occurrence === 1 && !/pikatables|apply poddisruption/.test(write),
+        );
+        expect(unsent, phase.name).toEqual([]);
+      }
+    },
+  );
+});
