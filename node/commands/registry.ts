@@ -18,6 +18,7 @@ import { keyRangeCommands } from "./keys/key-ranges.ts";
 import { keyCommands } from "./keys/keys.ts";
 import { logCountCommands } from "./keys/log-counts.ts";
 import { memoryUsageCommands } from "./keys/memory.ts";
+import { patternDeleteCommands } from "./keys/pattern-delete.ts";
 import { sortCommands } from "./keys/sort.ts";
 import { listCommands } from "./list/lists.ts";
 import { stagedPagesCommands } from "./multi-slot/staged-pages.ts";
@@ -50,6 +51,7 @@ export const dataCommands: readonly DataCommand[] = [
   ...jsonCommands,
   ...bloomCommands,
   ...logCountCommands,
+  ...patternDeleteCommands,
 ];
 
 /** All that a log can hold. Clients and scripts reach only `dataCommands`. */

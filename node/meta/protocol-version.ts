@@ -21,6 +21,9 @@ export const LONG_RECORDS_LEVEL = 6;
 /** The level that brought PIKA LOGS. */
 export const LOG_COUNTS_LEVEL = 6;
 
+/** The level that brought PKPATTERNMATCHDEL. */
+export const PATTERN_DELETE_LEVEL = 6;
+
 /** The release that first knew each level. */
 const RELEASE_OF_LEVEL: Readonly<Record<number, string>> = {
   1: "0.1.0",

@@ -202,6 +202,7 @@ export class ScriptContext implements ScriptWorld, CallingScript {
     const { isWrite, reading } = command;
     if (command.program !== undefined || (!reply.isRedis74 && command.traits.includes("notInScripts")))
       return NOT_ALLOWED;
+    if (command.fanOut?.over === "matches") return NOT_ALLOWED;
     if (isWrite && this.#isReadOnly) return READ_ONLY;
     if (!reply.isRedis74 && reading?.asksToWait(argv))
       return `ERR ${argv.text(0)} command is not allowed with BLOCK option from scripts`;

@@ -30,6 +30,8 @@ test("the index of a table with data is switched on and off, and ranges never ch
   expect((await untilIndexed("default")).orderedKeys).toMatchObject({ percent: 100, readyReplicas: 128 });
   expect((await untilIndexed("accounts")).slots.total).toBe(3);
   expect(await redis.keys("user:*")).toEqual(KEYS);
+  await redis.mset(KEYS.slice(0, 70).flatMap((key) => [`old:${key}`, "v"]));
+  expect([await redis.call("PKPATTERNMATCHDEL", "old:*", "string"), await redis.wait(1, 60_000)]).toEqual([70, 1]);
   expect((await cluster.status()).stdout).toMatch(/^default +hash +ready\naccounts +range +ready$/m);
   expect((await cluster.status("--table", "accounts")).stdout).toContain("ordered   3 ranges, index ready");
 

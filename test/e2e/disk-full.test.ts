@@ -56,7 +56,7 @@ describe.skipIf(!canMount())("a full disk", () => {
   test("below the watermark writes are refused, reads and deletes are not", async () => {
     const { cluster, disk, node } = await startAlone(16 * MIB);
     const redis = cluster.client("alone");
-    await redis.mset("kept", "a", "deleted", "b");
+    await redis.mset("kept", "a", "deleted", "b", "matched:1", "c", "matched:2", "d");
     const writer = new ListWriter({ name: "w", port: node.port, padding: "x".repeat(500), pauseMs: 1 });
     cleanups.push(() => writer.close());
     writer.start();
@@ -74,6 +74,8 @@ describe.skipIf(!canMount())("a full disk", () => {
     expect(await redis.get("kept")).toBe("a");
     expect(await redis.del("deleted")).toBe(1);
     expect(await redis.exists("deleted")).toBe(0);
+    expect(await redis.call("PKPATTERNMATCHDEL", "matched:*", "string", 1)).toBe(1);
+    expect(await redis.call("PKPATTERNMATCHDEL", "matched:*")).toBe(1);
     disk.makeRoom();
     await writer.advanced(100);
     expect(await redis.set("more", "c")).toBe("OK");

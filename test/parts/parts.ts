@@ -96,6 +96,7 @@ const BENCH: Readonly<Record<string, Part>> = {
   expiry: script("bench/shapes/expiry.ts", 'the CPU for a key that expires, beside Kvrocks: ARGS="--cases cold"'),
   "shape-copies": script("bench/shapes/copies.ts", 'moves and base copies of those shapes: ARGS="--against COMMIT"'),
   ordered: script("bench/ordered/run.ts", 'ordered keys: ARGS="prefix --keys 1000000"'),
+  "pattern-delete": script("bench/ordered/pattern-delete.ts", 'PKPATTERNMATCHDEL beside SCAN: ARGS="--keys 100000"'),
   import: script("bench/import/run.ts", 'import --follow: ARGS="CHECKOUT --keys 100000"'),
   quotas: script("bench/cluster/quotas.ts", "quotas, and the hit rate of eviction"),
   "many-nodes": script("bench/cluster/many-nodes.ts", 'the idle CPU and a failover of real nodes: ARGS="--nodes 24"'),

@@ -6,6 +6,7 @@
 import type { Argv } from "../../base/argv.ts";
 import { readyCommand } from "../../commands/blocking/ready.ts";
 import { keyPieceCommand } from "../../commands/keys/key-piece.ts";
+import { deleteOfTypeCommand } from "../../commands/keys/pattern-delete.ts";
 import { CommandRegistry, dataCommands } from "../../commands/registry.ts";
 import type { DataCommand } from "../../commands/table/command.ts";
 import { mayBlock } from "../../commands/table/command.ts";
@@ -19,7 +20,7 @@ import type { Routes } from "../routes.ts";
 import { acrossCall, batchCall, type CallTarget, commandCall, LED_SLOTS, type SlotCall } from "../slot-call.ts";
 import type { Watch } from "../watch.ts";
 
-const PEER_COMMANDS = [...dataCommands, readyCommand, keyPieceCommand];
+const PEER_COMMANDS = [...dataCommands, readyCommand, keyPieceCommand, deleteOfTypeCommand];
 const MISPLACED =
   "ERR the keys of a forwarded command do not belong to the slot that it was sent to: nothing was executed";
 

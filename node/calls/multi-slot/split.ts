@@ -1,6 +1,6 @@
 /**
  * Commands that concern several slots, as tasks that call these slots and join the replies: split by key (MGET), sent
- * to all leaders (DBSIZE), from slot to slot by a cursor (SCAN), over all keys in steps (key-range-walk.ts),
+ * to all leaders (DBSIZE), from slot to slot by a cursor (SCAN), over all keys in steps (key-range-walk.ts, pattern-walk.ts),
  * or along the ordered index (ordered-walk.ts).
  */
 
@@ -10,6 +10,7 @@ import type { Prng } from "../../base/prng.ts";
 import { readPieceQuestion } from "../../commands/keys/key-piece.ts";
 import { readKeyRange } from "../../commands/keys/key-ranges.ts";
 import { type OrderedScan, readOrderedScan, slotsOfSearch } from "../../commands/keys/key-search.ts";
+import { readPatternDelete } from "../../commands/keys/pattern-delete.ts";
 import { joinParts, splitCommand } from "../../commands/multi-slot/fan-out.ts";
 import { joinLeaders } from "../../commands/multi-slot/leader-join.ts";
 import { ScanJoin } from "../../commands/multi-slot/scan-join.ts";
@@ -36,6 +37,8 @@ import type { CursorPeers } from "./cursor-peers.ts";
 import { KeyRangeWalk } from "./key-range-walk.ts";
 import { OrderedWalk } from "./ordered-walk.ts";
 import { Parts } from "./parts.ts";
+import { PatternPositions } from "./pattern-positions.ts";
+import { PatternWalk } from "./pattern-walk.ts";
 import { askRandomKey } from "./random-key.ts";
 import { STOPPED, WalkCalls } from "./walk-calls.ts";
 
@@ -54,6 +57,7 @@ export class SplitCalls {
   readonly #world: CallWorld;
   readonly #random: Prng;
   readonly #cursors: CursorPeers;
+  readonly #patternPositions = new PatternPositions();
 
   constructor(world: CallWorld, random: Prng, cursors: CursorPeers) {
     this.#cursors = cursors;
@@ -67,6 +71,7 @@ export class SplitCalls {
     const { fanOut } = command;
     return taskOf(what, this.#world.routes.self, (reply) => {
       if (fanOut?.over === "keys") return this.#runByKeys(what, reply);
+      if (fanOut?.over === "matches") return this.#deleteMatches(what, reply);
       if (table.ranges !== undefined && fanOut?.over === "leaders" && fanOut.join === "anyValue")
         return { reply: askRandomKey(this.#world, what, this.#random) };
       const scan = readOrderedScan(command, argv, table);
@@ -134,6 +139,15 @@ export class SplitCalls {
     const range = readKeyRange(what.argv);
     if (typeof range !== "string") return new KeyRangeWalk(this.#world, what, range);
     reply.error(range);
+    return undefined;
+  }
+
+  /** Undefined after an error reply. */
+  #deleteMatches({ table, argv }: TableCommand, reply: ReplyWriter): RunningTask | undefined {
+    const request = readPatternDelete(argv);
+    if (typeof request !== "string")
+      return new PatternWalk(this.#world, this.#patternPositions, { ...request, table, argv }).start();
+    reply.error(request);
     return undefined;
   }
 

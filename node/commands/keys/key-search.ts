@@ -39,7 +39,7 @@ export type OrderedScan =
 /** Undefined where the index does not answer the command in this table. A text is the command's error. */
 export function readOrderedScan(command: DataCommand, argv: Argv, reach: TableReach): OrderedScan | string | undefined {
   const { fanOut } = command;
-  if (!reach.hasOrderedKeys || fanOut === undefined) return undefined;
+  if (!reach.hasOrderedKeys || fanOut === undefined || fanOut.over === "matches") return undefined;
   if (fanOut.over === "cursor") return readScan(argv);
   if (fanOut.join === "keyRange") return readRange(argv);
   if (fanOut.join !== "arrays") return undefined;
@@ -85,8 +85,7 @@ function readScan(argv: Argv): OrderedScan | string | undefined {
   const options = readScanOptions(argv, { from: 2, allowsType: true });
   if (typeof options === "string") return options;
   const search = { ...searchOfPattern(options.pattern), type: options.type };
-  const hasPrefix = search.low !== "" || search.high !== END;
-  return hasPrefix ? { kind: "scan", search, count: options.count, cursor } : undefined;
+  return hasBounds(search) ? { kind: "scan", search, count: options.count, cursor } : undefined;
 }
 
 function readRange(argv: Argv): OrderedScan | string {
@@ -106,7 +105,12 @@ function readRange(argv: Argv): OrderedScan | string {
   return { kind: "range", search, count, hasValues };
 }
 
-function searchOfPattern(pattern: ByteRange | undefined): KeySearch {
+/** Whether the search covers less than all keys, as that of a pattern with a prefix does. */
+export function hasBounds({ low, high }: KeySearch): boolean {
+  return low !== "" || high !== END;
+}
+
+export function searchOfPattern(pattern: ByteRange | undefined): KeySearch {
   const all = { low: "", high: END, isReverse: false, pattern: undefined, type: undefined };
   if (pattern === undefined) return all;
   const { prefix, rest } = readLiteralPrefix(pattern, MAX_USER_KEY_BYTES + 1);

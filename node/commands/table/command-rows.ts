@@ -129,7 +129,7 @@ export function createRecord<const Scope extends "data" | "session", Execute>(
     isMonitored: !categories.includes("admin") || is("monitored"),
     isProgram: program !== undefined,
     isQuick: has("fast") || is("quick"),
-    isWalk: fanOut?.over === "leaders" && fanOut.join === "keyRange",
+    isWalk: fanOut?.over === "matches" || (fanOut?.over === "leaders" && fanOut.join === "keyRange"),
     hasOneKey: keys.kind === "range" && keys.first === keys.last,
     isRandom: has("random") || program !== undefined,
     isLimited: has("denyoom"),

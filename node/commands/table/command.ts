@@ -26,6 +26,8 @@ export type FanOut =
   | { readonly over: "leaders"; readonly join: "arrays" | "rows" | "sum" | "sums" | "ok" | "anyValue" }
   /** Keys in byte order: every leader walks its slots in steps, see key-page.ts. */
   | { readonly over: "leaders"; readonly join: "keyRange" }
+  /** PKPATTERNMATCHDEL: the client's node finds and deletes keys in steps, so no transaction can contain it. */
+  | { readonly over: "matches" }
   /** SCAN: asked of one slot after the other, see scan-join.ts. */
   | { readonly over: "cursor" };
 

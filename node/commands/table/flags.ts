@@ -79,6 +79,8 @@ export type CommandTrait =
   | "usesChannelPatterns"
   /** A session command that shows keys which it does not name, so a user needs the right to read all keys. */
   | "showsAnyKey"
+  /** It deletes keys that it does not name, so a user needs the right to write all keys. */
+  | "deletesAnyKey"
   /** No rule allows it to a user, who could give itself more rights with it. */
   | "changesUsers"
   /** MONITOR shows it, although it is in the category `admin`. */

@@ -95,13 +95,15 @@ function checkKeys({ keys }: SelectorPermissions, command: Command<never>, argv:
     if (!matchesAny(keys, argumentAt(argv, position), access)) return { reason: "key", position };
   }
   if (command.scope === "session" && command.traits.includes("showsAnyKey"))
-    return readsAll(keys) ? undefined : COMMAND_DENIED;
+    return coversAll(keys, READ) ? undefined : COMMAND_DENIED;
+  if (command.keys.kind === "none" && command.traits.includes("deletesAnyKey"))
+    return coversAll(keys, WRITE) ? undefined : COMMAND_DENIED;
   const option = findUnboundedRead(command, argv);
-  return option === undefined || readsAll(keys) ? undefined : { reason: "option", option };
+  return option === undefined || coversAll(keys, READ) ? undefined : { reason: "option", option };
 }
 
-function readsAll(keys: readonly Pattern[]): boolean {
-  return keys.some((pattern) => (pattern.access & READ) !== 0 && matchesAll(pattern));
+function coversAll(keys: readonly Pattern[], access: number): boolean {
+  return keys.some((pattern) => (pattern.access & access) !== 0 && matchesAll(pattern));
 }
 
 /** The option by which the command reads values of keys that it does not name. */

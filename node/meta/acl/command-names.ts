@@ -29,19 +29,20 @@ memory|malloc-stats memory|purge memory|stats memory|usage mget module|help modu
 module|unload monitor move mset msetex msetnx multi object|encoding object|freq object|help object|idletime
 object|refcount persist pexpire pexpireat pexpiretime pfadd pfcount pfmerge pika|expiring pika|freq pika|keyspace
 pika|logs ping pkcluster|help pkcluster|info pkcluster|keyrange pkcluster|myid pkcluster|nodes pkcluster|ranges
-pkcluster|slots pkhrscanrange pkhscanrange pkrestore|abort pkrestore|begin pkrestore|copy pkrestore|end pkrestore|help
-pkrestore|report pkrestore|state pkrscanrange pkscanrange pksetexat psetex psubscribe pttl publish pubsub|channels
-pubsub|help pubsub|numpat pubsub|numsub pubsub|shardchannels pubsub|shardnumsub punsubscribe quit randomkey readonly
-readwrite rename renamenx replicaof reset restore role rpop rpoplpush rpush rpushx sadd save scan scanx scard
-script|debug script|exists script|flush script|help script|kill script|load sdiff sdiffstore select sentinel|ckquorum
-sentinel|failover sentinel|get-master-addr-by-name sentinel|help sentinel|master sentinel|masters sentinel|monitor
-sentinel|myid sentinel|remove sentinel|replicas sentinel|reset sentinel|sentinels sentinel|set sentinel|slaves set
-setbit setex setnx setrange shutdown sinter sintercard sinterstore sismember slaveof slowlog|get slowlog|help
-slowlog|len slowlog|reset smembers smismember smove sort sort_ro spop spublish srandmember srem sscan ssubscribe strlen
-subscribe substr sunion sunionstore sunsubscribe swapdb time touch ttl type unlink unsubscribe unwatch wait waitaof
-watch xack xackdel xadd xautoclaim xclaim xdel xdelex xgroup|create xgroup|createconsumer xgroup|delconsumer
-xgroup|destroy xgroup|help xgroup|setid xinfo|consumers xinfo|groups xinfo|help xinfo|stream xlen xpending xrange xread
-xreadgroup xrevrange xsetid xtrim zadd zcard zcount zdiff zdiffstore zincrby zinter zintercard zinterstore zlexcount
-zmpop zmscore zpopmax zpopmin zrandmember zrange zrangebylex zrangebyscore zrangestore zrank zrem zremrangebylex
-zremrangebyrank zremrangebyscore zrevrange zrevrangebylex zrevrangebyscore zrevrank zscan zscore zunion zunionstore
+pkcluster|slots pkhrscanrange pkhscanrange pkpatternmatchdel pkrestore|abort pkrestore|begin pkrestore|copy
+pkrestore|end pkrestore|help pkrestore|report pkrestore|state pkrscanrange pkscanrange pksetexat psetex psubscribe pttl
+publish pubsub|channels pubsub|help pubsub|numpat pubsub|numsub pubsub|shardchannels pubsub|shardnumsub punsubscribe
+quit randomkey readonly readwrite rename renamenx replicaof reset restore role rpop rpoplpush rpush rpushx sadd save
+scan scanx scard script|debug script|exists script|flush script|help script|kill script|load sdiff sdiffstore select
+sentinel|ckquorum sentinel|failover sentinel|get-master-addr-by-name sentinel|help sentinel|master sentinel|masters
+sentinel|monitor sentinel|myid sentinel|remove sentinel|replicas sentinel|reset sentinel|sentinels sentinel|set
+sentinel|slaves set setbit setex setnx setrange shutdown sinter sintercard sinterstore sismember slaveof slowlog|get
+slowlog|help slowlog|len slowlog|reset smembers smismember smove sort sort_ro spop spublish srandmember srem sscan
+ssubscribe strlen subscribe substr sunion sunionstore sunsubscribe swapdb time touch ttl type unlink unsubscribe unwatch
+wait waitaof watch xack xackdel xadd xautoclaim xclaim xdel xdelex xgroup|create xgroup|createconsumer
+xgroup|delconsumer xgroup|destroy xgroup|help xgroup|setid xinfo|consumers xinfo|groups xinfo|help xinfo|stream xlen
+xpending xrange xread xreadgroup xrevrange xsetid xtrim zadd zcard zcount zdiff zdiffstore zincrby zinter zintercard
+zinterstore zlexcount zmpop zmscore zpopmax zpopmin zrandmember zrange zrangebylex zrangebyscore zrangestore zrank zrem
+zremrangebylex zremrangebyrank zremrangebyscore zrevrange zrevrangebylex zrevrangebyscore zrevrank zscan zscore zunion
+zunionstore
 `;

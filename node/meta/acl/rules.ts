@@ -4,6 +4,8 @@
  * no fault repeats a password.
  */
 
+import { MODULE_TYPES_LEVEL } from "../module-types.ts";
+import { PATTERN_DELETE_LEVEL } from "../protocol-version.ts";
 import { MAX_RULES_LENGTH, type TableUser } from "../tables/table-users.ts";
 import { SYNTAX_FAULT } from "./rule-targets.ts";
 import { applySelectorRule, createSelector, lowerAscii, printSelector, type Selector, splitWords } from "./selector.ts";
@@ -83,9 +85,26 @@ export function parseStoredRules(stored: string): UserRules {
   return applyWords(draft, splitWords(stored)) === undefined ? draft.rules : createRules();
 }
 
-/** Whether the rules name a command or a category of JSON or Bloom filters, which releases before 0.4.0 refuse. */
-export function namesModuleCommands(rules: string): boolean {
-  return splitWords(rules).some((word) => /^\(?[+-](?:@(?:json|bloom)\)?$|(?:json|bf)\.)/i.test(word));
+/** Commands that releases below a feature level refuse in a rule. */
+export interface LaterCommands {
+  readonly name: string;
+  readonly level: number;
+  readonly rule: RegExp;
+}
+
+/** The highest level comes first. */
+export const LATER_COMMANDS: readonly LaterCommands[] = [
+  { name: "PKPATTERNMATCHDEL", level: PATTERN_DELETE_LEVEL, rule: /^\(?[+-]pkpatternmatchdel\b/i },
+  {
+    name: "JSON or Bloom filter commands",
+    level: MODULE_TYPES_LEVEL,
+    rule: /^\(?[+-](?:@(?:json|bloom)\)?$|(?:json|bf)\.)/i,
+  },
+];
+
+/** Whether the rules name one of the commands, or their category. */
+export function namesCommands(rules: string, { rule }: LaterCommands): boolean {
+  return splitWords(rules).some((word) => rule.test(word));
 }
 
 /** The flags, as ACL GETUSER lists them. */

@@ -5,7 +5,7 @@
 
 import { OperatingError } from "../../../node/base/errors.ts";
 import { dropAbsent } from "../../../node/base/plain-data.ts";
-import { namesModuleCommands } from "../../../node/meta/acl/rules.ts";
+import { LATER_COMMANDS, namesCommands } from "../../../node/meta/acl/rules.ts";
 import { BACKUP_LEVEL } from "../../../node/meta/api/backup-api.ts";
 import type { RequestedSpec } from "../../../node/meta/api/manager-api.ts";
 import { MODULE_TYPES_LEVEL } from "../../../node/meta/module-types.ts";
@@ -29,7 +29,7 @@ export interface FieldLevel {
 type FieldRow = FieldLevel & { readonly isUsed: (spec: Partial<RequestedSpec>) => boolean };
 
 const SPEC_PATH = "spec.";
-/** Not a real spec field: this name stands for users' ACL rules that mention JSON or Bloom filter commands. */
+/** Not a real spec field: this name stands for users' ACL rules that mention commands of a later feature level. */
 const USER_RULES = "users.rules";
 /** This name stands for the `readFrom` of all users. */
 const USER_READ_FROM = "users.readFrom";
@@ -47,7 +47,7 @@ const IDENTITY_LEVEL = 3;
  * Fields that must not be stored below their feature level, even for a table that is not placed yet.
  * Older processes would erase them, or refuse the whole record and topology. Sorted with the highest level first.
  */
-const UNSTORABLE_FIELDS: readonly FieldRow[] = [
+const UNSTORABLE_FIELDS: readonly FieldRow[] = highestFirst([
   {
     field: USER_READ_FROM,
     level: READ_FROM_LEVEL,
@@ -63,18 +63,20 @@ const UNSTORABLE_FIELDS: readonly FieldRow[] = [
     level: CONNECTION_LIMIT_LEVEL,
     isUsed: (spec) => spec.quota?.maxConnections !== undefined,
   },
-  {
-    field: USER_RULES,
-    level: MODULE_TYPES_LEVEL,
-    isUsed: (spec) => spec.users?.some(({ rules }) => namesModuleCommands(rules)) === true,
-  },
+  ...LATER_COMMANDS.map(
+    (later): FieldRow => ({
+      field: USER_RULES,
+      level: later.level,
+      isUsed: (spec) => spec.users?.some(({ rules }) => namesCommands(rules, later)) === true,
+    }),
+  ),
   { field: "distribution", level: ORDERED_KEYS_LEVEL, isUsed: (spec) => spec.splitKeys !== undefined },
   { field: "orderedKeys", level: ORDERED_KEYS_LEVEL, isUsed: (spec) => spec.orderedKeys === true },
   { field: "users", level: USERS_LEVEL, isUsed: (spec) => spec.users !== undefined },
   { field: "quota", level: QUOTA_LEVEL, isUsed: (spec) => spec.quota !== undefined },
   { field: "redisVersion", level: IDENTITY_LEVEL, isUsed: (spec) => spec.redisVersion !== undefined },
   { field: "clientRouting", level: IDENTITY_LEVEL, isUsed: (spec) => spec.clientRouting === "Standalone" },
-];
+]);
 
 const TABLE_FIELDS: readonly FieldRow[] = [
   { field: "restore", level: BACKUP_LEVEL, isUsed: (spec) => spec.restore === true },
@@ -84,7 +86,11 @@ const TABLE_FIELDS: readonly FieldRow[] = [
   { field: "leaders", level: FAILOVER_LEVEL, isUsed: (spec) => spec.leaders === "Together" },
   { field: "placement", level: FAILOVER_LEVEL, isUsed: (spec) => spec.placement !== undefined },
 ];
-const TABLE_FIELDS_BY_LEVEL = TABLE_FIELDS.toSorted((a, b) => b.level - a.level);
+const TABLE_FIELDS_BY_LEVEL = highestFirst(TABLE_FIELDS);
+
+function highestFirst(rows: readonly FieldRow[]): FieldRow[] {
+  return rows.toSorted((a, b) => b.level - a.level);
+}
 
 /** The first field of the spec that needs a higher feature level than the cluster has. */
 export function findLaterField({ settings }: ClusterState, spec: RequestedSpec): FieldLevel | undefined {
@@ -121,13 +127,14 @@ export function withStoredField<Spec extends object>(spec: Spec, stored: Spec | 
 }
 
 /**
- * Returns `spec` without the ACL rules that need a higher feature level.
+ * Returns `spec` without those of its ACL rules that need the highest feature level.
  * An existing user with such rules keeps its stored rules, and a new user is left out.
  * All other changes still apply, such as a removed user or a new password.
  */
 function withStoredRules<Spec extends Pick<RequestedSpec, "users">>(spec: Spec, stored: Spec | undefined): Spec {
+  const later = LATER_COMMANDS.find((one) => spec.users?.some(({ rules }) => namesCommands(rules, one)));
   const users = (spec.users ?? []).flatMap((user) => {
-    if (!namesModuleCommands(user.rules)) return [user];
+    if (later === undefined || !namesCommands(user.rules, later)) return [user];
     const rules = stored?.users?.find(({ name }) => name === user.name)?.rules;
     return rules === undefined ? [] : [{ ...user, rules }];
   });

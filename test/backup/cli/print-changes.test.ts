@@ -137,6 +137,19 @@ test("an archive that has ended is not complete, and --follow says so once", asy
   expect(seen.warnings.match(/\n/g)).toHaveLength(2);
 });
 
+test("PKPATTERNMATCHDEL reaches the archive as DELs of the keys that it has deleted", async () => {
+  await write(
+    ["SET", "old:1", "v"],
+    ["SADD", "old:2", "m"],
+    ["PKPATTERNMATCHDEL", "old:*", "set"],
+    ["PKPATTERNMATCHDEL", "old:*"],
+  );
+  expect((await run()).lines.slice(-2)).toMatchObject([
+    { command: "DEL", keys: ["old:2"] },
+    { command: "DEL", keys: ["old:1"] },
+  ]);
+});
+
 test("refuses a cursor of another table, a damaged one, and one whose table was created again", async () => {
   await expect(run({ cursorFile, table: "carts" })).rejects.toThrow("belongs to table orders");
   writeFileSync(`${cursorFile}2`, "{");

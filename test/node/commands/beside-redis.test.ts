@@ -32,7 +32,7 @@ function distinct(shapes: readonly unknown[]): unknown[] {
 }
 
 const PIKAS = "pksetexat delvx scanx pkscanrange pkrscanrange hscanx pkhscanrange pkhrscanrange".split(" ");
-const OWN = new Set(["debug|object", ...PIKAS]);
+const OWN = new Set(["debug|object", "pkpatternmatchdel", ...PIKAS]);
 /** The data commands that Redis or Valkey has too, without any module. */
 const SHARED = dataCommands.filter(({ name }) => !OWN.has(name) && !/^(pika\||json\.|bf\.)/.test(name));
 

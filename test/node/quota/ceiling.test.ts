@@ -85,7 +85,9 @@ test("above the ceiling no write command grows the table, in any way and with a 
   const lines = [...TAKEN, ...REFUSED];
   const unknown = writes.filter((command) => !command.isLimited && !lines.some((line) => isOf(line, command)));
   // A new write command needs `denyoom`, or a line above. The next test has the flushes.
-  expect(unknown.map(({ name }) => name)).toEqual(["flushdb", "flushall"]);
+  expect(unknown.map(({ name }) => name)).toEqual(["flushdb", "flushall", "pkpatternmatchdel"]);
+  await seed(nodes, client);
+  expect(await client.pipeline("PKPATTERNMATCHDEL * zset", "PKPATTERNMATCHDEL st?")).toEqual([1, 1]);
 
   for (const send of WAYS) {
     const isInScript = send === WAYS[2];

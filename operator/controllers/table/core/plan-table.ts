@@ -108,8 +108,10 @@ function holdBack(
   hold(findCapacityFault(observation), "replicas");
   const held = new Set<string>();
   for (let later = findLaterField(observation, spec); later; later = findLaterField(observation, spec)) {
-    if (held.has(later.field)) return { spec: undefined, fault };
-    held.add(later.field);
+    // Users' rules can be held twice, for two feature levels.
+    const cause = JSON.stringify(later);
+    if (held.has(cause)) return { spec: undefined, fault };
+    held.add(cause);
     hold(later.blocker, later.field);
   }
   return { spec: fault && !stored ? undefined : spec, fault };

@@ -11,9 +11,8 @@
 
 import { isSameData } from "../../../../node/base/plain-data.ts";
 import { formatBytes } from "../../../../node/base/text/format-bytes.ts";
-import { declaredRules, findRulesFault, namesModuleCommands } from "../../../../node/meta/acl/rules.ts";
+import { declaredRules, findRulesFault, LATER_COMMANDS, namesCommands } from "../../../../node/meta/acl/rules.ts";
 import type { ChangeUsersRequest } from "../../../../node/meta/api/users-api.ts";
-import { MODULE_TYPES_LEVEL } from "../../../../node/meta/module-types.ts";
 import {
   listDeclared,
   listDynamic,
@@ -149,9 +148,11 @@ export function relayChange(state: ClusterState, { id, table: tableId, change }:
   if (typeof changed === "string") return { ok: false, code: "UserRefused", message: changed };
   const { users, deletedCount } = changed;
   if (users === before.table.users) return { ok: true, state, record: before, deletedCount };
-  if (state.settings.featureLevel < MODULE_TYPES_LEVEL && users?.some(({ rules }) => namesModuleCommands(rules))) {
-    const field = "a rule for JSON or Bloom filter commands";
-    const { message } = describeLevelRefusal({ field, level: MODULE_TYPES_LEVEL });
+  const later = LATER_COMMANDS.find(
+    (one) => state.settings.featureLevel < one.level && users?.some(({ rules }) => namesCommands(rules, one)),
+  );
+  if (later !== undefined) {
+    const { message } = describeLevelRefusal({ field: `a rule for ${later.name}`, level: later.level });
     return { ok: false, code: "NotSupported", message };
   }
   if (!hasRoom(state, listDynamic, measureUsers(listDynamic(users)) - measureUsers(listDynamic(before.table.users)))) {

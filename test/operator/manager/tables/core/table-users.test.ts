@@ -69,6 +69,21 @@ class Metadata {
   }
 }
 
+test.each(["-PKPATTERNMATCHDEL", "(~* +pkpatternmatchdel)"])(
+  "the ACL rule %s needs feature level 6, and delays no other rule",
+  (rules) => {
+    const metadata = new Metadata();
+    metadata.state = withLevel(metadata.state, 5);
+    const spec = { users: [user("a", rules), user("j", "+@json")] };
+    expect(metadata.put("t", spec)).toMatchObject({ path: "spec.users.rules", neededLevel: 6 });
+    const reverted = withStoredField(spec, undefined, "users.rules");
+    expect([reverted.users, metadata.put("t", reverted)]).toEqual([spec.users.slice(1), undefined]);
+    expect(metadata.relay("t", set("b", rules))).toContain("needs feature level 6");
+    metadata.state = withLevel(metadata.state, 6);
+    expect([metadata.put("t", spec), metadata.relay("t", set("b", rules))]).toEqual([undefined, 0]);
+  },
+);
+
 describe("an ACL rule for JSON or Bloom filters", () => {
   test.each(["+@json", "-@BLOOM", "(+@bloom)", "(~a +@json)", "+JSON.GET", "(+bf.add)"])(
     "needs feature level 4: %s",

@@ -1,0 +1,64 @@
+/**
+ * Where the last PKPATTERNMATCHDEL with each pattern stopped on this node, so that a loop of calls takes linear time.
+ * A position is only a hint: losing it, or some of its keys, costs time and changes no result.
+ */
+
+import { encodeBulk, readBulks } from "../../commands/keys/key-list.ts";
+import { bytesOf } from "../../commands/keys/key-search.ts";
+import type { TableId } from "../../meta/ids.ts";
+
+/** Beyond this many, the table that has the most positions loses its oldest. */
+export const MAX_POSITIONS = 256;
+/** The limit for the keys of one position. */
+const MAX_FOUND_BYTES = 32 * 1024;
+
+/** A place within a slot: a key of its ordered index, or a cursor of SCAN. */
+export interface SlotCursor {
+  readonly kind: "index" | "scan";
+  readonly from: string;
+}
+
+export interface PatternPosition {
+  /** An index into the slots that may hold a matching key. */
+  readonly slotIndex: number;
+  /** Undefined at the start of the slot. */
+  readonly cursor: SlotCursor | undefined;
+  /** Matching keys before the cursor that are not deleted yet, one character a byte. */
+  readonly found: readonly string[];
+}
+
+/** The keys are copied into a buffer, because their strings are slices that keep whole replies in memory. */
+type Stored = Omit<PatternPosition, "found"> & { readonly found: Buffer };
+
+export class PatternPositions {
+  /** Each table's positions are in the order of their last use. */
+  readonly #tables = new Map<TableId, Map<string, Stored>>();
+  #count = 0;
+
+  find(table: TableId, name: string): PatternPosition | undefined {
+    const stored = this.#tables.get(table)?.get(name);
+    return stored && { ...stored, found: readBulks(stored.found, 0) };
+  }
+
+  save(table: TableId, name: string, position: PatternPosition): void {
+    this.forget(table, name);
+    if (this.#count === MAX_POSITIONS) this.#evict();
+    let bulks = "";
+    for (const key of position.found) if (bulks.length + key.length < MAX_FOUND_BYTES) bulks += encodeBulk(key);
+    const positions = this.#tables.get(table) ?? new Map<string, Stored>();
+    this.#tables.set(table, positions.set(name, { ...position, found: bytesOf(bulks) }));
+    this.#count++;
+  }
+
+  forget(table: TableId, name: string): void {
+    const positions = this.#tables.get(table);
+    if (positions?.delete(name)) this.#count--;
+    if (positions?.size === 0) this.#tables.delete(table);
+  }
+
+  #evict(): void {
+    const [table, positions] = [...this.#tables].reduce((most, one) => (one[1].size > most[1].size ? one : most));
+    const [oldest = ""] = positions.keys();
+    this.forget(table, oldest);
+  }
+}

@@ -1,0 +1,168 @@
+/**
+ * One call of PKPATTERNMATCHDEL. The client's node reads the slots in a circle, from where the last call with the pattern stopped.
+ * It reads a slot's ordered index if the pattern has a prefix, and otherwise uses SCAN. Each step takes its turn in the backlog.
+ *
+ * Invariants
+ * 1. A reply below `max` means that this call has read every slot from start to end, and has deleted what it found.
+ * 2. The error of any slot is the reply. Keys may have been deleted before it.
+ * 3. Each step is an ordinary call to a slot, so it follows a change of leader and passes the same gates as a client's DEL.
+ */
+
+import { hash } from "node:crypto";
+import type { Argv } from "../../base/argv.ts";
+import { assert } from "../../base/assert.ts";
+import { readBulks } from "../../commands/keys/key-list.ts";
+import { keyPieceCommand, NO_INDEX, parsePiece, pieceQuestion, SLOT_PIECE } from "../../commands/keys/key-piece.ts";
+import {
+  bytesOf,
+  hasBounds,
+  type KeySearch,
+  searchFrom,
+  searchOfPattern,
+  slotsOfSearch,
+} from "../../commands/keys/key-search.ts";
+import { deletionOf, type PatternDelete } from "../../commands/keys/pattern-delete.ts";
+import { typeName } from "../../commands/keys/type-name.ts";
+import { STEP_RECORDS } from "../../commands/multi-slot/key-page.ts";
+import { sumOf } from "../../commands/multi-slot/leader-join.ts";
+import { commandNamed } from "../../commands/registry.ts";
+import { slotOf } from "../../meta/slot.ts";
+import { isErrorReply, lineEnd } from "../../resp/reply-scan.ts";
+import type { CallWorld } from "../open-call.ts";
+import { errorReply } from "../replies/refusals.ts";
+import { render } from "../replies/replies.ts";
+import { commandCall, type RunningTask, type SlotCall } from "../slot-call.ts";
+import type { TableView } from "../tables.ts";
+import { Parts } from "./parts.ts";
+import type { PatternPositions, SlotCursor } from "./pattern-positions.ts";
+import { STOPPED, WalkCalls } from "./walk-calls.ts";
+
+const SCAN = commandNamed("scan");
+const NO_INDEX_REPLY = errorReply(NO_INDEX);
+const SCAN_START: SlotCursor = { kind: "scan", from: "0" };
+/** The indexes that one step reads at most. They share the keys of one piece. */
+const MAX_STEP_SLOTS = 32;
+
+interface PatternRequest extends PatternDelete {
+  readonly table: TableView;
+  readonly argv: Argv;
+}
+
+export class PatternWalk {
+  readonly #world: CallWorld;
+  readonly #positions: PatternPositions;
+  readonly #request: PatternRequest;
+  readonly #calls: WalkCalls;
+  readonly #search: KeySearch;
+  readonly #slots: readonly number[];
+  readonly #slotStart: SlotCursor;
+  /** The name of its position. */
+  readonly #name: string;
+  readonly #found: string[];
+  #slotIndex: number;
+  #cursor: SlotCursor | undefined;
+  /** The ends of slots that it has yet to reach. A slot in whose middle it began counts twice. */
+  #leftSlots: number;
+  /** Doubles while indexes have few matching keys, so that a round over many slots takes few round trips. */
+  #stepSlots = 1;
+  #deletedCount = 0;
+
+  constructor(world: CallWorld, positions: PatternPositions, request: PatternRequest) {
+    const { table, argv, pattern, type } = request;
+    this.#world = world;
+    this.#positions = positions;
+    this.#request = request;
+    this.#calls = new WalkCalls(world, table.id);
+    const search = { ...searchOfPattern({ buf: pattern, start: 0, end: pattern.length }), type };
+    this.#search = search;
+    this.#slots = slotsOfSearch(table, search);
+    this.#slotStart = table.hasOrderedKeys && hasBounds(search) ? { kind: "index", from: search.low } : SCAN_START;
+    this.#name = `${argv.database} ${type} ${hash("sha256", pattern)}`;
+    const position = positions.find(table.id, this.#name);
+    this.#found = [...(position?.found ?? [])];
+    this.#slotIndex = position?.slotIndex ?? 0;
+    this.#cursor = position?.cursor;
+    this.#leftSlots = this.#slots.length + (this.#cursor === undefined ? 0 : 1);
+  }
+
+  start(): RunningTask {
+    return this.#calls.run(() => this.#walk());
+  }
+
+  async #walk(): Promise<Buffer> {
+    const { table, maxCount } = this.#request;
+    const found = this.#found;
+    const hasMore = (): boolean => this.#leftSlots > 0 || found.length > 0;
+    while (this.#deletedCount < maxCount && hasMore()) {
+      const wantedCount = maxCount - this.#deletedCount;
+      const needsKeys = found.length < wantedCount && this.#leftSlots > 0;
+      const error = await this.#calls.inTurn(() =>
+        needsKeys ? this.#read() : this.#delete(found.splice(0, wantedCount)),
+      );
+      if (error !== undefined) return error;
+    }
+    assert(this.#deletedCount <= maxCount, "a call deletes at most max keys");
+    if (hasMore())
+      this.#positions.save(table.id, this.#name, { slotIndex: this.#slotIndex, cursor: this.#cursor, found });
+    else this.#positions.forget(table.id, this.#name);
+    return render(2, (reply) => reply.integer(this.#deletedCount));
+  }
+
+  /** Finds the next keys, or returns an error reply. */
+  async #read(): Promise<Buffer | undefined> {
+    const cursor = this.#cursor ?? this.#slotStart;
+    const questions = Array.from({ length: Math.min(this.#stepSlots, this.#leftSlots) }, (_, ahead) =>
+      this.#questionFor(this.#slotIndex + ahead, cursor),
+    );
+    for (const reply of await this.#calls.ask(questions)) {
+      if (reply.equals(NO_INDEX_REPLY)) this.#cursor = SCAN_START;
+      else if (isErrorReply(reply)) return reply;
+      else {
+        const { keys, next } = cursor.kind === "index" ? parsePiece(reply, this.#search) : parseScan(reply);
+        this.#found.push(...keys);
+        this.#cursor = next === undefined ? undefined : { kind: cursor.kind, from: next };
+      }
+      // This slot has more keys, so the slots behind it are asked again later.
+      if (this.#cursor !== undefined) break;
+      this.#slotIndex = (this.#slotIndex + 1) % this.#slots.length;
+      this.#leftSlots--;
+    }
+    const isSparse = cursor === this.#slotStart && cursor.kind === "index" && this.#cursor === undefined;
+    this.#stepSlots = isSparse ? Math.min(2 * this.#stepSlots, MAX_STEP_SLOTS) : 1;
+    return undefined;
+  }
+
+  #questionFor(slotIndex: number, { kind, from }: SlotCursor): SlotCall {
+    const { table, argv, pattern, type } = this.#request;
+    const target = { table, slot: this.#slots[slotIndex % this.#slots.length] as number, protocol: 2 } as const;
+    if (kind === "scan") {
+      const ofType = type === undefined ? [] : ["TYPE", typeName(type)];
+      return commandCall(target, SCAN, argv.derive("SCAN", from, "MATCH", pattern, ...ofType, "COUNT", STEP_RECORDS));
+    }
+    const count = SLOT_PIECE.keys / this.#stepSlots;
+    const question = pieceQuestion(argv, { search: searchFrom(this.#search, from), count, maxSkipped: count });
+    return commandCall(target, keyPieceCommand, question);
+  }
+
+  /** Deletes the keys, or returns an error reply. Deletions that have begun are not cancelled when the walk is stopped. */
+  async #delete(keys: readonly string[]): Promise<Buffer | undefined> {
+    if (this.#calls.isStopped) return STOPPED;
+    const { table, argv, type } = this.#request;
+    const bySlot = Map.groupBy(keys.map(bytesOf), (key) => slotOf(key, 0, key.length, table));
+    const calls = [...bySlot].map(([slot, own]) =>
+      commandCall({ table, slot, protocol: 2 }, ...deletionOf(argv, type, own)),
+    );
+    const replies = await new Parts(this.#world).ask(calls);
+    const error = replies.some(({ length }) => length === 0) ? STOPPED : replies.find(isErrorReply);
+    if (error === undefined) this.#deletedCount += sumOf(replies);
+    return error;
+  }
+}
+
+/** Reads `[cursor, [key…]]`. `next` is undefined at the end of the slot. */
+function parseScan(reply: Buffer): { readonly keys: readonly string[]; readonly next: string | undefined } {
+  const cursorAt = lineEnd(reply, lineEnd(reply, 0));
+  const countAt = lineEnd(reply, cursorAt);
+  const cursor = reply.toString("latin1", cursorAt, countAt - 2);
+  return { keys: readBulks(reply, lineEnd(reply, countAt)), next: cursor === "0" ? undefined : cursor };
+}
