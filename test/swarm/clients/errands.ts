@@ -20,6 +20,8 @@ export interface Errand {
   command(place: ErrandPlace): Words;
   /** `before`, `after`, `partial` for a command that runs slot by slot, or else what is wrong. */
   inspect(connection: RespClient, place: ErrandPlace): Promise<string>;
+  /** The first release that can run it. Such an errand does not run while the feature level is held. */
+  readonly since?: string;
 }
 
 /** Bytes that do not compress. */
@@ -88,11 +90,31 @@ const flush: Errand = {
   },
 };
 
+/** They are fewer than one call deletes, and lie in all ranges. */
+export const SWEPT_KEYS = KEY_LETTERS.flatMap((letter) => [1, 2, 3].map((index) => `${letter}:old:${index}`));
+
+/** The set has another type and the last string another name, so both must stay. */
+const patternSweep: Errand = {
+  prepare: () => [...SWEPT_KEYS.map((key) => ["SET", key, 1]), ["SADD", "b:old:set", 1], ["SET", "b:new", 1]],
+  command: () => ["PKPATTERNMATCHDEL", "?:old:*", "string"],
+  async inspect(connection) {
+    const [count, sparedCount] = await connection.askAll([
+      ["EXISTS", ...SWEPT_KEYS],
+      ["EXISTS", "b:old:set", "b:new"],
+    ]);
+    if (sparedCount !== 2) return `${sparedCount} of the 2 keys that do not match`;
+    if (count === 0) return "after";
+    return count === SWEPT_KEYS.length ? "before" : "partial";
+  },
+  since: "0.6.0",
+};
+
 export const ERRANDS = {
   "large-value": largeValue,
   "large-rename": largeRename,
   "long-union": longUnion,
   "flush-db": flush,
+  "pattern-sweep": patternSweep,
 } as const;
 
 export type ErrandName = keyof typeof ERRANDS;

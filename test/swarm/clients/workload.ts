@@ -31,7 +31,7 @@ export interface Workload {
   readonly needsMemory?: true;
   /** Its data expire `EXPIRY_MS` after the last write. */
   readonly expires?: true;
-  /** Its commands need feature level 4. */
+  /** Its commands need feature level 4 or higher, so it cannot run while the level is held. */
   readonly needsLevel4?: true;
   /** The first release that can run it, if that is later than its feature level says. */
   readonly since?: string;

@@ -4,8 +4,9 @@ import { once } from "node:events";
 import { type AddressInfo, createServer } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
 import { ReplyError, RespClient, WrongReply } from "../../support/clients/resp-client.ts";
+import { openNode } from "../../support/nodes/open-nodes.ts";
 import { FIELD_COUNT } from "./bulk-workloads.ts";
-import { ERRANDS, type ErrandName, MEMBER_COUNT } from "./errands.ts";
+import { ERRANDS, type ErrandName, MEMBER_COUNT, SWEPT_KEYS } from "./errands.ts";
 import { transact } from "./workload.ts";
 import { WORKLOADS, type WorkloadName } from "./workloads.ts";
 
@@ -146,6 +147,26 @@ test("half-closed fails unless the command behind the pop is answered", async ()
   await expect(append(1, ["k:7", "1"])).rejects.toThrow("closed");
 });
 
+test("pattern-delete fails if more than max keys are deleted, and goes on after NOPERM", async () => {
+  const append = async (reply: string) =>
+    WORKLOADS["pattern-delete"].append(await connectTo("+OK\r\n", reply, ":5\r\n"), PLACE, 8);
+  expect(await append("-NOPERM\r\n")).toBe(5);
+  await expect(append(":3\r\n")).rejects.toThrow(WrongReply);
+});
+
+test("pattern-delete and pattern-sweep pass on a real node", async () => {
+  const client = (await openNode()).client();
+  const place = { ...PLACE, key: "b:{one-pattern-delete-0}", sizeBytes: 0 };
+  for (let value = 1; value <= 12; value++)
+    expect(await WORKLOADS["pattern-delete"].append(client, place, value)).toBe(value);
+  expect(await client.ask("KEYS", "*")).toEqual([place.key]);
+  const errand = ERRANDS["pattern-sweep"];
+  await client.askAll(errand.prepare(place));
+  expect(await errand.inspect(client, place)).toBe("before");
+  expect(await client.ask(...errand.command(place))).toBe(SWEPT_KEYS.length);
+  expect(await errand.inspect(client, place)).toBe("after");
+});
+
 test("errands recognize only the state before and after their command", async () => {
   const inspect = async (name: ErrandName, answer: string) =>
     ERRANDS[name].inspect(await connectTo(answer), { ...PLACE, sizeBytes: 0 });
@@ -161,6 +182,8 @@ test("errands recognize only the state before and after their command", async ()
     ["long-union", exec(MEMBER_COUNT, 0, MEMBER_COUNT), "after"],
     ["long-union", exec(MEMBER_COUNT, 1, MEMBER_COUNT - 1), "1 have the old score"],
     ["long-union", exec(MEMBER_COUNT, 0, 0), "0 the new one"],
+    ["pattern-sweep", ":1\r\n:2\r\n", "partial"],
+    ["pattern-sweep", ":0\r\n:1\r\n", "1 of the 2 keys"],
     ["flush-db", ":0\r\n:0\r\n", "after"],
     ["flush-db", ":3\r\n:3\r\n", "partial"],
     ["flush-db", ":0\r\n:3\r\n", "a DBSIZE of 3"],

@@ -227,6 +227,27 @@ const keys: Workload = {
   },
 };
 
+/**
+ * Some writers first create strings and delete them by a pattern. The list matches too, and only its type saves it.
+ * Other writers and failovers change how many strings there are, so the errand `pattern-sweep` checks that none is left.
+ */
+const patternDelete: Workload = {
+  ...list,
+  async append(connection, place, value) {
+    const { key } = place;
+    if (value % 4 === 0) {
+      const max = value % 8 === 0 ? 2 : 100;
+      await connection.ask("MSET", ...["a", "b", "c"].flatMap((name) => [`${key}:${name}`, value]));
+      // Some of the swarm's users may not write all keys.
+      const count = await unless("NOPERM", connection.ask("PKPATTERNMATCHDEL", `${key}*`, "string", max));
+      demand(Number(count ?? 0) <= max, `PKPATTERNMATCHDEL deleted ${count} keys, and its max was ${max}`);
+    }
+    return await list.append(connection, place, value);
+  },
+  needsLevel4: true,
+  since: "0.6.0",
+};
+
 const ROWS = {
   list: { ...list, isLight: true },
   string,
@@ -241,6 +262,7 @@ const ROWS = {
   function: functionCall,
   published,
   "half-closed": halfClosed,
+  "pattern-delete": patternDelete,
   ...COLLECTION_WORKLOADS,
   ...MODULE_WORKLOADS,
   ...BULK_WORKLOADS,

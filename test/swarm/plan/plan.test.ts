@@ -40,6 +40,14 @@ test("a hundred seeds have every fault, errand, workload and kind of connection"
   expect(new Set(names).size, "WITH needs names that differ").toBe(names.length);
 });
 
+test("no plan sends PKPATTERNMATCHDEL at a held feature level or to an older release", () => {
+  const sendsIt = (plan: Plan) => /"pattern-(delete|sweep)"/.test(JSON.stringify(plan));
+  const sending = PLANS.filter(sendsIt);
+  expect(sending.some(({ setup }) => setup.cluster.featureLevel !== undefined)).toBe(false);
+  expect(sending.some((plan) => sendsIt(planForVersion(plan, "0.5.0")))).toBe(false);
+  expect(sending.map((plan) => planForVersion(plan, "0.6.0"))).toEqual(sending);
+});
+
 test("each fault has a setup in which it is possible, and overlaps an edit only if its row says so", () => {
   for (const plan of PLANS) {
     for (const [index, step] of plan.steps.entries()) {

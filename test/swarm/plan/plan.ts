@@ -251,7 +251,8 @@ function drawEdit(
 /** Each errand runs at most once, because the disks are small. */
 function addErrands(dice: Dice, plan: Pick<Plan, "setup" | "steps" | "sequences">, forced: Forced): Step[] {
   const isForced = forced.errands.length > 0;
-  const names = isForced ? [...forced.errands] : dice.shuffle(Object.keys(ERRANDS) as ErrandName[]);
+  const drawn = isForced ? forced.errands : dice.shuffle(Object.keys(ERRANDS) as ErrandName[]);
+  const names = drawn.filter((name) => ERRANDS[name].since === undefined || !clusterSettings(plan.setup).isLevelHeld);
   const sizes = LARGE_SIZES.slice(0, clusterSettings(plan.setup).memoryBytes === undefined ? undefined : -1);
   return plan.steps.map((step) => {
     const fault: Fault = FAULTS[step.fault];
@@ -270,18 +271,26 @@ function canRun(workload: WorkloadName, setup: Setup): boolean {
   return !(needsLevel4 && isLevelHeld) && !(needsMemory && memoryBytes !== undefined);
 }
 
-/** The plan for a program of this version. Lists replace the workloads that it cannot run, and clients lose the kinds that it lacks. */
+/**
+ * The plan for a program of this version. Lists replace the workloads that it cannot run, and FLUSHDB replaces such errands.
+ * Clients lose the kinds that it lacks.
+ */
 export function planForVersion(plan: Plan, version: string): Plan {
+  const isBefore = (since = version): boolean => version.localeCompare(since, "en", { numeric: true }) < 0;
   const replace = (one: Sequence): Sequence => {
     const { needsLevel4, since = needsLevel4 ? "0.4.0" : version } = WORKLOADS[one.workload];
-    return version.localeCompare(since, "en", { numeric: true }) < 0 ? { ...one, workload: "list" } : one;
+    return isBefore(since) ? { ...one, workload: "list" } : one;
   };
-  const isKnown = ({ since = version }: ConnectionKind) => version.localeCompare(since, "en", { numeric: true }) >= 0;
+  const isKnown = ({ since }: ConnectionKind) => !isBefore(since);
   const clients = plan.clients.map((one) => ({
     ...one,
     kinds: one.kinds.filter((kind) => isKnown(CONNECTION_KINDS[kind])),
   }));
-  return { ...plan, sequences: plan.sequences.map(replace), clients };
+  const replaceErrand = (step: Step): Step =>
+    step.errand && isBefore(ERRANDS[step.errand.name].since)
+      ? { ...step, errand: { ...step.errand, name: "flush-db" } }
+      : step;
+  return { ...plan, sequences: plan.sequences.map(replace), steps: plan.steps.map(replaceErrand), clients };
 }
 
 function drawSequences(dice: Dice, setups: readonly Setup[], forced: Forced): Sequence[] {
