@@ -1,9 +1,9 @@
 /**
  * Labels the pods that need no restart with their StatefulSet's newest revision, so that Kubernetes completes the rollout.
- * The cluster works without this step, so a refusal is only an event and never affects `Ready`.
+ * The cluster works without this step, so a refusal or a failed request is only an event and never affects `Ready`.
  */
 
-import { messageOf } from "../../../../node/base/errors.ts";
+import { messageOf, OperatingError } from "../../../../node/base/errors.ts";
 import { isOtherUid, statusOf } from "../../../kube/api-error.ts";
 import { keyOf } from "../../../kube/core/api-object.ts";
 import { CREATED_REVISION, REVISION_LABEL } from "../../../resources/child-names.ts";
@@ -17,7 +17,7 @@ import type { StepResult } from "../../step-runner.ts";
 import { recordEvent } from "../cluster-events.ts";
 import type { PlannedCluster } from "../context.ts";
 
-/** A refusal is retried slowly, because a person has to change a role, a quota or an admission policy. */
+/** A refusal is retried slowly, because the API server is overloaded, or a person has to change a role, a quota or a policy. */
 const REFUSED_RETRY_MS = 60_000;
 
 export async function updateRevisions(context: PlannedCluster): Promise<StepResult> {
@@ -29,7 +29,10 @@ export async function updateRevisions(context: PlannedCluster): Promise<StepResu
     storeOf(caches, STATEFUL_SETS).byKey(keyOf(set))?.metadata.generation === set.metadata.generation;
   if (!observation.sets.every(isUnchanged)) return;
   for (const change of planRevisions(observation, plan.update.outdatedCount)) {
-    const refusal = await relabelPods(context, change);
+    const refusal = await relabelPods(context, change).catch((error: unknown) => {
+      if (context.signal.aborted || !(error instanceof OperatingError)) throw error;
+      return messageOf(error);
+    });
     if (refusal === undefined) continue;
     memory.revisionsDueMs = clock.monotonicMs() + REFUSED_RETRY_MS;
     const message = `the pods of StatefulSet ${change.set.metadata.name} stay at an earlier revision: ${refusal}`;
@@ -38,9 +41,8 @@ export async function updateRevisions(context: PlannedCluster): Promise<StepResu
 }
 
 /**
- * Labels the pods with the newest revision. Returns the error message if Kubernetes refuses a label patch, or would refuse a pod
- * of that revision.
- * @throws if the API server does not answer.
+ * Labels the pods with the newest revision. Returns the error message if Kubernetes would refuse a pod of that revision.
+ * @throws OperatingError if a request fails.
  */
 async function relabelPods(
   { runtime, caches, signal }: PlannedCluster,
@@ -60,10 +62,8 @@ async function relabelPods(
     try {
       caches.pods.put(await client.merge<Pod>(PODS, { scope: { namespace, name }, body, signal }));
     } catch (error) {
-      const status = statusOf(error);
-      if (status === 404 || isOtherUid(error)) break;
-      if (status === undefined) throw error;
-      return messageOf(error);
+      if (statusOf(error) === 404 || isOtherUid(error)) break;
+      throw error;
     }
   }
   return undefined;
