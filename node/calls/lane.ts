@@ -95,6 +95,8 @@ export class Lane implements CallLane, Pace {
   #wireNumber = 0;
   #isSuspended = false;
   #isScheduled = false;
+  /** Set while a running task waits for the end of CLIENT PAUSE. */
+  #pauseEnd: PromiseWithResolvers<void> | undefined;
 
   constructor(world: CallWorld, kind: LaneKind) {
     this.world = world;
@@ -212,8 +214,18 @@ export class Lane implements CallLane, Pace {
     return parked.size === 1 && this.#head === undefined ? parked.values().next().value : undefined;
   }
 
+  findPause(call: SlotCall): Promise<void> | undefined {
+    if (!this.caller.isPaused?.(call)) return undefined;
+    this.#pauseEnd ??= Promise.withResolvers<void>();
+    return this.#pauseEnd.promise;
+  }
+
   /** Lets waiting calls begin. Never within this call: another command may be half done. */
   goOn(): void {
+    if (this.#pauseEnd !== undefined) {
+      this.#pauseEnd.resolve();
+      this.#pauseEnd = undefined;
+    }
     if (this.#isScheduled || this.#isSuspended || this.#waitingCount === 0) return;
     this.#isScheduled = true;
     queueMicrotask(() => {

@@ -48,6 +48,8 @@ export interface Pace extends GatePace {
   readonly origin?: CallOrigin | undefined;
   /** The hard output limit of its client: a reply stops growing there. */
   readonly outputLimitBytes?: number;
+  /** Undefined unless CLIENT PAUSE holds the call. Otherwise it resolves when the pause may have ended. */
+  findPause?(call: SlotCall): Promise<void> | undefined;
 }
 
 export interface LocalSlotsDeps extends Omit<GateDeps, "recentWrites" | "reserved"> {
@@ -72,6 +74,11 @@ export class LocalSlots {
     this.#deps = deps;
     this.#gateDeps = { ...deps, reserved: deps.blocked.reserved, recentWrites: new RecentWrites() };
     this.readAhead = new ReadAhead(deps.executors);
+  }
+
+  /** The lane of the call that is being executed. A task that needs it in later steps must keep it. */
+  get pace(): Pace | undefined {
+    return this.#pace;
   }
 
   /** The origin of the call that is being executed. Blocked calls and the steps of long ones have none. */

@@ -57,6 +57,14 @@ export function isErrorReply(buf: Buffer): boolean {
   return buf[0] === ERROR_TYPE;
 }
 
+const OUTCOME_UNKNOWN = "-ERR outcome unknown";
+
+/** The error to report for the parts of one command. `outcome unknown` comes first, because that part may still be executed. */
+export function chooseError(replies: readonly Buffer[]): Buffer | undefined {
+  const errors = replies.filter(isErrorReply);
+  return errors.find((error) => error.toString("latin1", 0, OUTCOME_UNKNOWN.length) === OUTCOME_UNKNOWN) ?? errors[0];
+}
+
 /** Whether the reply is "no value", in either protocol. */
 export function isNilReply(buf: Buffer): boolean {
   return buf[0] === NIL_TYPE || ((buf[0] === BULK_TYPE || buf[0] === ARRAY_TYPE) && buf[1] === MINUS);

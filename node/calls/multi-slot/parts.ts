@@ -25,10 +25,10 @@ export class Parts {
   #repliedBytes = 0;
   #outputLimitBytes = Number.POSITIVE_INFINITY;
 
-  constructor(world: CallWorld, waitMs = world.routes.waitMs) {
+  constructor(world: CallWorld, waitMs = world.routes.waitMs, origin = world.local.origin) {
     this.#world = world;
     this.#waitMs = waitMs;
-    this.#origin = world.local.origin;
+    this.#origin = origin;
     this.#lane = new Lane(world, "part");
   }
 

@@ -6,6 +6,7 @@
  * 1. A reply below `max` means that this call has read every slot from start to end, and has deleted what it found.
  * 2. The error of any slot is the reply. Keys may have been deleted before it.
  * 3. Each step is an ordinary call to a slot, so it follows a change of leader and passes the same gates as a client's DEL.
+ * 4. No deletion begins while CLIENT PAUSE holds the client's writes.
  */
 
 import { hash } from "node:crypto";
@@ -27,7 +28,8 @@ import { STEP_RECORDS } from "../../commands/multi-slot/key-page.ts";
 import { sumOf } from "../../commands/multi-slot/leader-join.ts";
 import { commandNamed } from "../../commands/registry.ts";
 import { slotOf } from "../../meta/slot.ts";
-import { isErrorReply, lineEnd } from "../../resp/reply-scan.ts";
+import { chooseError, isErrorReply, lineEnd } from "../../resp/reply-scan.ts";
+import type { Pace } from "../local-slots.ts";
 import type { CallWorld } from "../open-call.ts";
 import { errorReply } from "../replies/refusals.ts";
 import { render } from "../replies/replies.ts";
@@ -50,6 +52,8 @@ interface PatternRequest extends PatternDelete {
 
 export class PatternWalk {
   readonly #world: CallWorld;
+  /** The client's lane. The steps run outside the client's call, but need its pause and its origin (for NOLOOP). */
+  readonly #lane: Pace | undefined;
   readonly #positions: PatternPositions;
   readonly #request: PatternRequest;
   readonly #calls: WalkCalls;
@@ -70,6 +74,7 @@ export class PatternWalk {
   constructor(world: CallWorld, positions: PatternPositions, request: PatternRequest) {
     const { table, argv, pattern, type } = request;
     this.#world = world;
+    this.#lane = world.local.pace;
     this.#positions = positions;
     this.#request = request;
     this.#calls = new WalkCalls(world, table.id);
@@ -152,8 +157,13 @@ export class PatternWalk {
     const calls = [...bySlot].map(([slot, own]) =>
       commandCall({ table, slot, protocol: 2 }, ...deletionOf(argv, type, own)),
     );
-    const replies = await new Parts(this.#world).ask(calls);
-    const error = replies.some(({ length }) => length === 0) ? STOPPED : replies.find(isErrorReply);
+    const findPause = (): Promise<void> | undefined => this.#lane?.findPause?.(calls[0] as SlotCall);
+    for (let pause = findPause(); pause !== undefined; pause = findPause()) {
+      await this.#calls.waitFor(pause);
+      if (this.#calls.isStopped) return STOPPED;
+    }
+    const replies = await new Parts(this.#world, this.#world.routes.waitMs, this.#lane?.origin).ask(calls);
+    const error = chooseError(replies.map((reply) => (reply.length > 0 ? reply : STOPPED)));
     if (error === undefined) this.#deletedCount += sumOf(replies);
     return error;
   }

@@ -58,6 +58,14 @@ export class WalkCalls {
     return await task.reply.finally(() => this.#stops.delete(stop));
   }
 
+  /** Resolves with `event`, or earlier if the walk is stopped. */
+  async waitFor(event: Promise<void>): Promise<void> {
+    if (this.isStopped) return;
+    const { promise, resolve } = Promise.withResolvers<void>();
+    this.#stops.add(resolve);
+    await Promise.race([event, promise]).finally(() => this.#stops.delete(resolve));
+  }
+
   /** A call that is taken back or handed back answers STOPPED. */
   async ask(calls: readonly SlotCall[], parts = new Parts(this.#world)): Promise<readonly Buffer[]> {
     if (this.isStopped) return [STOPPED];

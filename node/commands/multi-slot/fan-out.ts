@@ -7,7 +7,7 @@
 import { Argv } from "../../base/argv.ts";
 import { type SlotLayout, slotOf } from "../../meta/slot.ts";
 import type { ReplyWriter } from "../../resp/reply.ts";
-import { isErrorReply, lineEnd, replyEnd } from "../../resp/reply-scan.ts";
+import { chooseError, lineEnd, replyEnd } from "../../resp/reply-scan.ts";
 import type { DataCommand, FanOut } from "../table/command.ts";
 import { findKeyPositions } from "../table/keys.ts";
 import { sumOf } from "./leader-join.ts";
@@ -74,8 +74,8 @@ export function joinParts(
   parts: readonly AnsweredPart[],
   into: ReplyWriter,
 ): void {
-  const error = parts.find((part) => isErrorReply(part.reply));
-  if (error !== undefined) into.raw(error.reply);
+  const error = chooseError(parts.map((part) => part.reply));
+  if (error !== undefined) into.raw(error);
   else if (join === "ok") joinOks(parts, into);
   else if (join === "sum") into.integer(sumOf(parts.map((part) => part.reply)));
   else joinArrays(parts, into);

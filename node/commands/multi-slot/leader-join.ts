@@ -1,7 +1,7 @@
 /** Joins the replies that the slots or the leaders of a table gave to one command. The first error among them is the reply. */
 
 import type { ReplyWriter } from "../../resp/reply.ts";
-import { headerNumber, isErrorReply, isNilReply, lineEnd } from "../../resp/reply-scan.ts";
+import { chooseError, headerNumber, isNilReply, lineEnd } from "../../resp/reply-scan.ts";
 import type { FanOut } from "../table/command.ts";
 
 /** How the replies of all leaders are joined. */
@@ -13,7 +13,7 @@ export interface LeaderJoin {
 
 /** Writes one reply for the replies of all slots or leaders of a table. */
 export function joinLeaders(how: LeaderJoin, replies: readonly Buffer[], into: ReplyWriter): void {
-  const error = replies.find(isErrorReply);
+  const error = chooseError(replies);
   if (error !== undefined) into.raw(error);
   else if (how.join === "ok") into.ok();
   else if (how.join === "sum") into.integer(sumOf(replies));

@@ -2,8 +2,10 @@
 
 import assert from "node:assert/strict";
 import { afterEach, expect, test, vi } from "vitest";
+import { Parts } from "../../../../node/calls/multi-slot/parts.ts";
 import { PatternWalk } from "../../../../node/calls/multi-slot/pattern-walk.ts";
 import { STOPPED } from "../../../../node/calls/multi-slot/walk-calls.ts";
+import { errorReply, NO_REPLICAS, UNREPLICATED_WRITE } from "../../../../node/calls/replies/refusals.ts";
 import { commandNamed } from "../../../../node/commands/registry.ts";
 import type { RespClient } from "../../../support/clients/resp-client.ts";
 import type { LinkedOptions } from "../../../support/nodes/linked-nodes.ts";
@@ -206,4 +208,63 @@ test("other clients are served during an endless walk, and CLIENT KILL stops it"
   await waitFor(() => scans.mock.calls.length > 1);
   expect(await other.pipeline("SET a v", `CLIENT KILL ID ${id}`)).toEqual(["OK", 1]);
   expect(await walks.mock.results[0]?.value.reply).toBe(STOPPED);
+});
+
+test.each(["PKPATTERNMATCHDEL *", "DEL a b c d"])("%s reports an unknown outcome before other errors", async (line) => {
+  const client = (await openNodes(SPREAD)).client(0);
+  await setKeys(client, [..."abcd"]);
+  const { ask } = Parts.prototype;
+  const fail = async (calls: readonly unknown[]) =>
+    calls.map((_, i) => errorReply(i === 0 ? NO_REPLICAS : UNREPLICATED_WRITE));
+  vi.spyOn(Parts.prototype, "run").mockImplementation(fail);
+  vi.spyOn(Parts.prototype, "ask").mockImplementation(function (this: Parts, calls) {
+    return calls[0]?.isWrite ? fail(calls) : ask.call(this, calls);
+  });
+  expect(await client.call(line)).toEqual({ error: UNREPLICATED_WRITE });
+});
+
+test.each(["UNPAUSE", "KILL"])("a call that began before CLIENT PAUSE WRITE waits until CLIENT %s", async (end) => {
+  const nodes = await openNodes();
+  const [client, other] = [nodes.client(0), nodes.client(0)];
+  const [id] = await client.pipeline("CLIENT ID", "SET a v");
+  const walks = vi.spyOn(PatternWalk.prototype, "start");
+  const page = Buffer.from("*2\r\n$1\r\n1\r\n*0\r\n");
+  const scans = vi.spyOn(commandNamed("scan"), "execute").mockImplementation(({ reply }) => reply.raw(page));
+  void client.call("PKPATTERNMATCHDEL a*").catch(() => undefined);
+  await waitFor(() => scans.mock.calls.length > 1);
+  await other.call("CLIENT PAUSE 600000 WRITE");
+  scans.mockImplementation(({ reply }) => reply.raw(Buffer.from("*2\r\n$1\r\n0\r\n*1\r\n$1\r\na\r\n")));
+  await waitFor(async () => String(await other.call(`CLIENT LIST ID ${id}`)).includes("flags=b"));
+  expect(await other.call("EXISTS a")).toBe(1);
+  const isKilled = end === "KILL";
+  await other.call(isKilled ? `CLIENT KILL ID ${id}` : "CLIENT UNPAUSE");
+  expect(await walks.mock.results[0]?.value.reply).toEqual(isKilled ? STOPPED : Buffer.from(":1\r\n"));
+  expect(await other.call("EXISTS a")).toBe(isKilled ? 1 : 0);
+});
+
+test.each(["a*", "a* string"])("a client with NOLOOP gets no invalidation for its own deletion of %s", async (form) => {
+  const nodes = await openNodes({ slots: 1 });
+  for (const at of [0, 2]) {
+    const [client, other] = [nodes.client(at), nodes.client(1)];
+    await other.call("SET a v");
+    await client.pipeline("HELLO 3", "CLIENT TRACKING on NOLOOP", "GET a", "GET b");
+    expect(await client.call(`PKPATTERNMATCHDEL ${form}`)).toBe(1);
+    await other.call("SET b v");
+    expect(await client.takePushes(1)).toEqual([["invalidate", ["b"]]]);
+  }
+});
+
+test("with ordered keys, the seeks of a loop do not grow with the table", async () => {
+  const { nodes, takeSeekCount } = await openOrdered({ slots: 1 });
+  const client = nodes.client(0);
+  const countSeeks = async (prefix: string): Promise<number> => {
+    await setKeys(client, numberedKeys(prefix, 1250));
+    await nodes.flush();
+    takeSeekCount();
+    expect(await deleteAll(client, `${prefix}* string`)).toBe(1250);
+    return takeSeekCount();
+  };
+  const aloneCount = await countSeeks("n");
+  await setKeys(client, [...numberedKeys("a", 5000), ...numberedKeys("z", 5000)]);
+  expect(await countSeeks("m")).toBeLessThanOrEqual(2 * aloneCount);
 });
