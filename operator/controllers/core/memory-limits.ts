@@ -10,6 +10,9 @@ import type { ClusterObservation, ClusterSpec } from "./cluster-observation.ts";
 
 const MIB = 2 ** 20;
 
+/** The trial of a volume has no limit of its own, because it uses etcd's pod template. */
+type LimitedComponent = Exclude<Component, "volume-trial">;
+
 interface MemoryNeed {
   /** The parent of `podTemplate`, as a path below the `spec` of a PikaCluster or PikaTable. */
   readonly field: string;
@@ -20,7 +23,7 @@ interface MemoryNeed {
   readonly advisedMiB: number;
 }
 
-const NEEDS: Readonly<Record<Component, MemoryNeed>> = {
+const NEEDS: Readonly<Record<LimitedComponent, MemoryNeed>> = {
   node: { field: "nodes", subject: "a node", fatalMiB: 95, advisedMiB: 192 },
   manager: { field: "manager", subject: "a manager", fatalMiB: 39, advisedMiB: 128 },
   // The limit also applies to the pod's init container, which these figures are for.
@@ -30,13 +33,13 @@ const NEEDS: Readonly<Record<Component, MemoryNeed>> = {
   replicator: { field: "replicaOf", subject: "a replicator", fatalMiB: 64, advisedMiB: 512 },
 };
 
-const OF_CLUSTER: readonly Component[] = ["node", "manager", "etcd", "archiver"];
+const OF_CLUSTER: readonly LimitedComponent[] = ["node", "manager", "etcd", "archiver"];
 
-function limitFieldOf(component: Component): string {
+function limitFieldOf(component: LimitedComponent): string {
   return `${NEEDS[component].field}.podTemplate.resources.limits.memory`;
 }
 
-function limitOf(spec: unknown, component: Component): string {
+function limitOf(spec: unknown, component: LimitedComponent): string {
   return String(valueAt(spec, limitFieldOf(component).split(".")) ?? "");
 }
 
@@ -47,7 +50,7 @@ function isBelow(limit: string, bytes: number): boolean {
 }
 
 /** Why the component cannot run with the memory limit in `spec`. Undefined if it can, or has no limit. */
-export function findUnusableLimit(spec: unknown, component: Component): string | undefined {
+export function findUnusableLimit(spec: unknown, component: LimitedComponent): string | undefined {
   const { subject, fatalMiB, advisedMiB } = NEEDS[component];
   const limit = limitOf(spec, component);
   if (!isBelow(limit, fatalMiB * MIB + 1)) return undefined;
