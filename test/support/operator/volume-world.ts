@@ -74,7 +74,7 @@ export class VolumeWorld {
   /** Runs one reconcile, and lets the model react. */
   step(): ClusterPlan {
     const plan = planCluster({ observation: this.observe(), settings, fresh: FRESH, hashPassword });
-    const { actions = [], status = {}, trialJob } = plan.replacement ?? {};
+    const { actions = [], status = this.volumes, trialJob } = plan.replacement ?? {};
     for (const { resource, object } of plan.children)
       if (resource === STATEFUL_SETS && this.happens()) this.#apply(object);
     for (const change of plan.claims) if (this.happens()) this.#patch(change);

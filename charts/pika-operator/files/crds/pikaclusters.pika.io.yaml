@@ -1599,6 +1599,13 @@ spec:
                           type: string
                           description: The size in use. A replacement changes the class and size here with its first new volume.
                           maxLength: 32
+                        wasReplaced:
+                          type: boolean
+                          description: Whether replaceWith has ever replaced a volume.
+                        finishedFor:
+                          type: string
+                          description: The class and size of the current replaceWith, once it is finished.
+                          maxLength: 300
                         replacement:
                           type: object
                           description: Present while volumes are being replaced.
@@ -1676,6 +1683,13 @@ spec:
                           type: string
                           description: The size in use. A replacement changes the class and size here with its first new volume.
                           maxLength: 32
+                        wasReplaced:
+                          type: boolean
+                          description: Whether replaceWith has ever replaced a volume.
+                        finishedFor:
+                          type: string
+                          description: The class and size of the current replaceWith, once it is finished.
+                          maxLength: 300
                         replacement:
                           type: object
                           description: Present while volumes are being replaced.

@@ -64,6 +64,12 @@ const volumeState = z.strictObject({
     .max(32)
     .optional()
     .describe("The size in use. A replacement changes the class and size here with its first new volume."),
+  wasReplaced: z.boolean().optional().describe("Whether replaceWith has ever replaced a volume."),
+  finishedFor: z
+    .string()
+    .max(300)
+    .optional()
+    .describe("The class and size of the current replaceWith, once it is finished."),
   replacement: replacement.optional().describe("Present while volumes are being replaced."),
 });
 

@@ -46,9 +46,9 @@ import { mayLoseNode } from "../../pods/core/node-budget.ts";
 import { wantedNodeCount } from "../../pods/core/node-count.ts";
 import { isReady, nodeChoices, podsOf, setChoice, setsOf } from "../../pods/core/node-sets.ts";
 import { chooseEngine, describeConverting, findConverting } from "../../pods/core/plan-engine.ts";
-import { planSpread, type SpreadPlan } from "../../pods/core/plan-spread.ts";
+import { currentSpread, planSpread, type SpreadPlan } from "../../pods/core/plan-spread.ts";
 import { outdatedPods, type PodRestart, planUpdate, type UpdatePlan } from "../../pods/core/plan-update.ts";
-import { guardSavedSets } from "../../replacement/core/claim-templates.ts";
+import { guardSavedSets, listPlaceholders } from "../../replacement/core/claim-templates.ts";
 import { planReplacement, type ReplacementPlan } from "../../replacement/core/plan-replacement.ts";
 import { findEngineWait } from "../../status/core/engine-status.ts";
 import { judgeExternalAccess } from "../../status/core/external-status.ts";
@@ -71,7 +71,7 @@ import { identify, isBootstrapped } from "./identity.ts";
 import { judgeRebuild } from "./metadata-rebuild.ts";
 import { hasSince, releaseOf } from "./release.ts";
 import { findReplacementWait, withholdReplacement } from "./replacement-field.ts";
-import { validateCluster } from "./validate-cluster.ts";
+import { findFieldFault, validateCluster } from "./validate-cluster.ts";
 
 /** Random values for a plan. Each is used only if the cluster has no such value yet. */
 export interface FreshValues {
@@ -165,7 +165,8 @@ export function planCluster(input: PlanInput): ClusterPlan {
   const planned = planChildren(input, blueprint, { spread, update });
   const forClients = isSound || observation.clientTls?.kept ? planClientCertificate(observation) : [];
   if (!isSound) {
-    const children = [...forClients, ...planned.filter(isUpkeep)];
+    const restored = certificates.isInPlace ? planDeletedSets(input, blueprint, spread) : [];
+    const children = [...forClients, ...planned.filter(isUpkeep), ...restored];
     return { ...nothing, certificates, children, desired: planPasswordOnly(input, clusterId) };
   }
   const unbound = planUnbound(observation);
@@ -192,6 +193,23 @@ export function planCluster(input: PlanInput): ClusterPlan {
  */
 function isUpkeep({ resource }: PlannedChild): boolean {
   return resource === DISRUPTION_BUDGETS;
+}
+
+/**
+ * Plans the StatefulSets that a replacement of volumes has deleted, while a Secret or a foreign volume blocks the spec.
+ * They add, stop and restart no pod. Invalid fields yield no StatefulSet, because no pod may start with them.
+ */
+function planDeletedSets(input: PlanInput, blueprint: ClusterBlueprint, plan: SpreadPlan): PlannedChild[] {
+  const names = listPlaceholders(input.observation);
+  if (names.length === 0 || findFieldFault(input.observation, input.settings)) return [];
+  const observation: ClusterObservation = { ...input.observation, spec: { ...input.observation.spec, suspend: false } };
+  const unchanged = {
+    spread: { ...plan, spread: currentSpread(observation) },
+    update: { openSets: new Set<string>() },
+  };
+  return planChildren({ ...input, observation }, blueprint, unchanged).filter(
+    ({ resource, object }) => resource === STATEFUL_SETS && names.includes(object.metadata.name ?? ""),
+  );
 }
 
 function judgeCertificates(observation: ClusterObservation, blueprint: ClusterBlueprint): CertificatePlan {
@@ -269,7 +287,7 @@ function caBundleOfEtcd({ certificates }: ClusterObservation): readonly string[]
 function planChildren(
   { observation, fresh }: PlanInput,
   blueprint: ClusterBlueprint,
-  { spread: plan, update }: { readonly spread: SpreadPlan; readonly update: UpdatePlan },
+  { spread: plan, update }: { readonly spread: SpreadPlan; readonly update: Pick<UpdatePlan, "openSets"> },
 ): PlannedChild[] {
   const { spec, secretVersions } = observation;
   const ownsAdmin = spec.auth?.adminSecretRef === undefined;

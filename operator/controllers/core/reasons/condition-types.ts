@@ -171,7 +171,7 @@ const ROWS = {
     reasons: {
       ReplacingVolumes: "True. The message has the progress and the current step.",
       VolumesNotReplaced: "True. The next step is blocked, or waits for a new volume. The message names the cause.",
-      Stopped: "False. The request was withdrawn, and some volumes lack the class in the spec.",
+      Stopped: "False. The request was withdrawn or is finished, and some volumes lack the class in the spec.",
     },
   },
   VolumeGrowthBlocked: {

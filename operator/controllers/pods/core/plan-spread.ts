@@ -90,14 +90,29 @@ export function isSteady(observation: ClusterObservation, spread: NodeSpread): b
   return planZoneFill(observation, spread).lacking.length === 0;
 }
 
+/** The spread after a scale-out or a replacement of zones. The spare is left out, so that it does not skew the zones. */
+export function growWithoutSpare(observation: ClusterObservation, spare: NodePlace | undefined): NodeSpread {
+  const zones = observation.spec.nodes.zones.map(({ name }) => name);
+  const spread = new Map(currentSpread(observation));
+  if (spare && spread.get(spare.zone) === spare.ordinal + 1) spread.set(spare.zone, spare.ordinal);
+  const replaced = canMove(observation) ? countUnlisted(spread, zones) : 0;
+  return growSpread(spread, zones, wantedNodeCount(observation) + replaced);
+}
+
+function canMove({ live }: ClusterObservation): boolean {
+  return Number(live.status?.featureLevel ?? 1) >= FAILOVER_LEVEL;
+}
+
 export function planSpread(observation: ClusterObservation, spare?: SparePlace): SpreadPlan {
-  const { live, spec, manager } = observation;
+  const { spec, manager } = observation;
   const zones = spec.nodes.zones.map(({ name }) => name);
   const current = currentSpread(observation);
-  const hasMoves = Number(live.status?.featureLevel ?? 1) >= FAILOVER_LEVEL;
+  const hasMoves = canMove(observation);
   const replaced = hasMoves ? countUnlisted(current, zones) : 0;
   const wantedCount = wantedNodeCount(observation);
-  const grown = growSpread(current, zones, wantedCount + replaced);
+  const grown = new Map(growWithoutSpare(observation, spare));
+  // The spare keeps its place until it is drained.
+  for (const [zone, count] of current) grown.set(zone, Math.max(count, grown.get(zone) ?? 0));
   const { spread, lacking, unfilled } = planZoneFill(observation, grown);
   // Give an added zone its share of the nodes only while a manager leads.
   // Without the manager's node list, a zone whose StatefulSet was deleted would look newly added.

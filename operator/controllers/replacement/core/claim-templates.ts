@@ -31,6 +31,17 @@ export function withSavedSets(observation: ClusterObservation): ClusterObservati
   return { ...observation, sets: [...observation.sets, ...placeholders] };
 }
 
+/** The names of the saved StatefulSets for which only a placeholder exists. */
+export function listPlaceholders(observation: ClusterObservation): string[] {
+  return listSavedSets(observation)
+    .map(({ name }) => name)
+    .filter((name) => observation.sets.some(({ metadata }) => metadata.name === name && metadata.uid === undefined));
+}
+
+function listSavedSets(observation: ClusterObservation): SavedSet[] {
+  return rolesOf(observation).flatMap((role) => storedStateOf(observation, role)?.replacement?.savedSets ?? []);
+}
+
 function placeholderOf({ name, zone, annotations }: SavedSet, { observation, role, target }: Survey): StatefulSet {
   const marks = {
     [CLUSTER_ID]: observation.live.status?.clusterID ?? "",
@@ -51,7 +62,7 @@ function placeholderOf({ name, zone, annotations }: SavedSet, { observation, rol
  * A terminating set is left out, and an intact one is written only in the observed version.
  */
 export function guardSavedSets(observation: ClusterObservation, children: readonly PlannedChild[]): PlannedChild[] {
-  const saved = rolesOf(observation).flatMap((role) => storedStateOf(observation, role)?.replacement?.savedSets ?? []);
+  const saved = listSavedSets(observation);
   return children.flatMap((child) => {
     const { name } = child.object.metadata;
     if (child.resource !== STATEFUL_SETS || !saved.some((set) => set.name === name)) return child;

@@ -49,7 +49,7 @@ export function decideNextStep(input: StepInput): Decision | undefined {
     planRecordEnd(input) ??
     planUndrain(input) ??
     planSpareEnd(input, input.spare) ??
-    planTemplates(input, () => findStartBlocker(input)) ??
+    planTemplates(input, () => findTemplateBlocker(input)) ??
     planUnboundClaim(input) ??
     awaitNewVolume(input) ??
     awaitSpareEnd(input, input.spare) ??
@@ -64,6 +64,12 @@ export function isDrainedForVolume({ node }: Member): boolean {
 function findStartBlocker(input: StepInput): Decision | undefined {
   const queued = input.isQueued && input.outdated.length > 0 ? QUEUED : undefined;
   return findRefusal(input) ?? awaitTrial(input, input.trialJob) ?? awaitUpdate(input) ?? queued;
+}
+
+/** A member with a stale claim is down until the template changes, and the update and the other role may be waiting for it. */
+function findTemplateBlocker(input: StepInput): Decision | undefined {
+  const isUrgent = input.members.some((member) => hasStaleClaim(input, member));
+  return findStartBlocker(isUrgent ? { ...input, isUpdating: false, isQueued: false } : input);
 }
 
 function awaitUpdate({ isUpdating, observation }: StepInput): Decision | undefined {

@@ -14,7 +14,7 @@ import type { ClusterObservation } from "../../core/cluster-observation.ts";
 import { makeCondition } from "../../core/conditions.ts";
 import { COMPLETE, type TaskResult } from "../../core/task.ts";
 import type { SparePlace } from "../../pods/core/plan-spread.ts";
-import { hasOtherClass } from "../../volumes/core/replacement-request.ts";
+import { hasOtherClass, historyOf, keyOfShape } from "../../volumes/core/replacement-request.ts";
 import { volumesStatusOf, wasBound } from "../../volumes/core/unbound-claims.ts";
 import { rolesOf, STORAGE_FIELDS } from "../../volumes/core/volume-roles.ts";
 import { listPendingSets, saveSet } from "./claim-templates.ts";
@@ -85,11 +85,18 @@ function areOthersUp({ members, current, role }: Survey): boolean {
 }
 
 function describeRole(survey: Survey, decision: Decision | undefined): VolumeState {
-  if (decision === undefined) return { wasBound: true, ...dropAbsent(survey.target) };
+  const { observation, role, current, isRequested, target } = survey;
+  const known = {
+    wasBound: true,
+    ...historyOf(observation, role),
+    ...(current?.isDeleted ? { wasReplaced: true } : {}),
+  };
+  if (decision === undefined)
+    return { ...known, ...dropAbsent(target), ...(isRequested ? { finishedFor: keyOfShape(target) } : {}) };
   const saved = listPendingSets(survey).map(saveSet);
   const record = dropAbsent({ ...survey.record, ...decision.record, savedSets: saved.length > 0 ? saved : undefined });
   const replacement = { ...record, remaining: countRemaining(survey) };
-  return { wasBound: true, ...dropAbsent(survey.accepted), replacement };
+  return { ...known, ...dropAbsent(survey.accepted), replacement };
 }
 
 function countRemaining({ outdated, current }: Survey): number {
@@ -104,13 +111,14 @@ function countReplaced(surveys: readonly Survey[]): string | undefined {
   return total === 0 ? undefined : `${total - remaining}/${total}`;
 }
 
-/** Reports the volumes that a withdrawn request has left with another class than the spec's. */
+/** Reports the volumes that a withdrawn or finished request has left with another class than the spec's. */
 function reportStopped(surveys: readonly Survey[]): Condition | undefined {
-  for (const { role, members, target } of surveys) {
+  for (const { role, members, target, isRequested } of surveys) {
     const left = members.filter(({ claim }) => claim && hasOtherClass(claim, target));
     if (left.length === 0 || !members.some(({ claim }) => claim?.metadata.annotations?.[CREATED_FOR])) continue;
-    const remedy = `to replace them, repeat the class and size in ${STORAGE_FIELDS[role]}.replaceWith`;
-    const message = `${left.length} of ${members.length} ${role} volumes lack StorageClass "${target.storageClassName}": ${remedy}`;
+    const field = `${STORAGE_FIELDS[role]}.replaceWith`;
+    const remedy = isRequested ? `remove ${field} and add it again` : `repeat the class and size in ${field}`;
+    const message = `${left.length} of ${members.length} ${role} volumes lack StorageClass "${target.storageClassName}": to replace them, ${remedy}`;
     return makeCondition("ReplacingVolumes", false, { reason: "Stopped", message });
   }
   return undefined;

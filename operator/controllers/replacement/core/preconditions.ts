@@ -2,6 +2,7 @@
 
 import { formatSize, parseSize } from "../../../../node/base/text/sizes.ts";
 import { FAILOVER_LEVEL } from "../../../../node/meta/protocol-version.ts";
+import { WATERMARK_SHARE } from "../../../../node/meta/reports/disk-report.ts";
 import { controllerUidOf } from "../../../kube/core/api-object.ts";
 import { CLUSTER_ID, CLUSTER_LABEL, COMPONENT_LABEL, INPUT_HASH } from "../../../resources/child-names.ts";
 import type { ChildIntent } from "../../../resources/cluster-blueprint.ts";
@@ -18,9 +19,8 @@ import { mayHoldData, requestedBytes, STORAGE_FIELDS } from "../../volumes/core/
 import { blocked, type Decision, isCreatedFor, isUp, type Member, type Survey, working } from "./survey.ts";
 
 const MIB = 1024 ** 2;
-/** The default watermark of a node that fills its volume is the larger of these two. */
+/** The default watermark of a node that fills its volume is the larger of this and `WATERMARK_SHARE` of the volume. */
 const LEAST_WATERMARK_BYTES = 512 * MIB;
-const WATERMARK_SHARE = 0.05;
 
 /** Why the request cannot be carried out as it stands. The CRD refuses the same edits of etcd, but it may be outdated. */
 export function findRefusal(survey: Survey): Decision | undefined {

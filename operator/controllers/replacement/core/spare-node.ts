@@ -5,12 +5,16 @@
  */
 
 import { CLUSTER_ID, CREATED_FOR } from "../../../resources/child-names.ts";
-import { totalOf } from "../../../resources/node-spread.ts";
 import { retry } from "../../core/task.ts";
 import { diagnosePods } from "../../pods/core/diagnose-pods.ts";
-import { wantedNodeCount } from "../../pods/core/node-count.ts";
 import { placeOf, podNameOf } from "../../pods/core/node-places.ts";
-import { currentSpread, findDrainBlocker, isSteady, type SparePlace } from "../../pods/core/plan-spread.ts";
+import {
+  currentSpread,
+  findDrainBlocker,
+  growWithoutSpare,
+  isSteady,
+  type SparePlace,
+} from "../../pods/core/plan-spread.ts";
 import { hasPlace } from "../../volumes/core/plan-claims.ts";
 import {
   blocked,
@@ -69,9 +73,9 @@ export function planSpareEnd({ observation }: Survey, spare: Spare | undefined):
   const progress = working(`removing the spare node ${spare.name}`);
   const forget = { ...progress, record: { spare: undefined } };
   const spread = currentSpread(observation);
-  // After a scale-out, the spare is an ordinary node.
+  // The spare becomes an ordinary node if a scale-out needs one in its zone.
   if (spare.ordinal < (spread.get(spare.zone) ?? 0))
-    return totalOf(spread) <= wantedNodeCount(observation) ? forget : undefined;
+    return spare.ordinal < (growWithoutSpare(observation, spare).get(spare.zone) ?? 0) ? forget : undefined;
   if (spare.pod || spare.node || hasPlace(observation, spare.name)) return undefined;
   const { claim } = spare;
   const { [CLUSTER_ID]: clusterId, [CREATED_FOR]: createdFor } = claim?.metadata.annotations ?? {};

@@ -18,7 +18,7 @@ import { setsOf } from "../../pods/core/node-sets.ts";
 import type { SpreadPlan } from "../../pods/core/plan-spread.ts";
 import { findDiskNeed, measureDisk, RELIEF_SHARE } from "./disk-need.ts";
 import { GROWTH_REFUSED, refusalOf } from "./growth-marks.ts";
-import { findDueMark, isToBeReplaced } from "./replacement-request.ts";
+import { findDueMark, isToBeReplaced, withoutOldPeers } from "./replacement-request.ts";
 import { findAttributesWait, findDueAttributes } from "./volume-attributes.ts";
 import { findGrowthStep, isNodeClaim, nodeOf } from "./volume-growth.ts";
 import { requestedBytes, roleOfClaim, storageOf, storedStateOf } from "./volume-roles.ts";
@@ -81,7 +81,7 @@ function planGrowth(observation: ClusterObservation, claims: readonly Claim[]): 
   const peers = claims.filter((claim) => !isToBeReplaced(observation, claim));
   for (const claim of claims) {
     if (findDueMark(observation, claim)) continue;
-    const step = findGrowthStep(observation, claim, peers);
+    const step = findGrowthStep(observation, claim, withoutOldPeers(observation, claim, peers));
     const isRefused = refusalOf(claim) !== undefined;
     if (step) {
       const growth = { cluster: observation.live, message: step.message, nowMs: observation.nowMs };

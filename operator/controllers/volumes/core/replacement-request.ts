@@ -3,7 +3,8 @@
  * A claim that satisfies the request is marked before it may grow, so that the same request never replaces it later.
  */
 
-import { SATISFIES } from "../../../resources/child-names.ts";
+import type { VolumeState } from "../../../api/v1alpha1/cluster/volume-changes.ts";
+import { CREATED_FOR, SATISFIES } from "../../../resources/child-names.ts";
 import { toBytes } from "../../../resources/stateful-sets.ts";
 import type { Claim, ClusterObservation } from "../../core/cluster-observation.ts";
 import { requestedBytes, roleOfClaim, storageOf, storedStateOf, type VolumeRole } from "./volume-roles.ts";
@@ -32,8 +33,42 @@ export function hasOtherClass(claim: Pick<Claim, "spec"> | undefined, { storageC
   return storageClassName !== undefined && claim?.spec?.storageClassName !== storageClassName;
 }
 
-/** Whether the claim has another class than the request, or is a node's and is larger. A smaller claim is expanded instead. */
+/** The facts about earlier replacements that stay in the status. `finishedFor` lasts only as long as its request. */
+export function historyOf(
+  observation: ClusterObservation,
+  role: VolumeRole,
+): Pick<VolumeState, "wasReplaced" | "finishedFor"> {
+  const stored = storedStateOf(observation, role);
+  const request = findRequest(observation, role);
+  const key = request && keyOfShape(request);
+  return {
+    ...(stored?.wasReplaced ? { wasReplaced: true } : {}),
+    ...(key !== undefined && key === stored?.finishedFor ? { finishedFor: key } : {}),
+  };
+}
+
+/** A finished request replaces nothing more, not even a retained claim that a scale-out reuses. */
 export function isToBeReplaced(observation: ClusterObservation, claim: Claim): boolean {
+  return differsFromRequest(observation, claim) && historyOf(observation, roleOfClaim(claim)).finishedFor === undefined;
+}
+
+/** Leaves out the peers that predate the replacement for which a node's claim was created, even if its request is gone. */
+export function withoutOldPeers(
+  observation: ClusterObservation,
+  claim: Claim,
+  peers: readonly Claim[],
+): readonly Claim[] {
+  const stored = storedStateOf(observation, "node");
+  const createdFor = claim.metadata.annotations?.[CREATED_FOR];
+  // A reverted request also leaves the annotation in the claim template, although it has replaced nothing.
+  if (createdFor === undefined || !(stored?.wasReplaced || stored?.replacement)) return peers;
+  return peers.filter(({ metadata: { annotations } }) =>
+    [annotations?.[CREATED_FOR], annotations?.[SATISFIES]].includes(createdFor),
+  );
+}
+
+/** Whether the claim has another class than the request, or is a node's and is larger. A smaller claim is expanded instead. */
+function differsFromRequest(observation: ClusterObservation, claim: Claim): boolean {
   const role = roleOfClaim(claim);
   const request = findRequest(observation, role);
   if (request === undefined) return false;
@@ -48,6 +83,6 @@ export function findDueMark(observation: ClusterObservation, claim: Claim): stri
   const mark = claim.metadata.annotations?.[SATISFIES];
   if (storageOf(observation, "node").replaceWith === undefined) return mark === undefined ? undefined : null;
   const request = findRequest(observation, "node");
-  if (request === undefined || isToBeReplaced(observation, claim)) return undefined;
+  if (request === undefined || differsFromRequest(observation, claim)) return undefined;
   return mark === keyOfShape(request) ? undefined : keyOfShape(request);
 }

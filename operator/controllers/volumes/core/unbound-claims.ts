@@ -11,7 +11,7 @@ import { toBytes } from "../../../resources/stateful-sets.ts";
 import type { Claim, ClusterObservation, StatefulSet } from "../../core/cluster-observation.ts";
 import { COMPLETE, fail, retry, type TaskResult } from "../../core/task.ts";
 import { podsOf, setsOf } from "../../pods/core/node-sets.ts";
-import { findRequest } from "./replacement-request.ts";
+import { findRequest, historyOf } from "./replacement-request.ts";
 import {
   claimsOf,
   mayHoldData,
@@ -86,7 +86,8 @@ function planRole(observation: ClusterObservation, role: VolumeRole): UnboundPla
   const otherClass = outdatedSets(observation, role);
   const heldRoles = [role];
   if (wasBound(observation, role)) {
-    if (otherClass.length === 0 || isReplacing(observation, role)) return undefined;
+    if (isReplacing(observation, role)) return undefined;
+    if (otherClass.length === 0) return refuseShrink(observation, role);
     // The StorageClass was edited after a claim was bound, but before the status showed the binding.
     // Or `replaceWith` was removed before a volume was replaced.
     // Ask the user to revert the edit, which the CRD's validation rules allow.
@@ -107,6 +108,24 @@ function planRole(observation: ClusterObservation, role: VolumeRole): UnboundPla
   const isThere = ({ metadata }: Claim | StatefulSet): boolean => metadata.deletionTimestamp === undefined;
   // Delete the old StatefulSets before their claims. Otherwise the StatefulSets would recreate the claims.
   return { result, heldRoles, sets: sets.filter(isThere), claims: sets.length > 0 ? [] : claims.filter(isThere) };
+}
+
+/** The size in use, if the spec has a smaller one whose `replaceWith` was removed before a volume was replaced. */
+function findKeptSize(observation: ClusterObservation, role: VolumeRole): string | undefined {
+  const size = storedStateOf(observation, role)?.size;
+  const wantedBytes = toBytes(storageOf(observation, role).size);
+  if (size === undefined || toBytes(size) <= wantedBytes || findRequest(observation, role)) return undefined;
+  return claimsOf(observation, role).some((claim) => mayHoldData(claim) && requestedBytes(claim) > wantedBytes)
+    ? size
+    : undefined;
+}
+
+function refuseShrink(observation: ClusterObservation, role: VolumeRole): UnboundPlan | undefined {
+  const size = findKeptSize(observation, role);
+  if (size === undefined) return undefined;
+  const alternative = role === "node" ? ", or repeat the class and size in replaceWith" : "";
+  const message = `${STORAGE_FIELDS[role]}.size was lowered, but volumes cannot shrink: set it back to ${size}${alternative}`;
+  return { result: fail("Immutable", message), heldRoles: [], sets: [], claims: [] };
 }
 
 function isReplacing(observation: ClusterObservation, role: VolumeRole): boolean {
@@ -138,11 +157,12 @@ export function volumesStatusOf(observation: ClusterObservation, isPlanned = tru
     const stored = storedStateOf(observation, role);
     if (!isPlanned && stored?.wasBound && isReplacing(observation, role)) return stored;
     const storageClassName = classInUse(observation, role);
-    const { size } = storageOf(observation, role);
+    const size = findKeptSize(observation, role) ?? storageOf(observation, role).size;
     return {
       wasBound: wasBound(observation, role),
       ...(storageClassName === undefined ? {} : { storageClassName }),
       size,
+      ...historyOf(observation, role),
     };
   };
   return { nodes: describe("node"), ...(rolesOf(observation).includes("etcd") && { etcd: describe("etcd") }) };

@@ -2,6 +2,7 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { identify } from "../../../../../operator/controllers/cluster/core/identity.ts";
 import type { Claim } from "../../../../../operator/controllers/core/cluster-observation.ts";
+import { nodeSetName } from "../../../../../operator/resources/child-names.ts";
 import { CLUSTER_ID, NOW_MS } from "../../../../support/operator/cluster-observations.ts";
 import { MISSING_CLASS, VolumeWorld } from "../../../../support/operator/volume-world.ts";
 import { budget } from "../../../../support/random-budget.ts";
@@ -182,4 +183,110 @@ test.each<[string, (world: VolumeWorld) => unknown, string]>([
   world.nodeStorage = request("new", "10Gi");
   expect(messageOf(world)).toContain(cause);
   expect(world.replaced).toEqual([]);
+});
+
+test.each<[string, (world: VolumeWorld) => unknown]>([
+  ["a rolling update", (world) => (world.spec = { image: "localhost/other" })],
+  ["a blocked request for the nodes", EDITS.typo],
+])("an etcd claim that cannot bind gets a corrected class despite %s", (_, disturb) => {
+  const world = new VolumeWorld(1);
+  const specOf = () => world.claims.get("demo-etcd-0")?.spec;
+  world.etcdStorage = request("new", "2Gi");
+  world.settle(() => specOf()?.storageClassName === "new");
+  Object.assign(specOf() ?? {}, { storageClassName: MISSING_CLASS });
+  disturb(world);
+  world.etcdStorage = request("last", "2Gi");
+  world.settle();
+  expect([specOf()?.storageClassName, world.pods.get("demo-etcd-0")?.status?.phase]).toEqual(["last", "Running"]);
+});
+
+/** Gives a claim the size and the annotation of an automatic expansion in the past. */
+function grow({ claims }: VolumeWorld, name: string, size: string): void {
+  const time = "2025-01-01T00:00:00Z";
+  const mark = JSON.stringify({ size, fromBytes: 0, time, firstTime: time });
+  Object.assign(claims.get(name)?.metadata.annotations ?? {}, { "pika.io/last-growth": mark });
+  Object.assign(claims.get(name)?.spec ?? {}, { resources: { requests: { storage: size } } });
+}
+
+test("after a stopped shrink, a new volume does not grow to the size of the old ones", () => {
+  const world = new VolumeWorld(2);
+  grow(world, "demo-nodes-1", "20Gi");
+  world.nodeStorage = { ...request("old", "5Gi"), maxSize: "50Gi" };
+  world.settle(() => world.volumes.nodes?.size === "5Gi");
+  world.nodeStorage = { storageClassName: "old", size: "5Gi", maxSize: "50Gi" };
+  expectAtRest(world);
+  const disk = { state: "Ok", sizeBytes: 5 * 1024 ** 3, availableBytes: 4 * 1024 ** 3 };
+  Object.assign(world.nodes.get("demo-nodes-0")?.load ?? {}, { disk, roomBytes: disk.availableBytes });
+  Object.assign(world.claims.get("demo-nodes-0")?.metadata ?? {}, { creationTimestamp: "2026-01-01T00:00:00Z" });
+  world.step();
+  expect(shapesOf(world, "nodes")).toEqual(["old 20Gi", "old 5Gi"]);
+});
+
+test("after a reverted request, an added node's volume still grows to the size of the others", () => {
+  const world = new VolumeWorld(1);
+  grow(world, "demo-nodes-0", "20Gi");
+  EDITS.typo(world);
+  world.settle();
+  world.nodeStorage = { storageClassName: "old", maxSize: "50Gi" };
+  world.settle();
+  EDITS.scaleOut(world);
+  world.settle(() => world.nodes.has("demo-nodes-1"));
+  world.nodes.delete("demo-nodes-1");
+  world.step();
+  expect(shapesOf(world, "nodes")).toEqual(["old 20Gi", "old 20Gi"]);
+});
+
+test("a size that did not fit stays refused if only replaceWith is removed", () => {
+  const world = new VolumeWorld(1);
+  world.nodeStorage = request("old", "1Gi");
+  expect(messageOf(world)).toContain("do not fit");
+  world.nodeStorage = { storageClassName: "old", size: "1Gi" };
+  expect(world.settle().unbound?.result).toMatchObject({ reason: "Immutable" });
+  expect(world.volumes.nodes?.size).toBe("10Gi");
+  withdraw(world);
+  expect(world.settle().unbound?.result).toEqual({ kind: "Complete" });
+});
+
+test("a finished request does not start again when a scale-out reuses a retained claim", () => {
+  const world = new VolumeWorld(3);
+  world.nodeCount = 1;
+  world.settle();
+  world.claims.delete("demo-nodes-1");
+  EDITS.otherClass(world);
+  world.settle();
+  world.nodeCount = 3;
+  expectAtRest(world);
+  expect(world.replaced).toEqual(["demo-nodes-0"]);
+  expect(messageOf(world)).toMatch(/1 of 3 node volumes lack .* add it again/);
+  withdraw(world);
+  world.settle();
+  EDITS.otherClass(world);
+  expectAtRest(world);
+  expect(shapesOf(world, "nodes")).toEqual(Array(3).fill("new 10Gi"));
+});
+
+test("a deleted StatefulSet returns with its former size while a Secret is missing", () => {
+  const world = new VolumeWorld(2);
+  const { replicas, updateStrategy } = world.sets.get("demo-nodes")?.spec ?? {};
+  EDITS.otherClass(world);
+  world.settle(() => !world.sets.has("demo-nodes"));
+  EDITS.scaleOut(world);
+  world.spec = { suspend: true, auth: { adminSecretRef: { name: "missing", key: "password" } } };
+  expect(world.settle().blueprint).toBeUndefined();
+  expect(world.sets.get("demo-nodes")?.spec).toMatchObject({ replicas, updateStrategy });
+  world.spec = {};
+  expectAtRest(world);
+  expect(shapesOf(world, "nodes")).toEqual(Array(3).fill("new 10Gi"));
+});
+
+test.each([
+  [5, [2, 2, 1]],
+  [7, [3, 2, 2]],
+])("a scale-out to %i nodes keeps the zones even despite the spare", (nodeCount, counts) => {
+  const world = new VolumeWorld(4, ["a", "b", "c"]);
+  EDITS.otherClass(world);
+  world.settle(() => world.nodes.size === 5);
+  world.nodeCount = nodeCount;
+  expectAtRest(world);
+  expect(world.zones.map((zone) => world.sets.get(nodeSetName("demo", zone))?.spec?.replicas)).toEqual(counts);
 });
