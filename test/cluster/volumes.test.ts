@@ -18,7 +18,7 @@ const TABLES = {
   together: { replicas: 2, leaders: "Together" },
   consistent: { replicas: 3, leaders: "Spread", consistency: "Consistent" },
 };
-const SLOTS = 6;
+const SLOTS = 4;
 const NODES = {
   storage: { size: "512Mi", maxSize: "1Gi" },
   // A volume of the class `sized` is a tmpfs, whose files count as the container's memory.
