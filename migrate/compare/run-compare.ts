@@ -5,6 +5,7 @@ import { OperatingError } from "../../node/base/errors.ts";
 import type { CompareOptions } from "../../operator/cli/compare-verb.ts";
 import { readAddress } from "../../operator/redis/address.ts";
 import { findNamespaces } from "../../operator/redis/kvrocks.ts";
+import { labelWithLogin } from "../../operator/redis/login-label.ts";
 import { type ImportDeps, Patience, type Printer } from "../../operator/redis/patience.ts";
 import { Server } from "../../operator/redis/server.ts";
 import { findDatabases, identify } from "../../operator/redis/survey.ts";
@@ -29,7 +30,10 @@ export async function runCompare(options: CompareOptions, given: ImportDeps): Pr
   const patience = new Patience(options.patienceSeconds, { ...given, output });
   const findings = new Findings(options.findingLimit, (line) => output.line(line));
   const deps = { ...given, output, patience, findings };
-  const addresses = mapBoth((side) => readAddress(side, options[side]));
+  const addresses = {
+    source: await labelWithLogin(readAddress("source", options.source), deps),
+    target: await labelWithLogin(readAddress("target", options.target), deps),
+  };
   const servers: Server[] = [];
   const close = (reason: unknown) => {
     for (const server of servers.splice(0)) server.close(reason);

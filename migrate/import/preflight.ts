@@ -12,6 +12,7 @@ import { countKvrocksDatabases } from "../../operator/redis/kvrocks.ts";
 import { errorReplyOf, itemsOf, type Server, stringsOf, unlessRefused } from "../../operator/redis/server.ts";
 import {
   clusterCommandOf,
+  findLogin,
   findMasters,
   identify,
   isAtLeast,
@@ -133,7 +134,7 @@ async function nameServer(server: Server, { info, product }: ServerFacts): Promi
   const name = ids.join() || info.get("run_id") || `${address.host}:${address.port}`;
   if (product !== "Pika cluster") return name;
   const table = / table=(\S+)/.exec(String(await unlessRefused(server.call(["CLIENT", "INFO"]))))?.[1];
-  return `${name} ${table ?? (["", "admin"].includes(address.user) ? "default" : address.user)}`;
+  return `${name} ${table ?? (await findLogin(server))}`;
 }
 
 /** A few keys. That also shows that each master answers SCAN. */

@@ -6,6 +6,7 @@ import { checkNone, checkThat } from "../../node/meta/safety/verdict.ts";
 import type { ImportOptions } from "../../operator/cli/import-verb.ts";
 import { readAddress } from "../../operator/redis/address.ts";
 import { findNamespaces } from "../../operator/redis/kvrocks.ts";
+import { labelWithLogin } from "../../operator/redis/login-label.ts";
 import { type ImportDeps, Patience, type Printer } from "../../operator/redis/patience.ts";
 import { Server } from "../../operator/redis/server.ts";
 import { findDatabases } from "../../operator/redis/survey.ts";
@@ -51,7 +52,10 @@ interface Databases {
 export async function runImport(options: ImportOptions, deps: ImportDeps): Promise<boolean> {
   const { clock, output, signal } = deps;
   signal.throwIfAborted();
-  const addresses = { source: readAddress("source", options.source), target: readAddress("target", options.target) };
+  const addresses = {
+    source: await labelWithLogin(readAddress("source", options.source), deps),
+    target: await labelWithLogin(readAddress("target", options.target), deps),
+  };
   const name = `${addresses.source.label} to ${addresses.target.label}${options.isReplacing ? ", replacing" : ""}`;
   const journal = new Journal(name, options.stateFile);
   const resumed = journal.read();

@@ -8,6 +8,7 @@ import { andMore } from "../../node/base/text/list-some.ts";
 import { RDB_VERSION } from "../../node/datatypes/dump/rdb-versions.ts";
 import type { ExportOptions } from "../../operator/cli/export-verb.ts";
 import { type Address, readAddress } from "../../operator/redis/address.ts";
+import { labelWithLogin } from "../../operator/redis/login-label.ts";
 import { type ImportDeps, Patience } from "../../operator/redis/patience.ts";
 import { Server } from "../../operator/redis/server.ts";
 import { findDatabases, identify, type ServerFacts } from "../../operator/redis/survey.ts";
@@ -35,11 +36,11 @@ const KEY_FAILURES = ["Refused", "Changed", "TooLarge"];
  */
 export async function runExport(options: ExportOptions, deps: ImportDeps): Promise<boolean> {
   const { signal } = deps;
-  signal.throwIfAborted();
   if (options.path.includes("://")) {
     throw new OperatingError("InvalidOption", "the second argument is a URL: write pika export URL FILE");
   }
-  const address = readAddress("source", options.source);
+  const address = await labelWithLogin(readAddress("source", options.source), deps);
+  signal.throwIfAborted();
   const job = new Export({ options, address, file: new OutputFile(options.path) }, deps);
   const abort = () => job.disconnect(signal.reason);
   signal.addEventListener("abort", abort);

@@ -7,6 +7,7 @@ import { DRY_RUN_END } from "../../node/meta/safety/step-plan.ts";
 import { checkNone, checkThat } from "../../node/meta/safety/verdict.ts";
 import type { FileImportOptions } from "../../operator/cli/import-verb.ts";
 import { type Address, readAddress } from "../../operator/redis/address.ts";
+import { labelWithLogin } from "../../operator/redis/login-label.ts";
 import { type ImportDeps, Patience } from "../../operator/redis/patience.ts";
 import { Server } from "../../operator/redis/server.ts";
 import { formatKeys, Progress } from "../../operator/redis/writer/progress.ts";
@@ -45,8 +46,8 @@ const UNPACKED = "(unpacked)";
  */
 export async function runFileImport(options: FileImportOptions, deps: ImportDeps): Promise<boolean> {
   const { signal } = deps;
+  const address = await labelWithLogin(readAddress("target", options.target), deps);
   signal.throwIfAborted();
-  const address = readAddress("target", options.target);
   const path = findRdbFile(options.path);
   const packed = new InputFile(path);
   const file = isGzip(packed) ? new UnpackedFile(packed) : packed;

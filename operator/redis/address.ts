@@ -18,7 +18,7 @@ export interface HostAndPort {
 
 export interface Address extends HostAndPort {
   readonly side: Side;
-  /** The URL without its password. */
+  /** The URL without its password. `labelWithLogin` adds the login of a combined password. */
   readonly label: string;
   readonly isTls: boolean;
   /** CA certificates (PEM) instead of the system's. */

@@ -110,7 +110,7 @@ export function clusterCommandOf({ product, info }: Pick<ServerFacts, "product" 
   return product === "Pika cluster" && info.get("redis_mode") === "standalone" ? "PKCLUSTER" : "CLUSTER";
 }
 
-function productOf(info: ReadonlyMap<string, string>): Product {
+export function productOf(info: ReadonlyMap<string, string>): Product {
   if (info.get("server_name") === "pika-cluster") return "Pika cluster";
   if (info.has("pika_version")) return "Pika";
   if (info.has("kvrocks_version") || (info.has("version") && info.has("git_sha1"))) return "Kvrocks";

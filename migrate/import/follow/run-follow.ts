@@ -8,6 +8,7 @@ import { DRY_RUN_END, describePlan } from "../../../node/meta/safety/step-plan.t
 import { describeVerdict, isComplete } from "../../../node/meta/safety/verdict.ts";
 import type { FollowOptions } from "../../../operator/cli/import-verb.ts";
 import { type Address, readAddress, type Side } from "../../../operator/redis/address.ts";
+import { labelWithLogin } from "../../../operator/redis/login-label.ts";
 import { type ImportDeps, Patience } from "../../../operator/redis/patience.ts";
 import { formatKeys } from "../../../operator/redis/writer/progress.ts";
 import { createServerFeed } from "../feeds/server-feed.ts";
@@ -82,7 +83,10 @@ class FollowingImport {
     const signal = this.#signal;
     signal.throwIfAborted();
     const { source, target } = this.#options;
-    const addresses = { source: readAddress("source", source), target: readAddress("target", target) };
+    const addresses = {
+      source: await labelWithLogin(readAddress("source", source), this.#deps),
+      target: await labelWithLogin(readAddress("target", target), this.#deps),
+    };
     await this.#control.start();
     this.#atEnd((reason) => {
       this.#closed = this.#close(reason);

@@ -1,0 +1,33 @@
+/** Adds the login of a combined password to an address's label, by which state files and plans identify a table. */
+
+import type { Clock } from "../../node/base/clock.ts";
+import { hasCombinedMarker } from "../../node/meta/tables/combined-password.ts";
+import type { Address } from "./address.ts";
+import { interrupted } from "./link.ts";
+import { Server } from "./server.ts";
+import { findLogin, productOf, readInfo } from "./survey.ts";
+
+/**
+ * Gives `redis://:pika~orders~x@host` the label of `redis://orders:x@host`.
+ * It asks the server, because the text may be a literal password, of which no part may be printed.
+ * @throws OperatingError if the server is unreachable or refuses the password, or the signal's reason.
+ */
+export async function labelWithLogin(
+  address: Address,
+  { clock, signal }: { readonly clock: Clock; readonly signal: AbortSignal },
+): Promise<Address> {
+  if (!["", "default"].includes(address.user) || !hasCombinedMarker(address.password)) return address;
+  signal.throwIfAborted();
+  const server = new Server(address, clock);
+  const abort = (): void => server.close(signal.reason);
+  signal.addEventListener("abort", abort);
+  try {
+    if (productOf(await readInfo(server, server.entry, "server")) !== "Pika cluster") return address;
+    const login = await findLogin(server);
+    if (login === "default") return address;
+    return { ...address, label: address.label.replace(/\/\/([^@]*@)?/, `//${encodeURIComponent(login)}@`) };
+  } finally {
+    signal.removeEventListener("abort", abort);
+    server.close(interrupted("the login is known"));
+  }
+}
