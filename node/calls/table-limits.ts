@@ -48,7 +48,8 @@ export function waitsForRoom({ isWrite, command, steps }: GrowingCall, limits: T
 }
 
 function mayGrow(command: DataCommand, limits: TableLimits): boolean {
-  if (command.isLimited || command.isProgram) return true;
+  // A script may write anything. DELOFTYPE is a program too, but it only deletes.
+  if (command.isLimited || (command.isProgram && command.group === "scripting")) return true;
   // The ceiling refuses nothing while a cache can evict, so these commands must not outrun eviction either.
   return limits.exceedsCeiling && (command.canGrow || command.traits.includes("addsConsumer"));
 }

@@ -2,7 +2,8 @@
 
 import { expect, test } from "vitest";
 import { waitsForRoom } from "../../../node/calls/table-limits.ts";
-import { dataCommands } from "../../../node/commands/registry.ts";
+import { deleteOfTypeCommand } from "../../../node/commands/keys/pattern-delete.ts";
+import { commandNamed, dataCommands } from "../../../node/commands/registry.ts";
 import type { DataCommand } from "../../../node/commands/table/command.ts";
 import type { RespClient } from "../../support/clients/resp-client.ts";
 import type { LinkedNodes } from "../../support/nodes/linked-nodes.ts";
@@ -146,6 +147,10 @@ test("a refusal changes nothing, the exemptions hold, and there is a way down", 
     (command) => !command.isLimited && !command.isProgram && waitsForRoom({ ...command, command }, nodes.table(0)),
   );
   expect(waiting.map(({ name }) => name).sort()).toEqual([...new Set(REFUSED.map((one) => one.split(" ")[0]))].sort());
+  const waits = [deleteOfTypeCommand, commandNamed("eval")].map((command) =>
+    waitsForRoom({ isWrite: true, command }, nodes.table(0)),
+  );
+  expect(waits).toEqual([false, true]);
   // Its few keys with an expiry are soon gone.
   while (!isOom(await far.call("RENAMENX list list"))) expect(nodes.table(0).exceedsCeiling).toBe(true);
 
