@@ -143,3 +143,20 @@ it("cuts a long command, and says by how much", () => {
   const quoted = quoteCommand(Argv.of("RPUSH", "x".repeat(MAX_SHOWN_BYTES), "a", "b"));
   expect(quoted.replace(/x+/, "x")).toBe('"RPUSH" "x... (8 more bytes)" "... (2 more arguments)"');
 });
+
+it("neither MONITOR nor SLOWLOG shows a combined password", async () => {
+  cluster = await startThreeNodes({ server: { slowLogMicros: 0 } });
+  const monitor = await cluster.client(0, "AUTH admin root", "MONITOR");
+  const client = await cluster.client(2, "PING");
+  const forms = ["AUTH #", "AUTH default #", "AUTH # x", "HELLO 2 AUTH default #", "HELLO 2 AUTH #", "HELLO AUTH #"];
+  for (const password of ["pika~default~hunter2", "pika~hunter2"]) {
+    for (const form of forms) await client.call(form.replace("#", password));
+  }
+  await client.pipeline("AUTH admin root", "ECHO done");
+  await waitFor(() => JSON.stringify(monitor.pushes).includes("done"));
+  expect(JSON.stringify(monitor.pushes)).toContain("(redacted)");
+  for (const shown of [monitor.pushes, await client.call("SLOWLOG GET 100")]) {
+    expect(JSON.stringify(shown)).toContain("done");
+    expect(JSON.stringify(shown)).not.toMatch(/pika~|hunter2/);
+  }
+});
